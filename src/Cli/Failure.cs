@@ -122,11 +122,11 @@ internal sealed record Failure(
             switch (cause)
             {
                 // .NET distinguishes this case only by its message.
-                case System.Security.Authentication.AuthenticationException { Message: var said }
-                    when said.Contains("corrupted frame", StringComparison.Ordinal):
+                case System.Security.Authentication.AuthenticationException { Message: var message }
+                    when message.Contains("corrupted frame", StringComparison.Ordinal):
                     return $"That port speaks no TLS. If the nodes have no certificates, {addresses} begin with http://.";
-                case System.Security.Authentication.AuthenticationException { Message: var said }
-                    when said.Contains("does not name", StringComparison.Ordinal):
+                case System.Security.Authentication.AuthenticationException { Message: var message }
+                    when message.Contains("does not name", StringComparison.Ordinal):
                     return $"{addresses} must have an address that the node's certificate names.";
                 case System.Security.Authentication.AuthenticationException:
                     return $"{authorities} names the file of the CA that signs the nodes' certificates.";

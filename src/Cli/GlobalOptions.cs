@@ -90,9 +90,9 @@ internal sealed class GlobalOptions
                 return null;
             }
 
-            if (EndpointPath.Validate(endpoint) is { } fault)
+            if (EndpointPath.Validate(endpoint) is { } error)
             {
-                terminal.Error.WriteLine($"raftctl: {fault}");
+                terminal.Error.WriteLine($"raftctl: {error}");
                 return null;
             }
 
@@ -120,10 +120,10 @@ internal sealed class GlobalOptions
     )
     {
         var file = tokenFile ?? parsed.GetValue(TokenFile) ?? terminal.Environment("RAFT_TOKEN_FILE") ?? "";
-        var other = terminal.Environment("RAFT_TOKEN");
-        var token = file.Length > 0 ? ReadToken(file, terminal) : Token("RAFT_TOKEN", other, terminal);
+        var environmentToken = terminal.Environment("RAFT_TOKEN");
+        var token = file.Length > 0 ? ReadToken(file, terminal) : Token("RAFT_TOKEN", environmentToken, terminal);
         var isSpecified = (tokenFile ?? parsed.GetValue(TokenFile)) is not null;
-        if (file.Length > 0 && !isSpecified && !string.IsNullOrWhiteSpace(other) && other.Trim() != token)
+        if (file.Length > 0 && !isSpecified && !string.IsNullOrWhiteSpace(environmentToken) && environmentToken.Trim() != token)
         {
             terminal.Error.WriteLine(
                 $"raftctl: RAFT_TOKEN is ignored, because RAFT_TOKEN_FILE names {file}. Unset one of them."
@@ -150,7 +150,7 @@ internal sealed class GlobalOptions
         return isTimeoutSpecified ? options with { Patience = parsed.GetValue(Timeout) } : options;
     }
 
-    private static string? FileOf(string? stated) => string.IsNullOrEmpty(stated) ? null : stated;
+    private static string? FileOf(string? specified) => string.IsNullOrEmpty(specified) ? null : specified;
 
     /// <summary>Reads the first line that is not a comment. A node's token file may have more lines.</summary>
     private static string ReadToken(string file, Terminal terminal) =>
@@ -192,7 +192,7 @@ internal sealed class GlobalOptions
         if (read.Certificates.Count == 0)
         {
             throw new IOException(
-                $"{file} holds no certificate that can be read{(read.Unreadable is [var fault, ..] ? $": {fault}" : "")}."
+                $"{file} holds no certificate that can be read{(read.Unreadable is [var error, ..] ? $": {error}" : "")}."
             );
         }
 

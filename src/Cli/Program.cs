@@ -4,21 +4,21 @@ using var signals = new Signals();
 var terminal = Terminal.OfProcess(signals);
 try
 {
-    if (args is [Watchdog.Word, .. var held])
+    if (args is [Watchdog.Word, .. var watchdogArguments])
     {
-        return await Watchdog.StopAsync(held, terminal.Time);
+        return await Watchdog.StopAsync(watchdogArguments, terminal.Time);
     }
 
-    if (CommandWords.Validate(args, () => File.ReadAllBytes("/proc/self/cmdline")) is { } fault)
+    if (CommandWords.Validate(args, () => File.ReadAllBytes("/proc/self/cmdline")) is { } error)
     {
-        await terminal.Error.WriteLineAsync($"raftctl: {fault}");
+        await terminal.Error.WriteLineAsync($"raftctl: {error}");
         return ExitCodes.Usage;
     }
 
     return await Raftctl.RunAsync(args, terminal, signals.Stop);
 }
-catch (Exception fault)
+catch (Exception error)
 {
-    await terminal.Error.WriteLineAsync($"raftctl: a bug in raftctl, please report it: {fault}");
+    await terminal.Error.WriteLineAsync($"raftctl: a bug in raftctl, please report it: {error}");
     return ExitCodes.Internal;
 }

@@ -47,16 +47,16 @@ public partial class RaftClusterClient
             using var response = await _transport.Http.SendAsync(request, either.Token);
             if (response.StatusCode != HttpStatusCode.OK)
             {
-                var answer = await ResponseReader.ReadAsync(
+                var rejection = await ResponseReader.ReadAsync(
                     response,
                     _dispatcher.Options.Time,
                     timer: null,
                     max: null,
                     either.Token
                 );
-                throw RetryPolicy.IsUnavailable(answer.Status)
-                    ? new ClusterUnavailableException(answer.Failure, endpoint)
-                    : new RaftClusterException(answer.Failure, endpoint);
+                throw RetryPolicy.IsUnavailable(rejection.Status)
+                    ? new ClusterUnavailableException(rejection.Failure, endpoint)
+                    : new RaftClusterException(rejection.Failure, endpoint);
             }
 
             hasStarted = true;
@@ -133,7 +133,7 @@ public partial class RaftClusterClient
         }
 
         // The node times out before the client does, so that its reason arrives.
-        var wait = options.Patience is { } stated ? Timeouts.Of(stated) * 0.8 : _requests.Timeout;
+        var wait = options.Patience is { } specified ? Timeouts.Of(specified) * 0.8 : _requests.Timeout;
         // A node waits an hour at most.
         request.Headers.Put("Raft-Wait", WireNames.Of(wait.TotalHours < 1 ? wait : TimeSpan.FromHours(1)));
         return request;

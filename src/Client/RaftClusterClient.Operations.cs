@@ -115,7 +115,7 @@ public partial class RaftClusterClient
 
     /// <summary>Sends a call once to one node.</summary>
     /// <exception cref="RaftClusterException">The node did not respond, or returned an error.</exception>
-    private async Task<Attempt.Answered> SendOnceAsync(
+    private async Task<Attempt.Responded> SendOnceAsync(
         Call call,
         Uri endpoint,
         TimeSpan timeout,

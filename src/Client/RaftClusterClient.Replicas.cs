@@ -7,6 +7,6 @@ public partial class RaftClusterClient
     public DeviceCatalog Devices => new(_dispatcher, _requests);
 
     /// <summary>Sends a call, and again at other nodes, as all calls of this client are sent.</summary>
-    internal Task<Attempt.Answered> SendForReplicaAsync(Call call, CancellationToken cancellation) =>
+    internal Task<Attempt.Responded> SendForReplicaAsync(Call call, CancellationToken cancellation) =>
         _dispatcher.SendAsync(call, cancellation);
 }

@@ -363,7 +363,7 @@ public partial class RaftClusterClient : IDisposable
         GC.SuppressFinalize(this);
     }
 
-    private ClusterStatus ReadStatus(Attempt.Answered response)
+    private ClusterStatus ReadStatus(Attempt.Responded response)
     {
         var status = ClusterCall.Read(response) ?? throw Requests.Malformed("a view of the cluster");
         _dispatcher.Selector.LearnMembers(status);

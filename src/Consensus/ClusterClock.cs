@@ -33,7 +33,7 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
     private const long NearMedianTicks = 250 * TimeSpan.TicksPerMillisecond;
 
     private readonly Lock _gate = new();
-    private readonly Dictionary<string, Heard> _others = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, Sample> _others = new(StringComparer.Ordinal);
     private readonly long _limit = limit.Ticks;
     private long _offset = WallOffset(local, out _);
     private long _readAt = MonotonicTicks(local);
@@ -48,7 +48,7 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
 
     // The confirmed time that another node reported last. A follower hears only from the leader, which hears from all
     // nodes.
-    private Heard? _reported;
+    private Sample? _reported;
 
     /// <summary>
     /// Raised when the time has moved forward by more than a second, so that timers set for a time of day are late.
@@ -138,7 +138,7 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
         }
 
         // Within the uncertainty of the round trip, choose the offset closest to this node's.
-        Heard ToSample(DateTimeOffset readings) =>
+        Sample ToSample(DateTimeOffset readings) =>
             new(Math.Clamp(_offset, readings.UtcTicks - now, readings.UtcTicks - requested), now);
     }
 
@@ -272,7 +272,7 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
     }
 
     [StructLayout(LayoutKind.Auto)]
-    private readonly record struct Heard(long Offset, long At)
+    private readonly record struct Sample(long Offset, long At)
     {
         public bool IsRecent(long now) => now - At <= SampleLifetime.Ticks;
     }

@@ -61,7 +61,7 @@ public sealed class ConsensusMeasures
             Proposal.Overloaded => ProposalEnd.Overloaded,
             Proposal.TooNew => ProposalEnd.TooNew,
             Proposal.Unknown => ProposalEnd.Unknown,
-            Proposal.NoRoom => ProposalEnd.NoRoom,
+            Proposal.NoSpace => ProposalEnd.NoRoom,
             _ => throw new StateMachine.InvariantException($"unknown outcome of a proposal: {response}"),
         };
 }

@@ -127,12 +127,12 @@ public sealed record ConsensusOptions
     /// <summary>
     /// The free space on this node's disk, which is reported to leaders; null when it is not monitored.
     /// </summary>
-    public Func<Room>? DiskSpace { get; init; }
+    public Func<DiskSpace>? DiskSpace { get; init; }
 
     /// <summary>
     /// Measures the free space immediately, before a large entry; null when <see cref="DiskSpace"/> is always current.
     /// </summary>
-    public Func<Room>? DiskSpaceNow { get; init; }
+    public Func<DiskSpace>? DiskSpaceNow { get; init; }
 
     /// <summary>Whether this node's disk is low, in which case the log is compacted sooner.</summary>
     public bool IsLow => DiskSpace is { } space && space().IsLow;

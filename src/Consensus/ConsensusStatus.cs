@@ -47,7 +47,7 @@ public sealed record MemberStatus(
     public Member Member => Configured.Member;
 
     /// <summary>The free disk space that it reported last; null when this node does not lead.</summary>
-    public PeerRoom? DiskSpace { get; init; }
+    public PeerDiskSpace? DiskSpace { get; init; }
 
     /// <summary>
     /// The newest entry format that it can apply, as it reported last; null if it has not reported one.
@@ -73,7 +73,7 @@ public sealed record SnapshotProgress(long Index, long Sent, long Total)
 /// <summary>The free disk space that another node reports in each response to its leader.</summary>
 /// <param name="Free">Its free bytes.</param>
 /// <param name="IsLow">Whether that is less than its reserve.</param>
-public sealed record PeerRoom(long Free, bool IsLow);
+public sealed record PeerDiskSpace(long Free, bool IsLow);
 
 /// <summary>The leader as this node sees it. Every response carries this information.</summary>
 /// <param name="Role">What this node is now.</param>

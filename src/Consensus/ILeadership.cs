@@ -40,5 +40,5 @@ public abstract record LeadershipResult
 
     /// <summary>It can't be done now.</summary>
     /// <param name="Why">The reason, as a sentence without a full stop.</param>
-    public sealed record Refused(string Why) : LeadershipResult;
+    public sealed record Rejected(string Why) : LeadershipResult;
 }

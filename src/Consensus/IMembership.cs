@@ -9,5 +9,5 @@ public interface IMembership
     /// Cancelled when the caller waits no longer: the response is then unknown unless nothing was proposed yet.
     /// </param>
     /// <returns>Done, rejected with the reason, or unknown. Never throws for what the cluster does.</returns>
-    ValueTask<MembershipAnswer> ChangeMembersAsync(MemberChange change, CancellationToken cancellation);
+    ValueTask<MembershipResponse> ChangeMembersAsync(MemberChange change, CancellationToken cancellation);
 }

@@ -126,7 +126,7 @@ public abstract record Proposal
     /// <param name="MaxCost">
     /// The maximum <see cref="EntryCost"/> that the disk accepts; null when it is too low for any growth.
     /// </param>
-    public sealed record NoRoom(string Node, long Free, long? MaxCost) : Proposal;
+    public sealed record NoSpace(string Node, long Free, long? MaxCost) : Proposal;
 
     /// <summary>The outcome is unknown: the entry may be in some logs, and may or may not be committed later.</summary>
     /// <param name="Why">Why there is no result, in a few words.</param>

@@ -8,7 +8,7 @@ namespace RaftCluster.Node.Consensus;
 internal interface IReplicaNodes
 {
     /// <summary>The replica nodes according to the newest committed configuration. Each request reads it.</summary>
-    CopyHolders Current { get; }
+    ReplicaNodes Current { get; }
 
     /// <inheritdoc cref="IClusterStatus.HistoryId"/>
     ulong HistoryId { get; }
@@ -30,7 +30,7 @@ internal interface IReplicaNodes
 /// <param name="Configuration">The index of the configuration that lists them.</param>
 /// <param name="Nodes">Their names.</param>
 /// <param name="LocalIndex">This node's position among them; -1 when it stores no replica.</param>
-internal sealed record CopyHolders(long Configuration, ImmutableArray<string> Nodes, int LocalIndex)
+internal sealed record ReplicaNodes(long Configuration, ImmutableArray<string> Nodes, int LocalIndex)
 {
     /// <summary>The smallest majority of them.</summary>
     public int Majority => (Nodes.Length / 2) + 1;

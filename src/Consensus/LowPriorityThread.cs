@@ -22,7 +22,7 @@ internal sealed partial class LowPriorityThread(string name, Action run) : IDisp
 
     private readonly Lock _starting = new();
     private readonly AutoResetEvent _woken = new(initialState: false);
-    private readonly ManualResetEvent _ended = new(initialState: false);
+    private readonly ManualResetEvent _stopRequested = new(initialState: false);
     private Thread? _thread;
     private volatile bool _isDisposed;
 
@@ -65,11 +65,11 @@ internal sealed partial class LowPriorityThread(string name, Action run) : IDisp
             if (_thread is null)
             {
                 _woken.Dispose();
-                _ended.Dispose();
+                _stopRequested.Dispose();
             }
             else
             {
-                _ended.Set();
+                _stopRequested.Set();
                 _woken.Set();
             }
         }
@@ -84,12 +84,12 @@ internal sealed partial class LowPriorityThread(string name, Action run) : IDisp
             _ = Nice(Niceness);
         }
 
-        for (long? ended = null; _woken.WaitOne() && !_isDisposed; ended = Stopwatch.GetTimestamp())
+        for (long? lastRunEndedAt = null; _woken.WaitOne() && !_isDisposed; lastRunEndedAt = Stopwatch.GetTimestamp())
         {
             if (
-                ended is { } last
+                lastRunEndedAt is { } last
                 && Stopwatch.GetElapsedTime(last) < _coalescingDelay
-                && _ended.WaitOne(_coalescingDelay)
+                && _stopRequested.WaitOne(_coalescingDelay)
             )
             {
                 break;
@@ -102,7 +102,7 @@ internal sealed partial class LowPriorityThread(string name, Action run) : IDisp
         {
             // Under the lock, because Dispose may be about to set these events.
             _woken.Dispose();
-            _ended.Dispose();
+            _stopRequested.Dispose();
         }
     }
 

@@ -80,28 +80,28 @@ public enum MembershipRejection : byte
 }
 
 /// <summary>The result of a <see cref="MemberChange"/>.</summary>
-public abstract record MembershipAnswer
+public abstract record MembershipResponse
 {
-    private MembershipAnswer() { }
+    private MembershipResponse() { }
 
     /// <summary>The change is committed, or was already in effect.</summary>
     /// <param name="Now">The current configuration.</param>
     /// <param name="Changed">Whether anything had to be changed.</param>
-    public sealed record Done(ConfigurationAt Now, bool Changed) : MembershipAnswer
+    public sealed record Done(ConfigurationAt Now, bool Changed) : MembershipResponse
     {
         /// <summary>What may have been lost through the change; null for nothing.</summary>
         public string? Warning { get; init; }
     }
 
     /// <summary>Nothing was done: this node does not lead, or leads no more since it had to hand over first.</summary>
-    public sealed record NotLeader : MembershipAnswer;
+    public sealed record NotLeader : MembershipResponse;
 
     /// <summary>Rejected: nothing was done.</summary>
     /// <param name="Reason">Why.</param>
     /// <param name="Detail">The same in a sentence.</param>
-    public sealed record Refused(MembershipRejection Reason, string Detail) : MembershipAnswer;
+    public sealed record Rejected(MembershipRejection Reason, string Detail) : MembershipResponse;
 
     /// <summary>The outcome is unknown: the entry is in some logs, and may or may not be committed later.</summary>
     /// <param name="Why">Why there is no result.</param>
-    public sealed record Unknown(string Why) : MembershipAnswer;
+    public sealed record Unknown(string Why) : MembershipResponse;
 }

@@ -15,12 +15,12 @@ internal static class SystemUptime
     public static Func<TimeSpan> Slept(TimeProvider time)
     {
         var started = time.GetTimestamp();
-        if (!ReferenceEquals(time, TimeProvider.System) || Read() is not { } on)
+        if (!ReferenceEquals(time, TimeProvider.System) || Read() is not { } uptimeAtStart)
         {
             return static () => TimeSpan.Zero;
         }
 
-        return () => Read() is { } now ? now - on - time.GetElapsedTime(started) : TimeSpan.Zero;
+        return () => Read() is { } now ? now - uptimeAtStart - time.GetElapsedTime(started) : TimeSpan.Zero;
     }
 
     /// <summary>The uptime; null where it is not available.</summary>

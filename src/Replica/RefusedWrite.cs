@@ -24,7 +24,7 @@ public sealed class RefusedWrite
     private readonly LocalReplica _replica;
     private readonly long _write;
 
-    internal RefusedWrite(LocalReplica replica, long write, Refusal rejection, List<ReplicaChange> changes)
+    internal RefusedWrite(LocalReplica replica, long write, Rejection rejection, List<ReplicaChange> changes)
     {
         _replica = replica;
         _write = write;

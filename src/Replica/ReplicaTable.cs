@@ -32,7 +32,7 @@ public sealed class ReplicaTable<T>
     public async Task<ReplicaRow<T>?> GetAsync(string key, CancellationToken cancellation = default)
     {
         ArgumentNullException.ThrowIfNull(key);
-        var row = await _store.ReadAsync(() => _store.Shown.Find(Name, key), cancellation).ConfigureAwait(false);
+        var row = await _store.ReadAsync(() => _store.Visible.Find(Name, key), cancellation).ConfigureAwait(false);
         return row is null ? null : Typed(row);
     }
 
@@ -48,7 +48,7 @@ public sealed class ReplicaTable<T>
     {
         ArgumentNullException.ThrowIfNull(prefix);
         var (page, rest) = await _store
-            .WriteAsync(() => _store.Shown.BeginList(Name, prefix), cancellation)
+            .WriteAsync(() => _store.Visible.BeginList(Name, prefix), cancellation)
             .ConfigureAwait(false);
         try
         {
@@ -60,7 +60,7 @@ public sealed class ReplicaTable<T>
                 }
 
                 page = rest is { } list
-                    ? await _store.WriteAsync(() => _store.Shown.TakePage(list), cancellation).ConfigureAwait(false)
+                    ? await _store.WriteAsync(() => _store.Visible.TakePage(list), cancellation).ConfigureAwait(false)
                     : [];
             }
         }
@@ -68,7 +68,7 @@ public sealed class ReplicaTable<T>
         {
             if (rest is { } list && page.Count > 0)
             {
-                await _store.WriteAsync(() => _store.Shown.EndList(list), default).ConfigureAwait(false);
+                await _store.WriteAsync(() => _store.Visible.EndList(list), default).ConfigureAwait(false);
             }
         }
     }
@@ -104,8 +104,8 @@ public sealed class ReplicaTable<T>
 
         // The cluster compares a plain column with its base, which must therefore keep the cluster's spelling.
         var shape = _store.Rows.ShapeOf(Name);
-        var seen = new RowJson(stored).CopyColumns(changed.Where(column => shape?.IsMerged(column) == true), before);
-        return new ReplicaChange(Name, read.Key, seen.ToBytes(), seen.CopyColumns(changed, after).ToBytes())
+        var baseRow = new RowJson(stored).CopyColumns(changed.Where(column => shape?.IsMerged(column) == true), before);
+        return new ReplicaChange(Name, read.Key, baseRow.ToBytes(), baseRow.CopyColumns(changed, after).ToBytes())
         {
             Earlier = read.Written,
         };
@@ -123,7 +123,7 @@ public sealed class ReplicaTable<T>
             : throw new ArgumentException($"The row was read from {read.Table}, and this is {Name}.", nameof(read));
     }
 
-    private ReplicaRow<T> Typed(ShownRow row) => new(Name, row.Key, ValueOf(row.Value), row.IsPending, row.Value);
+    private ReplicaRow<T> Typed(VisibleRow row) => new(Name, row.Key, ValueOf(row.Value), row.IsPending, row.Value);
 
     private T ValueOf(byte[] json) => JsonSerializer.Deserialize(json, _type)!;
 

@@ -32,7 +32,7 @@ internal sealed class TableShape
             _columns[column.GetProperty("name").GetString()!] = new Column(
                 column.GetProperty("type").GetString()!,
                 isNullable,
-                column.TryGetProperty("default", out var stated) ? ConstantOf(stated) : NullIf(isNullable),
+                column.TryGetProperty("default", out var defaultValue) ? ConstantOf(defaultValue) : NullIf(isNullable),
                 IsMerged: column.TryGetProperty("merge", out _)
             );
         }
@@ -63,12 +63,12 @@ internal sealed class TableShape
 
     /// <summary>Fits a row from the feed to the current columns. Older nodes send rows as they are stored.</summary>
     /// <param name="stored">The row.</param>
-    /// <param name="shown">
+    /// <param name="findCurrent">
     /// Finds the device's current version of the row, which supplies the values of columns that were added after the
     /// row was written.
     /// </param>
     /// <param name="isMismatch">Whether the row suggests that the definition has changed.</param>
-    public byte[] Normalize(byte[] stored, Func<byte[]?> shown, out bool isMismatch)
+    public byte[] Normalize(byte[] stored, Func<byte[]?> findCurrent, out bool isMismatch)
     {
         isMismatch = Text == Absent;
         if (_columns is null)
@@ -83,7 +83,7 @@ internal sealed class TableShape
         }
 
         isMismatch = true;
-        var before = new RowJson(shown());
+        var before = new RowJson(findCurrent());
         var shaped = new RowJson(null);
         foreach (var (name, column) in _columns)
         {

@@ -28,11 +28,11 @@ internal sealed class WrittenColumns
         var replaced = _names.Where(name =>
             shape?.IsMerged(name) != true || _values[name] is not [(byte)'[' or (byte)'{', ..]
         );
-        var seen = new RowJson(change.Base);
+        var baseRow = new RowJson(change.Base);
         var value = new RowJson(change.Value);
-        var changed = seen.Differences(value);
-        var rebased = seen.CopyColumns(replaced, _values).ToBytes();
-        return new ReplicaChange(change.Table, change.Key, rebased, seen.CopyColumns(changed, value).ToBytes());
+        var changed = baseRow.Differences(value);
+        var rebased = baseRow.CopyColumns(replaced, _values).ToBytes();
+        return new ReplicaChange(change.Table, change.Key, rebased, baseRow.CopyColumns(changed, value).ToBytes());
     }
 
     /// <summary>Records a change that was stored with this row as its base.</summary>

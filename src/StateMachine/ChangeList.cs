@@ -23,7 +23,7 @@ internal sealed class ChangeList
     public const byte Format = 1;
 
     /// <summary>The format of records that remove a whole range, or that have no change.</summary>
-    public const byte FormatOfClearings = 2;
+    public const byte FormatWithRangeRemovals = 2;
 
     public const int HeaderLength = 1 + 8 + 8 + 8 + 4;
 
@@ -115,17 +115,17 @@ internal sealed class ChangeList
         writer.AssertFull();
         _hash.Append(change);
         _count++;
-        _record[0] = FormatOfClearings;
+        _record[0] = FormatWithRangeRemovals;
     }
 
     /// <summary>Marks a revision that may change no row, because it only raises the revision number.</summary>
-    public void MarkRaised() => _record[0] = FormatOfClearings;
+    public void MarkRaised() => _record[0] = FormatWithRangeRemovals;
 
     /// <summary>Ends the transaction.</summary>
     /// <returns>The state hash after it.</returns>
     public Hash128 Complete()
     {
-        Invariant.Holds(_count > 0 || _record[0] == FormatOfClearings, "a revision changes something");
+        Invariant.Holds(_count > 0 || _record[0] == FormatWithRangeRemovals, "a revision changes something");
         BinaryPrimitives.WriteUInt32LittleEndian(_record.AsSpan(HeaderLength - 4), _count);
         Span<byte> hash = stackalloc byte[Hash128.Length];
         _hash.GetCurrentHash(hash);

@@ -13,10 +13,10 @@ internal ref struct ChangeReader
         _reader = new SpanReader(record, "change record");
         var format = _reader.U8("format");
         _reader.Require(
-            format is ChangeList.Format or ChangeList.FormatOfClearings,
+            format is ChangeList.Format or ChangeList.FormatWithRangeRemovals,
             "format is unknown: a newer version wrote it, or it is damaged"
         );
-        HasClearing = format == ChangeList.FormatOfClearings;
+        HasClearing = format == ChangeList.FormatWithRangeRemovals;
         Term = _reader.I64("term");
         Index = _reader.I64("index");
         Time = _reader.I64("time");

@@ -25,7 +25,7 @@ public static class EntryFormats
     public const byte OfLeaderless = 4;
 
     /// <summary>The oldest format whose readers know <c>"all"</c> as a table's <c>w</c> or <c>r</c>.</summary>
-    public const byte OfAllCopies = 5;
+    public const byte OfAllReplicas = 5;
 
     /// <summary>
     /// The oldest format whose readers know that the versions of a shared row expire, and which versions won over a
@@ -39,7 +39,7 @@ public static class EntryFormats
     /// <summary>
     /// The oldest format whose readers know that a site may block the writes to the shared rows whose home it is.
     /// </summary>
-    public const byte OfHeldHomes = 5;
+    public const byte OfBlockedHomes = 5;
 
     /// <summary>
     /// The oldest format whose readers find the tables that were copied from a site in a separate row.
@@ -74,7 +74,7 @@ public static class EntryFormats
     public const byte OfIssuers = 6;
 
     /// <summary>The oldest format whose readers know a lease that records the token that created it.</summary>
-    public const byte OfLeaseMakers = 6;
+    public const byte OfLeaseCreators = 6;
 
     /// <summary>The oldest format whose readers know that a table's rows may be on some of the members.</summary>
     public const byte OfPlacement = 5;
@@ -91,7 +91,7 @@ public static class EntryFormats
     public const byte OfMovedExpiry = 5;
 
     /// <summary>The oldest format whose readers accept the announcement of a retried write without a leader.</summary>
-    public const byte OfAnnouncedRepeats = 6;
+    public const byte OfAnnouncedRetries = 6;
 
     /// <summary>
     /// The oldest format that has <see cref="Operation.Upload"/>, and merged columns in a table of one cluster.

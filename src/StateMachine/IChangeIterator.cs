@@ -20,7 +20,7 @@ public interface IChangeIterator : IDisposable
     /// <summary>
     /// The position of the change that <see cref="NextChange"/> will move to. A later iterator can resume there.
     /// </summary>
-    ChangePlace Position { get; }
+    ChangePosition Position { get; }
 
     /// <summary>The transaction's revision.</summary>
     long Revision { get; }
@@ -107,4 +107,4 @@ public interface IChangeIterator : IDisposable
 /// The offset from an iterator's <see cref="IChangeIterator.Position"/>; 0 for the start of the transaction.
 /// </param>
 /// <param name="After">Within a cleared range, the key after which to resume; empty to start at its first row.</param>
-public readonly record struct ChangePlace(long Revision, int Offset = 0, ReadOnlyMemory<byte> After = default);
+public readonly record struct ChangePosition(long Revision, int Offset = 0, ReadOnlyMemory<byte> After = default);

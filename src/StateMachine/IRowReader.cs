@@ -109,14 +109,14 @@ public interface IRowReader : IDisposable
     /// <returns>
     /// The iterator, positioned before the first transaction; valid until it or the reader is disposed.
     /// </returns>
-    IChangeIterator Changes(ChangePlace from);
+    IChangeIterator Changes(ChangePosition from);
 
     /// <summary>
     /// The outcomes stored under idempotency keys, in the order in which they will be forgotten: by time, then by key.
     /// </summary>
     /// <param name="time">Since when, in microseconds since 1970 (UTC); 0 for all.</param>
     /// <returns>The outcomes, read lazily; valid until the reader is disposed.</returns>
-    IEnumerable<KeptOutcomeRecord> OutcomesStoredSince(long time);
+    IEnumerable<StoredOutcomeRecord> OutcomesStoredSince(long time);
 
     /// <summary>The record that is stored under an idempotency key; null for none.</summary>
     byte[]? FindOutcomeRecord(string key) => null;

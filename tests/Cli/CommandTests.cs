@@ -92,7 +92,7 @@ public sealed class CommandTests : IAsyncLifetime
 
         Assert.Equal(ExitCodes.NotFound, await prompt.RunAsync("get", "cafe\u0301"));
         Assert.Contains("\"$(printf 'caf\\303\\251')\" names it", prompt.Error, StringComparison.Ordinal);
-        Assert.Equal("cafe\u0301", OtherForm.Spelt("caf\u00E9", together: false));
+        Assert.Equal("cafe\u0301", UnicodeKeyHint.Normalize("caf\u00E9", compose: false));
     }
 
     [Theory]

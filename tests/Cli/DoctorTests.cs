@@ -208,13 +208,13 @@ public sealed class DoctorTests
             _ => null,
         };
 
-    private static Patient Patient(string id, string ill)
+    private static ExaminedNode Patient(string id, string ill)
     {
         var url = new Uri($"http://127.0.0.1:800{id[1]}");
         var third = id == "n3";
         if ((ill == "away" && third) || (ill == "most away" && id != "n1"))
         {
-            return new Patient(new NodeView(id, url, Status: null, "connection refused"), null, 0, 0);
+            return new ExaminedNode(new NodeView(id, url, Status: null, "connection refused"), null, 0, 0);
         }
 
         var latency = new LatencyInfo(100, 1, 2, 3);
@@ -336,6 +336,6 @@ public sealed class DoctorTests
             "clock far" when third => 40_000,
             _ => 0,
         };
-        return new Patient(new NodeView(id, url, status, Failure: null), report, ahead, UncertaintyMs: 1);
+        return new ExaminedNode(new NodeView(id, url, status, Failure: null), report, ahead, UncertaintyMs: 1);
     }
 }

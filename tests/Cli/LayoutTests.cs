@@ -13,9 +13,9 @@ public sealed class LayoutTests : IDisposable
     [Fact]
     public void A_new_folder_gets_as_many_nodes_as_were_asked_for_and_keeps_them()
     {
-        var first = ClusterLayout.Open(new LayoutWish(_folder, Nodes: 5, HttpPort: 18_001, PeerPort: 17_001));
+        var first = ClusterLayout.Open(new LayoutOptions(_folder, Nodes: 5, HttpPort: 18_001, PeerPort: 17_001));
         first.Save();
-        var again = ClusterLayout.Open(new LayoutWish(_folder, null, null, null));
+        var again = ClusterLayout.Open(new LayoutOptions(_folder, null, null, null));
 
         Assert.Equal(5, first.Nodes.Length);
         Assert.Equal(
@@ -30,8 +30,8 @@ public sealed class LayoutTests : IDisposable
     [Fact]
     public void Two_folders_hold_two_clusters()
     {
-        var first = ClusterLayout.Open(new LayoutWish(Path.Combine(_folder, "a"), 1, null, null));
-        var second = ClusterLayout.Open(new LayoutWish(Path.Combine(_folder, "b"), 1, null, null));
+        var first = ClusterLayout.Open(new LayoutOptions(Path.Combine(_folder, "a"), 1, null, null));
+        var second = ClusterLayout.Open(new LayoutOptions(Path.Combine(_folder, "b"), 1, null, null));
 
         Assert.NotEqual(first.Cluster, second.Cluster);
     }
@@ -42,10 +42,10 @@ public sealed class LayoutTests : IDisposable
     [InlineData(null, null, 9_001, "peers from port 7001")]
     public void Another_layout_than_the_folders_is_refused(int? nodes, int? http, int? peer, string said)
     {
-        ClusterLayout.Open(new LayoutWish(_folder, null, null, null)).Save();
+        ClusterLayout.Open(new LayoutOptions(_folder, null, null, null)).Save();
 
         var refused = Assert.Throws<UpRejectedException>(() =>
-            ClusterLayout.Open(new LayoutWish(_folder, nodes, http, peer))
+            ClusterLayout.Open(new LayoutOptions(_folder, nodes, http, peer))
         );
         Assert.Contains(said, refused.Message, StringComparison.Ordinal);
     }
@@ -55,7 +55,7 @@ public sealed class LayoutTests : IDisposable
     {
         File.WriteAllText(Path.Combine(_folder, "thesis.tex"), "");
 
-        _ = Assert.Throws<UpRejectedException>(() => ClusterLayout.Open(new LayoutWish(_folder, null, null, null)));
+        _ = Assert.Throws<UpRejectedException>(() => ClusterLayout.Open(new LayoutOptions(_folder, null, null, null)));
         Assert.Equal(["thesis.tex"], Directory.EnumerateFileSystemEntries(_folder).Select(Path.GetFileName));
     }
 
@@ -71,7 +71,7 @@ public sealed class LayoutTests : IDisposable
         File.WriteAllText(Path.Combine(_folder, "raftctl.json"), content);
 
         var refused = Assert.Throws<UpRejectedException>(() =>
-            ClusterLayout.Open(new LayoutWish(_folder, null, null, null))
+            ClusterLayout.Open(new LayoutOptions(_folder, null, null, null))
         );
         Assert.Contains("raftctl.json", refused.Message, StringComparison.Ordinal);
     }
@@ -97,7 +97,7 @@ public sealed class LayoutTests : IDisposable
         var layout = new ClusterLayout(
             _folder,
             "c",
-            [new NodePlace("n1", new Uri($"http://127.0.0.1:{port}"), "127.0.0.1:1", _folder)]
+            [new NodeLayout("n1", new Uri($"http://127.0.0.1:{port}"), "127.0.0.1:1", _folder)]
         );
 
         var refused = Assert.Throws<UpRejectedException>(() => Ports.MustBeFree(layout));

@@ -63,9 +63,9 @@ public sealed class RetryPolicyTests
                     Outcome = Named(outcome),
                     Retryable = retryable,
                 };
-        var attempt = new Attempt.Answered(
+        var attempt = new Attempt.Responded(
             (HttpStatusCode)status,
-            new AnswerHeaders(null, null, null, null, null, null, null, null, null),
+            new ResponseHeaders(null, null, null, null, null, null, null, null, null),
             [],
             problem,
             RetryAfter: null

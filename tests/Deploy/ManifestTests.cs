@@ -40,7 +40,7 @@ public sealed partial class ManifestTests
     [InlineData("raftcluster-2")]
     public void Pod_environment_makes_a_named_node_of_a_new_cluster(string pod)
     {
-        var options = Assert.IsType<OptionsRead.Sound>(OptionReader.Read([], Environment(pod))).Options;
+        var options = Assert.IsType<OptionsResult.Valid>(OptionReader.Read([], Environment(pod))).Options;
 
         var name = $"{pod}.{Text(Set["spec"], "serviceName")}.production.svc";
         Assert.Equal(
@@ -64,7 +64,7 @@ public sealed partial class ManifestTests
         );
         // All of them make one cluster of it.
         Assert.Equal(
-            Assert.IsType<OptionsRead.Sound>(OptionReader.Read([], Environment("raftcluster-1"))).Options.ClusterId,
+            Assert.IsType<OptionsResult.Valid>(OptionReader.Read([], Environment("raftcluster-1"))).Options.ClusterId,
             options.ClusterId
         );
     }
@@ -72,7 +72,7 @@ public sealed partial class ManifestTests
     [Fact]
     public void A_pod_that_scaling_adds_joins_by_the_service_for_clients()
     {
-        var options = Assert.IsType<OptionsRead.Sound>(OptionReader.Read([], Environment("raftcluster-3"))).Options;
+        var options = Assert.IsType<OptionsResult.Valid>(OptionReader.Read([], Environment("raftcluster-3"))).Options;
 
         var service = Assert.Single(
             _objects,
@@ -179,7 +179,7 @@ public sealed partial class ManifestTests
                 environment[variable] = value;
             }
 
-            var options = Assert.IsType<OptionsRead.Sound>(OptionReader.Read([], new Hashtable(environment))).Options;
+            var options = Assert.IsType<OptionsResult.Valid>(OptionReader.Read([], new Hashtable(environment))).Options;
             Assert.Equal((name, 3, name), (options.Node, options.Members.Length, options.Http.Host));
             Assert.Equal("0.0.0.0:8001", options.HttpEndPoint.ToString());
         }

@@ -94,7 +94,7 @@ public sealed partial class ServiceTests
 
     private static NodeOptions Read(string[] lines) =>
         Assert
-            .IsType<OptionsRead.Sound>(
+            .IsType<OptionsResult.Valid>(
                 OptionReader.Read(
                     [],
                     new Hashtable(

@@ -128,11 +128,11 @@ public sealed partial class ConfigurationPageTests
             .. _companions.GetValueOrDefault(name, []),
             .. value is null ? (string[])[] : [$"--{name}={value}"],
         ];
-        return OptionReader.Read(arguments, new Hashtable()) is OptionsRead.Sound read
+        return OptionReader.Read(arguments, new Hashtable()) is OptionsResult.Valid read
             ? read.Options with
             {
                 SpecifiedValues = [],
-                Specified = StatedOptions.All,
+                Specified = SpecifiedOptions.All,
                 Members = [],
                 SpecifiedMembers = null,
                 SpecifiedAddresses = [],

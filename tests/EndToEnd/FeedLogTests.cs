@@ -201,7 +201,7 @@ public sealed class FeedLogTests : ClusterTests
         }
 
         using var view = model.Read();
-        using var walk = view.Changes(new ChangePlace(1));
+        using var walk = view.Changes(new ChangePosition(1));
         var events = new List<string>();
         while (walk.NextTransaction())
         {

@@ -214,7 +214,7 @@ public sealed class ConfigurationTests : NodeTests
     {
         var source = new RaftClusterConfigurationSource($"config/{Guid.NewGuid():N}") { LocalCopyPath = "" };
 
-        Assert.Null(LocalReplica.Of(source, _errors.Enqueue)?.Read());
+        Assert.Null(LocalCopy.Of(source, _errors.Enqueue)?.Read());
         Assert.Empty(_errors);
     }
 

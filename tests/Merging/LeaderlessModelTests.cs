@@ -46,7 +46,7 @@ public sealed class LeaderlessModelTests
             var context = ReadContext
                 .Of(MergedRowExpiry.At(row.Merged ?? MergedRow.None, _clock.Now), _table.Forms)
                 .Write([]);
-            return ShownRow.Live(row, _clock.Now) is [var shown]
+            return RowView.Live(row, _clock.Now) is [var shown]
                 ? (Encoding.UTF8.GetString(new RowShape(_table).Apply(shown.Value).Span), context)
                 : (null, context);
         }
@@ -54,7 +54,7 @@ public sealed class LeaderlessModelTests
         public void Put(int place, string json, long ttlMs, string? context) =>
             Write(
                 place,
-                new WantedWrite
+                new RequestedWrite
                 {
                     Value = Encoding.UTF8.GetBytes(json),
                     TtlMs = ttlMs,
@@ -67,7 +67,7 @@ public sealed class LeaderlessModelTests
         public void Change(int place, string column, string element, bool adds) =>
             Step(place, adds ? StepKind.AddElement : StepKind.RemoveElement, column, element);
 
-        public void Delete(int place) => Write(place, new WantedWrite());
+        public void Delete(int place) => Write(place, new RequestedWrite());
 
         public void Tell(int from, int to)
         {
@@ -79,12 +79,12 @@ public sealed class LeaderlessModelTests
         public void Pass(long milliseconds) => _time.Now += TimeSpan.FromMilliseconds(milliseconds);
 
         private void Step(int place, StepKind kind, string column, string json) =>
-            Write(place, new WantedWrite { Steps = [new RowStep(kind, column, Encoding.UTF8.GetBytes(json))] });
+            Write(place, new RequestedWrite { Steps = [new RowStep(kind, column, Encoding.UTF8.GetBytes(json))] });
 
-        private void Write(int place, WantedWrite wanted)
+        private void Write(int place, RequestedWrite wanted)
         {
             var read = wanted.Context is { } context ? ReadContext.Read(context, []) : null;
-            var write = new VersionedWrite(_table, wanted with { MayBranch = true }, _clock, MaxItems: int.MaxValue)
+            var write = new VersionedWrite(_table, wanted with { MayUseBranches = true }, _clock, MaxItems: int.MaxValue)
             {
                 Read = read,
                 Replaced = read?.Seen,

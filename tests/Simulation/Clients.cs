@@ -55,7 +55,7 @@ internal sealed class Clients(SimulatedCluster cluster, World world)
         }
 
         var write = new RowWrite(value, world.Now) { Replaces = ValuesOf(read) };
-        var wanted = new WantedWrite { Context = read?.Context, MayBranch = true };
+        var wanted = new RequestedWrite { Context = read?.Context, MayUseBranches = true };
         if (value is not null)
         {
             wanted = wanted with { Value = Encoding.UTF8.GetBytes(value) };
@@ -82,7 +82,7 @@ internal sealed class Clients(SimulatedCluster cluster, World world)
 
     private static byte[] KeyOf(RowHistory row) => Encoding.UTF8.GetBytes(row.Key);
 
-    private static string ValueOf(ShownRow row) => Encoding.UTF8.GetString(row.Value.Span);
+    private static string ValueOf(RowView row) => Encoding.UTF8.GetString(row.Value.Span);
 
     private static string[] ValuesOf(RowOutcome? read) =>
         read is RowOutcome.Found found ? [.. found.Versions.Select(ValueOf)] : [];

@@ -29,7 +29,7 @@ internal sealed class NodeProcess : IReplicaNodes, IPlacementLog, ILogger
         Time = new ProcessTime(_world, host.Skew);
         HistoryId = cluster.Log.HistoryId;
         LostUpTo = host.RecoversAt is null ? 0 : long.MaxValue;
-        Gate = new ReplicaGate(ModelLog.Rules, Time) { Listens = address => Task.FromResult(Listens(address)) };
+        Gate = new ReplicaGate(ModelLog.Rules, Time) { IsListening = address => Task.FromResult(Listens(address)) };
         var options = new LeaderlessOptions(host.Name, host.Data)
         {
             Epoch = cluster.Log.Epoch,
@@ -40,7 +40,7 @@ internal sealed class NodeProcess : IReplicaNodes, IPlacementLog, ILogger
             // Without room it rewrites no files, which would take time and change no row.
             FreeBytes = static () => 0,
             Stop = (code, _) => EndByItself(code),
-            Machine = new CopyMachine
+            Environment = new ReplicaEnvironment
             {
                 Random = _world.Random,
                 Clock = Time,
@@ -68,7 +68,7 @@ internal sealed class NodeProcess : IReplicaNodes, IPlacementLog, ILogger
 
     public bool IsStopping { get; private set; }
 
-    public CopyHolders Current => Host.Holders;
+    public ReplicaNodes Current => Host.Holders;
 
     public ulong HistoryId { get; }
 

@@ -39,7 +39,7 @@ internal sealed class ReadQuorums(SimulatedCluster cluster, World world)
         }
     }
 
-    private IEnumerable<(string Node, ReadOnlyMemory<byte> Record)> Records(Layout layout, byte[] place)
+    private IEnumerable<(string Node, ReadOnlyMemory<byte> Record)> Records(PartitionLayout layout, byte[] place)
     {
         foreach (var disk in layout.Owners)
         {
@@ -70,7 +70,7 @@ internal sealed class ReadQuorums(SimulatedCluster cluster, World world)
             [
                 .. merged
                     .Versions.Where(version => !version.IsDelete)
-                    .Select(version => Encoding.UTF8.GetString(ShownRow.Of(version).Value.Span)),
+                    .Select(version => Encoding.UTF8.GetString(RowView.Of(version).Value.Span)),
             ];
             if (row.Judge(shown, world.Now + TimeSpan.FromTicks(1), mustBeFresh: true) is { } wrong)
             {

@@ -170,10 +170,10 @@ internal sealed class SimulatedCluster : IDisposable
         _folder.Dispose();
     }
 
-    private static IReadOnlyList<KeptRow> RowsOf(SimulatedNode node, long partition) =>
-        CopyPage.Read(node.Process!.Node.Local.Open(), PlaceRange.Of(partition)).Rows;
+    private static IReadOnlyList<StoredReplicaRow> RowsOf(SimulatedNode node, long partition) =>
+        ReplicaPage.Read(node.Process!.Node.Local.Open(), StorageKeyRange.Of(partition)).Rows;
 
-    private static string KeyOf(KeptRow row) =>
+    private static string KeyOf(StoredReplicaRow row) =>
         Encoding.UTF8.GetString(row.StorageKey.AsSpan(StorageKeys.PrefixLength));
 
     private void Beat()

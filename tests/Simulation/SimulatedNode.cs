@@ -29,7 +29,7 @@ internal sealed class SimulatedNode(string name, string data, TimeSpan skew)
     public int Applied { get; set; }
 
     /// <summary>The newest configuration that it knows as committed.</summary>
-    public CopyHolders Holders { get; private set; } = new(-1, [], -1);
+    public ReplicaNodes Holders { get; private set; } = new(-1, [], -1);
 
     /// <summary>Null while it is down.</summary>
     public NodeProcess? Process { get; set; }
@@ -56,7 +56,7 @@ internal sealed class SimulatedNode(string name, string data, TimeSpan skew)
         {
             var members = committed.Configuration.Members.ToLookup(member => member.IsVoter, member => member.Id);
             string[] voters = [.. members[true]];
-            Holders = new CopyHolders(committed.Index, [.. voters], Array.IndexOf(voters, name))
+            Holders = new ReplicaNodes(committed.Index, [.. voters], Array.IndexOf(voters, name))
             {
                 Learners = [.. members[false]],
             };
@@ -89,7 +89,7 @@ internal sealed class SimulatedNode(string name, string data, TimeSpan skew)
         Array.ForEach(Directory.GetFiles(data), File.Delete);
         Store = new DefinitionStore();
         Applied = 0;
-        Holders = new CopyHolders(-1, [], -1);
+        Holders = new ReplicaNodes(-1, [], -1);
     }
 
     public override string ToString() => name;

@@ -31,10 +31,10 @@ public sealed class ChangeIteratorTests : IDisposable
                 "6 t1 i2 @2: kv/c insert - > 63=35 - @6 c6 v1",
                 "7 t1 i2 @2: kv/a delete 61=33 - @4 c4 v1 > -; kv/c delete 63=35 - @6 c6 v1 > -",
             ],
-            Walk(store, new ChangePlace(0))
+            Walk(store, new ChangePosition(0))
         );
-        Assert.Equal(3, Walk(store, new ChangePlace(5)).Count);
-        Assert.Empty(Walk(store, new ChangePlace(8)));
+        Assert.Equal(3, Walk(store, new ChangePosition(5)).Count);
+        Assert.Empty(Walk(store, new ChangePosition(8)));
     }
 
     [Fact]
@@ -45,7 +45,7 @@ public sealed class ChangeIteratorTests : IDisposable
         store.Do(DeleteRange("", ""), Put("a"));
 
         var keys = new List<string>();
-        var place = new ChangePlace(11);
+        var place = new ChangePosition(11);
         for (var round = 0; round < 10; round++)
         {
             // A write in between: the next walk is in another view.
@@ -75,7 +75,7 @@ public sealed class ChangeIteratorTests : IDisposable
         using var store = RowStore.Open(Store);
         store.Do(Put("a"), Put("b"), DeleteRange("", ""), Put("c"));
         using var reader = store.Read();
-        using var walk = reader.Changes(new ChangePlace(3));
+        using var walk = reader.Changes(new ChangePosition(3));
         Assert.True(walk.NextTransaction());
         Assert.True(walk.NextTransaction());
         Assert.True(walk.NextChange());
@@ -90,7 +90,7 @@ public sealed class ChangeIteratorTests : IDisposable
         store.Do(Put("a"));
         using var reader = store.Read();
         store.Do(Put("a", "later"), Put("b"));
-        using var walk = reader.Changes(new ChangePlace(1));
+        using var walk = reader.Changes(new ChangePosition(1));
         Assert.True(walk.NextTransaction());
         Assert.True(walk.NextChange());
         Assert.Equal("v", Text(walk.ReadAfter()!.Value));
@@ -109,9 +109,9 @@ public sealed class ChangeIteratorTests : IDisposable
         MetaRecords.WriteFloor(floor, 2);
         StoreFiles.Rewrite(Store, MetaRecords.FloorKey, floor);
         using var again = RowStore.Open(Store);
-        Assert.Equal(2, Walk(again, new ChangePlace(2)).Count);
+        Assert.Equal(2, Walk(again, new ChangePosition(2)).Count);
         using var reader = again.Read();
-        Assert.Throws<InvariantException>(() => reader.Changes(new ChangePlace(1)));
+        Assert.Throws<InvariantException>(() => reader.Changes(new ChangePosition(1)));
     }
 
     [Fact]
@@ -153,8 +153,8 @@ public sealed class ChangeIteratorTests : IDisposable
                         }
                     }
 
-                    Assert.Equal(Walk(model, new ChangePlace(0)), Walk(store, new ChangePlace(0)));
-                    var half = new ChangePlace(model.Applied.Revision / 2);
+                    Assert.Equal(Walk(model, new ChangePosition(0)), Walk(store, new ChangePosition(0)));
+                    var half = new ChangePosition(model.Applied.Revision / 2);
                     Assert.Equal(Walk(model, half), Walk(store, half));
                     using var expected = model.Read();
                     using var actual = store.Read();
@@ -163,7 +163,7 @@ public sealed class ChangeIteratorTests : IDisposable
                 iter: 40
             );
 
-    private static List<string> Walk(IStateMachine store, ChangePlace from)
+    private static List<string> Walk(IStateMachine store, ChangePosition from)
     {
         using var reader = store.Read();
         using var walk = reader.Changes(from);

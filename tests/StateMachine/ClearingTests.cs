@@ -131,7 +131,7 @@ public sealed class ClearingTests : IDisposable
         using (var replay = HistoryReplay.Open(copy))
         {
             using var rows = store.Read();
-            using var walk = rows.Changes(new ChangePlace(since + 1));
+            using var walk = rows.Changes(new ChangePosition(since + 1));
             walk.ShowsRanges = true;
             while (walk.NextTransaction())
             {
@@ -300,10 +300,10 @@ public sealed class ClearingTests : IDisposable
             );
         }
 
-        using var walk = rows.Changes(new ChangePlace(Math.Max(1, rows.OldestRevision)));
+        using var walk = rows.Changes(new ChangePosition(Math.Max(1, rows.OldestRevision)));
         while (walk.NextTransaction())
         {
-            var place = default(ChangePlace);
+            var place = default(ChangePosition);
             var changes = new List<string>();
             while (walk.NextChange())
             {

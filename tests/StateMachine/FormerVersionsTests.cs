@@ -112,7 +112,7 @@ public sealed class FormerVersionsTests : IDisposable
     private static void Compare(RowStore store, List<Row?[]> states)
     {
         using var view = store.Read();
-        using var walk = view.Changes(new ChangePlace(Math.Max(1, view.OldestRevision)));
+        using var walk = view.Changes(new ChangePosition(Math.Max(1, view.OldestRevision)));
         while (walk.NextTransaction())
         {
             var revision = (int)walk.Revision;

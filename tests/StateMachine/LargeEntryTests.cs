@@ -173,7 +173,7 @@ public sealed class LargeEntryTests : IDisposable
             $"{rows.Position} {rows.SizeOf(Table)}",
             .. rows.Range(Table, KeyRange.All, rows.Position.Revision).Select(Describe),
         ];
-        using var walk = rows.Changes(new ChangePlace(1));
+        using var walk = rows.Changes(new ChangePosition(1));
         while (walk.NextTransaction())
         {
             while (walk.NextChange())

@@ -106,7 +106,7 @@ public sealed class LongKeyTests
             Assert.Equal(key != keys[1], rows.Get("kv", key, now) is not null);
         }
 
-        using var changes = rows.Changes(new ChangePlace(now));
+        using var changes = rows.Changes(new ChangePosition(now));
         Assert.True(changes.NextTransaction() && changes.NextChange());
         Assert.Equal(keys[1].Length, changes.Key.Length);
         Assert.Equal("2", Text(changes.ReadBefore()!.Value));

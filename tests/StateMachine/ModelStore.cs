@@ -231,7 +231,7 @@ internal sealed class ModelStore : IStateMachine
         var before = model.Find(command.Table, key);
         if (!when.Accepts(before?.Revision ?? 0))
         {
-            return new Outcome.Refused(Applied.Revision, before?.Revision ?? 0);
+            return new Outcome.Rejected(Applied.Revision, before?.Revision ?? 0);
         }
 
         if (command is Command.Put write)
@@ -387,18 +387,18 @@ internal sealed class ModelStore : IStateMachine
                     .ThenBy(table => table, StringComparer.Ordinal),
             ];
 
-        public IEnumerable<KeptOutcomeRecord> OutcomesStoredSince(long time) =>
+        public IEnumerable<StoredOutcomeRecord> OutcomesStoredSince(long time) =>
             store
                 ._kept.Where(kept => kept.Time >= time)
                 .OrderBy(kept => kept.Time)
                 .ThenBy(kept => kept.Key, StringComparer.Ordinal)
-                .Select(kept => new KeptOutcomeRecord(
+                .Select(kept => new StoredOutcomeRecord(
                     kept.Time,
                     Encoding.UTF8.GetBytes(kept.Key),
-                    new KeptOutcome(kept.Time, kept.Hash, kept.Outcome).ToRecord()
+                    new StoredOutcome(kept.Time, kept.Hash, kept.Outcome).ToRecord()
                 ));
 
-        public IChangeIterator Changes(ChangePlace from) =>
+        public IChangeIterator Changes(ChangePosition from) =>
             new ModelWalk(
                 [
                     .. store._changes.Where(changes =>

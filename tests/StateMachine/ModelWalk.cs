@@ -15,7 +15,7 @@ internal sealed class ModelWalk(ModelChanges[] all, int offset) : IChangeIterato
     private int _at = -1;
     private int _change = offset - 1;
 
-    public ChangePlace Position => new(Revision, _change + 1);
+    public ChangePosition Position => new(Revision, _change + 1);
 
     public long Revision => Here.Revision;
 

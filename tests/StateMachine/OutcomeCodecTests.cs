@@ -12,7 +12,7 @@ public sealed class OutcomeCodecTests
             new Outcome.Written(1, 2),
             new Outcome.Deleted(3, 4),
             new Outcome.Absent(5),
-            new Outcome.Refused(6, 7),
+            new Outcome.Rejected(6, 7),
             new Outcome.Failed(8, FailureKind.TableChanged, -1, "users"),
             new Outcome.Failed(8, FailureKind.OutOfRange, 1023, "", InElse: true),
             new Outcome.Fenced(9, "löck", 0),

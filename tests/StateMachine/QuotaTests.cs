@@ -253,13 +253,13 @@ public sealed class QuotaTests : IDisposable
 
         if (counted is { } revision)
         {
-            Span<byte> marker = stackalloc byte[MetaRecords.SizesLength];
-            MetaRecords.WriteSizes(marker, revision);
-            database.Put(batch, Family.Meta, MetaRecords.SizesKey, marker);
+            Span<byte> marker = stackalloc byte[MetaRecords.SizesRevisionLength];
+            MetaRecords.WriteSizesRevision(marker, revision);
+            database.Put(batch, Family.Meta, MetaRecords.SizesRevisionKey, marker);
         }
         else
         {
-            database.Delete(batch, Family.Meta, MetaRecords.SizesKey);
+            database.Delete(batch, Family.Meta, MetaRecords.SizesRevisionKey);
         }
 
         database.Write(batch);

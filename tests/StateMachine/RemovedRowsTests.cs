@@ -82,7 +82,7 @@ public sealed class RemovedRowsTests : IDisposable
         }
 
         using var rows = _store.Read();
-        using var walk = rows.Changes(new ChangePlace(1));
+        using var walk = rows.Changes(new ChangePosition(1));
         walk.Narrow(table is null ? null : Bytes(table), KeyRange.Prefix(Bytes(prefix)));
         var deletes = 0;
         while (walk.NextTransaction())

@@ -76,7 +76,7 @@ public sealed class RowStoreCompactionTests : IDisposable
         Assert.Equal(2, view.OldestRevision);
         Assert.Equal("2", Text(view.Get(Table, Bytes("a"), 2)!.Value));
         Assert.Throws<InvariantException>(() => view.Get(Table, Bytes("a"), 1));
-        Assert.Throws<InvariantException>(() => view.Changes(new ChangePlace(1)));
+        Assert.Throws<InvariantException>(() => view.Changes(new ChangePosition(1)));
     }
 
     [Fact]
@@ -192,7 +192,7 @@ public sealed class RowStoreCompactionTests : IDisposable
         var row = view.Get(Table, Bytes("a"), 1001)!;
         Assert.Equal(("4", 1, 1001, 3), (Text(row.Value), row.Created, row.Revision, row.Version));
         Assert.Equal("3", Text(view.Get(Table, Bytes("b"), 1001)!.Value));
-        using var walk = view.Changes(new ChangePlace(1001));
+        using var walk = view.Changes(new ChangePosition(1001));
         Assert.True(walk.NextTransaction());
         Assert.Equal((1001, 1), (walk.Revision, walk.Count));
         Assert.False(walk.NextTransaction());
@@ -256,7 +256,7 @@ public sealed class RowStoreCompactionTests : IDisposable
             }
         }
 
-        using var walk = view.Changes(new ChangePlace(Math.Max(1, view.OldestRevision)));
+        using var walk = view.Changes(new ChangePosition(Math.Max(1, view.OldestRevision)));
         while (walk.NextTransaction())
         {
             while (walk.NextChange())

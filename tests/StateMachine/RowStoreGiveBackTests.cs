@@ -64,7 +64,7 @@ public sealed class RowStoreGiveBackTests : IDisposable
 
         Assert.False(_store.ReclaimSpace(() => long.MaxValue, all: true, Cancellation));
         Assert.Equal(50, reader.Count("kv", KeyRange.All, reader.Position.Revision));
-        using (var changes = reader.Changes(new ChangePlace(1, 0)))
+        using (var changes = reader.Changes(new ChangePosition(1, 0)))
         {
             Assert.True(changes.NextTransaction());
             Assert.Equal(1, changes.Revision);

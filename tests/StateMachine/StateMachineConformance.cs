@@ -65,7 +65,7 @@ public abstract class StateMachineConformance : IDisposable
         Assert.Equal(
             [
                 new Outcome.Written(1, 1),
-                new Outcome.Refused(1, 1),
+                new Outcome.Rejected(1, 1),
                 new Outcome.Written(2, 2),
                 new Outcome.Deleted(3, 1),
                 new Outcome.Absent(3),
@@ -110,7 +110,7 @@ public abstract class StateMachineConformance : IDisposable
     {
         var when = new Precondition(kind, [.. revisions]);
         Store.Do(Put("other"), held == 0 ? Put("another") : Put("a"));
-        Outcome refused = new Outcome.Refused(2, held);
+        Outcome refused = new Outcome.Rejected(2, held);
         Assert.Equal(
             accepted ? new Outcome.Written(3, held == 0 ? 1 : 2) : refused,
             Assert.Single(Store.Do(Put("a", "x", when)))

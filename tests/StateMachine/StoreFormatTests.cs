@@ -124,7 +124,7 @@ public sealed class StoreFormatTests : IDisposable
             database.Delete(batch, Family.Meta, [.. MetaRecords.SizePrefix, .. Bytes(table)]);
         }
 
-        database.Delete(batch, Family.Meta, MetaRecords.SizesKey);
+        database.Delete(batch, Family.Meta, MetaRecords.SizesRevisionKey);
         database.Write(batch);
         database.Flush();
         database.Leave();

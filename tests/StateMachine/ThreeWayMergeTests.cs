@@ -51,7 +51,7 @@ public sealed class ThreeWayMergeTests
             RowOf(value)
         );
 
-        Assert.Equal((plain, wins), (Show(merge.Into(RowOf(stored), false)), Show(merge.Into(RowOf(stored), true))));
+        Assert.Equal((plain, wins), (Show(merge.MergeInto(RowOf(stored), false)), Show(merge.MergeInto(RowOf(stored), true))));
     }
 
     [Theory]
@@ -63,7 +63,7 @@ public sealed class ThreeWayMergeTests
         Assert.Equal(
             result,
             Show(
-                new ThreeWayMerge(default(ImmutableArray<TableColumn>), Bytes(seen), Bytes(value)).Into(
+                new ThreeWayMerge(default(ImmutableArray<TableColumn>), Bytes(seen), Bytes(value)).MergeInto(
                     Bytes(stored),
                     false
                 )

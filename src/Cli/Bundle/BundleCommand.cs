@@ -57,9 +57,9 @@ internal static class BundleCommand
                 globals,
                 async (context, client) =>
                 {
-                    var (patients, examination) = await DoctorCommand.ExamineAsync(context, client);
+                    var (nodes, examination) = await DoctorCommand.ExamineAsync(context, client);
                     var bundle = new Dictionary<string, string>(StringComparer.Ordinal);
-                    await GatherAsync(bundle, client, patients, context.Parsed.GetValue(lines), context.Cancellation);
+                    await GatherAsync(bundle, client, nodes, context.Parsed.GetValue(lines), context.Cancellation);
                     bundle["doctor.json"] = Text(DoctorCommand.ToLine(examination), CliJson.Readable.DoctorLine);
                     bundle["raftctl.txt"] = $"raftctl {Version}\n{Environment.Version}\n{Environment.OSVersion}\n";
                     var file =
@@ -70,7 +70,7 @@ internal static class BundleCommand
                         );
                     await WriteAsync(file, bundle, terminal.Time.GetUtcNow(), context.Cancellation);
                     await ShowAsync(context, file, bundle);
-                    return patients.All(patient => patient.View.Status is null)
+                    return nodes.All(node => node.View.Status is null)
                         ? context.Fail(
                             ExitCodes.Unavailable,
                             "unreachable",
@@ -89,23 +89,23 @@ internal static class BundleCommand
     private static async Task GatherAsync(
         Dictionary<string, string> bundle,
         RaftClusterClient client,
-        IReadOnlyList<Patient> patients,
+        IReadOnlyList<ExaminedNode> nodes,
         int lines,
         CancellationToken cancellation
     )
     {
-        foreach (var patient in patients)
+        foreach (var node in nodes)
         {
-            var folder = patient.Name.Replace('/', '_').Replace(':', '_');
-            if (patient.View.Status is not { } status)
+            var folder = node.Name.Replace('/', '_').Replace(':', '_');
+            if (node.View.Status is not { } status)
             {
                 bundle[$"{folder}/unreachable.txt"] =
-                    $"{patient.View.Url.GetLeftPart(UriPartial.Authority)}: {patient.View.Failure}\n";
+                    $"{node.View.Url.GetLeftPart(UriPartial.Authority)}: {node.View.Failure}\n";
                 continue;
             }
 
             bundle[$"{folder}/status.json"] = Text(status, CliJson.Readable.ClusterStatus);
-            if (patient.Report is { } report)
+            if (node.Report is { } report)
             {
                 // The node has redacted these already. Redact again, because a node of another version may recognize
                 // fewer secrets.
@@ -122,12 +122,12 @@ internal static class BundleCommand
                 bundle,
                 $"{folder}/log.txt",
                 async () =>
-                    Redaction.Of(await client.GetNodeLogAsync(patient.View.Url, lines, _timeLimit, cancellation))
+                    Redaction.Of(await client.GetNodeLogAsync(node.View.Url, lines, _timeLimit, cancellation))
             );
             await AddFileAsync(
                 bundle,
                 $"{folder}/readyz.txt",
-                async () => (await client.GetHealthAsync(patient.View.Url, _timeLimit, cancellation)).Report
+                async () => (await client.GetHealthAsync(node.View.Url, _timeLimit, cancellation)).Report
             );
         }
     }

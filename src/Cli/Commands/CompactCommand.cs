@@ -106,9 +106,9 @@ internal static class CompactCommand
             );
         }
 
-        var kept = revision ?? Math.Max(1, (await client.GetStatusAsync(cancellation)).Revision);
+        var oldestRevision = revision ?? Math.Max(1, (await client.GetStatusAsync(cancellation)).Revision);
         return await (
-            isForced ? client.ForceCompactAsync(kept, cancellation) : client.CompactAsync(kept, cancellation)
+            isForced ? client.ForceCompactAsync(oldestRevision, cancellation) : client.CompactAsync(oldestRevision, cancellation)
         );
     }
 }

@@ -49,11 +49,11 @@ internal static class GetCommand
 
         if (row is null)
         {
-            var other = await OtherForm.FindAsync(
+            var hint = await UnicodeKeyHint.FindAsync(
                 key,
                 async form => (await client.GetAsync(form, options, context.Cancellation)).Row is not null
             );
-            return context.Fail(ExitCodes.NotFound, "not-found", $"there is no row '{key}'", other);
+            return context.Fail(ExitCodes.NotFound, "not-found", $"there is no row '{key}'", hint);
         }
 
         await terminal.OutBytes.WriteAsync(row.Value, context.Cancellation);

@@ -26,7 +26,7 @@ internal static class ListCommand
                         : Listing.ShowAsync(
                             context,
                             query,
-                            asked => client.ListAsync(asked, options, context.Cancellation),
+                            pageQuery => client.ListAsync(pageQuery, options, context.Cancellation),
                             asJson: false
                         );
                 }

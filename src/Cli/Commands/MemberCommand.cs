@@ -219,12 +219,12 @@ internal static class MemberCommand
                 {
                     var parsed = context.Parsed;
                     var cancellation = context.Cancellation;
-                    var gone = parsed.GetRequiredValue(old);
+                    var oldMember = parsed.GetRequiredValue(old);
                     var replacement = parsed.GetRequiredValue(id);
                     if (
                         ValidateReplacement(
                             (await client.Members.ListAsync(cancellation)).Members,
-                            gone,
+                            oldMember,
                             replacement
                         ) is
                         { } why
@@ -238,7 +238,7 @@ internal static class MemberCommand
                         cancellation
                     );
                     await AwaitVoteAsync(context, client, replacement, parsed.GetValue(within));
-                    return await new MemberRemoval(context, client, gone).RunAsync();
+                    return await new MemberRemoval(context, client, oldMember).RunAsync();
                 }
             )
         );
@@ -250,18 +250,18 @@ internal static class MemberCommand
     /// the original number of voters. But if the removal would reduce fault tolerance, the two were ordinary members
     /// all along.
     /// </summary>
-    private static string? ValidateReplacement(IReadOnlyList<ListedMember> members, string gone, string replacement)
+    private static string? ValidateReplacement(IReadOnlyList<ListedMember> members, string oldMember, string replacement)
     {
         var voters = members.Count(member => member.Role == "voter");
-        if (members.All(member => member.Id != gone))
+        if (members.All(member => member.Id != oldMember))
         {
-            return $"There is no member {gone}.";
+            return $"There is no member {oldMember}.";
         }
 
-        if (gone == replacement)
+        if (oldMember == replacement)
         {
-            return $"{gone} can't replace itself: give the new node another name. Where only its disk was lost, 'raftctl member remove {gone}' "
-                + $"and 'raftctl member add {gone}' make room for it; then start it with an empty folder and --join.";
+            return $"{oldMember} can't replace itself: give the new node another name. Where only its disk was lost, 'raftctl member remove {oldMember}' "
+                + $"and 'raftctl member add {oldMember}' make room for it; then start it with an empty folder and --join.";
         }
 
         // n voters tolerate (n - 1) / 2 failures. Check whether one voter fewer would tolerate less.
@@ -270,7 +270,7 @@ internal static class MemberCommand
             && (voters - 2) / 2 < (voters - 1) / 2
         )
         {
-            return $"{replacement} is a member with a vote already, and can't be a replacement: name a new node. 'raftctl member remove {gone}' only removes {gone}.";
+            return $"{replacement} is a member with a vote already, and can't be a replacement: name a new node. 'raftctl member remove {oldMember}' only removes {oldMember}.";
         }
 
         return null;
@@ -388,7 +388,7 @@ internal static class MemberCommand
             string[] promotion = isShort ? [] : [isLearner ? Markup.Escape(member.Promote ?? "-") : ""];
             string[] match = isShort ? [] : [Numbers.Format(member.MatchIndex)];
             string[] peer = hasPeer ? [Markup.Escape(member.Peer ?? "-")] : [];
-            string[] place = isPlaced ? [Markup.Escape(member.Zone ?? "-"), Numbers.Format(member.Weight)] : [];
+            string[] placement = isPlaced ? [Markup.Escape(member.Zone ?? "-"), Numbers.Format(member.Weight)] : [];
             _ = table.AddRow([
                 Markup.Escape(member.Id),
                 isLearner ? "[yellow]learner[/]" : Markup.Escape(member.Role ?? "-"),
@@ -398,7 +398,7 @@ internal static class MemberCommand
                 member.LastContactMs is { } ms ? Durations.Short(TimeSpan.FromMilliseconds(ms)) : "never",
                 Markup.Escape(member.Url?.GetLeftPart(UriPartial.Authority) ?? "-"),
                 .. peer,
-                .. place,
+                .. placement,
             ]);
         }
 
@@ -423,7 +423,7 @@ internal static class MemberCommand
         };
         option.Validators.Add(result =>
         {
-            if (result.GetValueOrDefault<string>() is { } way && !_promotionModes.Contains(way))
+            if (result.GetValueOrDefault<string>() is { } mode && !_promotionModes.Contains(mode))
             {
                 result.AddError("--promote is auto, manual or never.");
             }

@@ -5,12 +5,12 @@ namespace RaftCluster.Cli;
 /// <summary>Reports a failed precondition.</summary>
 internal static class Rejection
 {
-    internal static int Report(CommandContext context, string key, Precondition wanted, long? current) =>
+    internal static int Report(CommandContext context, string key, Precondition required, long? current) =>
         context.Fail(
             ExitCodes.PreconditionFailed,
             "precondition-failed",
             current is { } revision
-                ? $"'{key}' was last changed at revision {revision}, and {wanted} was required: nothing changed"
-                : $"there is no row '{key}', and {wanted} was required: nothing changed"
+                ? $"'{key}' was last changed at revision {revision}, and {required} was required: nothing changed"
+                : $"there is no row '{key}', and {required} was required: nothing changed"
         );
 }

@@ -137,8 +137,8 @@ internal static class StatusCommand
             var canvas = context.Terminal.Canvas;
             var table = canvas.Fitting(
                 TableOf(report),
-                ShortOf(report, withAddress: true),
-                ShortOf(report, withAddress: false)
+                NarrowTableOf(report, withAddress: true),
+                NarrowTableOf(report, withAddress: false)
             );
             canvas.Write(table);
             if (table.Columns.Count == NarrowestColumnCount)
@@ -164,7 +164,7 @@ internal static class StatusCommand
 
             if (context.Parsed.GetValue(disk))
             {
-                canvas.Write(canvas.Fitting(DisksOf(report), DisksDownwards(report)));
+                canvas.Write(canvas.Fitting(DisksOf(report), TransposedDisksOf(report)));
             }
 
             foreach (var view in report.Views.Where(view => view.Status is null))
@@ -264,7 +264,7 @@ internal static class StatusCommand
     /// <summary>
     /// The most important columns, for a terminal 80 characters wide. --json and 'raftctl doctor' show the rest.
     /// </summary>
-    private static Table ShortOf(StatusReport report, bool withAddress)
+    private static Table NarrowTableOf(StatusReport report, bool withAddress)
     {
         var table = new Table()
             .Border(TableBorder.Rounded)
@@ -336,7 +336,7 @@ internal static class StatusCommand
     }
 
     /// <summary>The disk table transposed, with a column for each node, which fits a narrow terminal.</summary>
-    private static Table DisksDownwards(StatusReport report)
+    private static Table TransposedDisksOf(StatusReport report)
     {
         var nodes = SizesOf(report).ToList();
         var table = new Table()

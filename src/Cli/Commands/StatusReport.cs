@@ -23,14 +23,14 @@ internal sealed record NodeView(string? Id, Uri Url, ClusterStatus? Status, stri
     /// </summary>
     internal static IEnumerable<NodeView> MarkForeignNodes(IReadOnlyCollection<NodeView> views)
     {
-        var own = views
+        var majorityClusterId = views
             .Select(view => view.Status)
             .OfType<ClusterStatus>()
             .GroupBy(status => status.Id)
             .MaxBy(cluster => (cluster.Count(), cluster.Max(status => status.Members.Count)))
             ?.Key;
         return views.Select(view =>
-            view.Status is null || view.Status.Id == own
+            view.Status is null || view.Status.Id == majorityClusterId
                 ? view
                 : view with
                 {

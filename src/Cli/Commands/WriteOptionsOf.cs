@@ -67,9 +67,9 @@ internal sealed class WriteOptionsOf
                 result.AddError("--if-match and --if-none-match exclude each other.");
             }
 
-            if (result.Given(_key) is { } key && ValidateKey(key) is { } fault)
+            if (result.Given(_key) is { } key && ValidateKey(key) is { } error)
             {
-                result.AddError($"--idempotency-key: {fault}");
+                result.AddError($"--idempotency-key: {error}");
             }
         });
     }

@@ -63,7 +63,7 @@ internal static class WriteReport
                     string.Create(
                         CultureInfo.InvariantCulture,
                         $"{line.Result}, revision {done.Revision}, version "
-                            + $"{done.Version}{On(done.Copies)}{Beside(done.Conflicts)}"
+                            + $"{done.Version}{ReplicasSuffix(done.Copies)}{ConflictsSuffix(done.Conflicts)}"
                     ),
                     result.Replayed
                 );
@@ -137,7 +137,7 @@ internal static class WriteReport
                     context,
                     string.Create(
                         CultureInfo.InvariantCulture,
-                        $"deleted {deleted.Count} {(deleted.Count == 1 ? "row" : "rows")}, revision {deleted.Revision}{On(deleted.Copies)}"
+                        $"deleted {deleted.Count} {(deleted.Count == 1 ? "row" : "rows")}, revision {deleted.Revision}{ReplicasSuffix(deleted.Copies)}"
                     ),
                     result.Replayed
                 );
@@ -148,7 +148,7 @@ internal static class WriteReport
         }
     }
 
-    private static string Beside(int others) =>
+    private static string ConflictsSuffix(int others) =>
         others == 0
             ? ""
             : string.Create(
@@ -156,7 +156,7 @@ internal static class WriteReport
                 $"; the row has {others + 1} versions now, which 'raftctl conflict list' shows"
             );
 
-    private static string On(CopyCount? copies) =>
+    private static string ReplicasSuffix(CopyCount? copies) =>
         copies is { } count
             ? string.Create(CultureInfo.InvariantCulture, $", on {count.Having} of {count.Total} disks")
             : "";

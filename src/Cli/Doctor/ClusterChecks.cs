@@ -6,59 +6,59 @@ namespace RaftCluster.Cli;
 /// <summary>The doctor's checks of the cluster as a whole.</summary>
 internal static class ClusterChecks
 {
-    internal static IEnumerable<Finding> Of(IReadOnlyList<Patient> patients) =>
+    internal static IEnumerable<Finding> Of(IReadOnlyList<ExaminedNode> nodes) =>
         [
-            .. Quorum(patients),
-            .. Leader(patients),
-            .. TwoHistories(patients) is { } two ? [two] : Replicas(patients),
-            .. Clocks(patients),
-            .. Versions(patients),
-            .. Settings(patients),
+            .. Quorum(nodes),
+            .. Leader(nodes),
+            .. TwoHistories(nodes) is { } two ? [two] : Replicas(nodes),
+            .. Clocks(nodes),
+            .. Versions(nodes),
+            .. Settings(nodes),
         ];
 
-    private static IEnumerable<Finding> Quorum(IReadOnlyList<Patient> patients)
+    private static IEnumerable<Finding> Quorum(IReadOnlyList<ExaminedNode> nodes)
     {
         const string check = "quorum";
-        foreach (var patient in patients.Where(patient => patient.View.IsForeign))
+        foreach (var node in nodes.Where(node => node.View.IsForeign))
         {
             yield return new Finding(
                 Severity.Critical,
                 "cluster",
-                patient.Name,
-                $"{patient.View.Url.GetLeftPart(UriPartial.Authority)} responds, but {patient.View.Failure}",
+                node.Name,
+                $"{node.View.Url.GetLeftPart(UriPartial.Authority)} responds, but {node.View.Failure}",
                 "It was started with an empty folder and no other node's address, or its address leads elsewhere. Stop it, check that its disk is there, "
                     + "and start it on its data; or with an empty folder and --join."
             );
         }
 
-        foreach (var patient in patients.Where(patient => patient.View.Denied is not null))
+        foreach (var node in nodes.Where(node => node.View.Denied is not null))
         {
             yield return new Finding(
                 Severity.Warning,
                 "token",
-                patient.Name,
-                $"{patient.View.Url.GetLeftPart(UriPartial.Authority)} rejects the status request: {patient.View.Failure}",
+                node.Name,
+                $"{node.View.Url.GetLeftPart(UriPartial.Authority)} rejects the status request: {node.View.Failure}",
                 "--token-file, RAFT_TOKEN_FILE and RAFT_TOKEN name a token; the node may not know a new token yet."
             );
         }
 
         foreach (
-            var patient in patients.Where(patient => patient.View is { Status: null, IsForeign: false, Denied: null })
+            var node in nodes.Where(node => node.View is { Status: null, IsForeign: false, Denied: null })
         )
         {
             yield return new Finding(
                 Severity.Warning,
                 "reachable",
-                patient.Name,
-                $"no response from {patient.View.Url.GetLeftPart(UriPartial.Authority)}: {patient.View.Failure}",
-                patient.View.Mismatch
+                node.Name,
+                $"no response from {node.View.Url.GetLeftPart(UriPartial.Authority)}: {node.View.Failure}",
+                node.View.Mismatch
                     ?? "Check whether its process runs and what its log says; start it again on its data, and it "
                         + "catches up."
             );
         }
 
-        var voters = patients
-            .SelectMany(patient => patient.View.Status?.Members ?? [])
+        var voters = nodes
+            .SelectMany(node => node.View.Status?.Members ?? [])
             .Where(member => member.Role is "voter")
             .Select(member => member.Id)
             .Distinct()
@@ -70,22 +70,22 @@ internal static class ClusterChecks
                 check,
                 null,
                 "no node could be queried",
-                patients.Select(patient => patient.View.Mismatch).FirstOrDefault(advice => advice is not null)
+                nodes.Select(node => node.View.Mismatch).FirstOrDefault(advice => advice is not null)
                     ?? "Name the nodes with --endpoints or RAFT_ENDPOINTS, or start them."
             );
             yield break;
         }
 
         // A voter without any entry beside others with entries has lost its disk, and gives no vote.
-        var hasBegun = patients.Any(patient => patient.View.Status?.LastIndex > 0);
-        var up = patients
-            .Where(patient => patient.View.Status is { Rebuilding: null } own && (own.LastIndex > 0 || !hasBegun))
-            .Select(patient => patient.Name)
+        var hasBegun = nodes.Any(node => node.View.Status?.LastIndex > 0);
+        var up = nodes
+            .Where(node => node.View.Status is { Rebuilding: null } ownStatus && (ownStatus.LastIndex > 0 || !hasBegun))
+            .Select(node => node.Name)
             .Intersect(voters)
             .Count();
         var quorum = (voters.Count / 2) + 1;
         var message = $"{up} of {voters.Count} voters work, {quorum} are needed";
-        var empty = patients.Count(patient => hasBegun && patient.View.Status?.LastIndex == 0);
+        var empty = nodes.Count(node => hasBegun && node.View.Status?.LastIndex == 0);
         yield return (up - quorum, voters.Count) switch
         {
             (< 0, _) when voters.Count - empty < quorum => new Finding(
@@ -125,15 +125,15 @@ internal static class ClusterChecks
         };
     }
 
-    private static IEnumerable<Finding> Leader(IReadOnlyList<Patient> patients)
+    private static IEnumerable<Finding> Leader(IReadOnlyList<ExaminedNode> nodes)
     {
         const string check = "leader";
-        if (patients.All(patient => patient.View.Status is null))
+        if (nodes.All(node => node.View.Status is null))
         {
             yield break;
         }
 
-        var leader = StatusReport.LeaderOf(patients.Select(patient => patient.View.Status));
+        var leader = StatusReport.LeaderOf(nodes.Select(node => node.View.Status));
         if (leader is null)
         {
             yield return new Finding(
@@ -149,8 +149,8 @@ internal static class ClusterChecks
 
         yield return new Finding(Severity.Good, check, null, $"{leader.Node} leads in term {leader.Term}");
         foreach (
-            var other in patients.Where(patient =>
-                patient.View.Status is { } status && status.Leader?.Id != leader.Node
+            var other in nodes.Where(node =>
+                node.View.Status is { } status && status.Leader?.Id != leader.Node
             )
         )
         {
@@ -168,16 +168,16 @@ internal static class ClusterChecks
     /// Detects nodes with an older history. This finding replaces the replica comparison, whose advice would destroy
     /// that history.
     /// </summary>
-    private static Finding? TwoHistories(IReadOnlyList<Patient> patients)
+    private static Finding? TwoHistories(IReadOnlyList<ExaminedNode> nodes)
     {
-        var began = patients.Max(patient => patient.Report?.FirstWriteAt);
-        var older = patients.Where(patient => EarliestWrite(patient) < began).ToList();
-        if (older is [] && patients.Any(LeadsWithoutWrites))
+        var began = nodes.Max(node => node.Report?.FirstWriteAt);
+        var older = nodes.Where(node => EarliestWrite(node) < began).ToList();
+        if (older is [] && nodes.Any(LeadsWithoutWrites))
         {
-            older = [.. patients.Where(one => EarliestWrite(one) is not null && one.View.Status!.Leader is null)];
+            older = [.. nodes.Where(one => EarliestWrite(one) is not null && one.View.Status!.Leader is null)];
         }
 
-        var names = string.Join(", ", older.Select(patient => patient.Name));
+        var names = string.Join(", ", older.Select(node => node.Name));
         return older is []
             ? null
             : new Finding(
@@ -190,31 +190,31 @@ internal static class ClusterChecks
             );
 
         // A node that was upgraded does not know the first write.
-        static DateTimeOffset? EarliestWrite(Patient patient) =>
-            patient.Report?.FirstWriteAt ?? patient.Report?.LastWriteAt;
+        static DateTimeOffset? EarliestWrite(ExaminedNode node) =>
+            node.Report?.FirstWriteAt ?? node.Report?.LastWriteAt;
 
         // A leader that has applied its whole log would know the write.
-        static bool LeadsWithoutWrites(Patient patient) =>
-            patient is { View.Status: { Role: "leader", Revision: 0 } own, Report: not null }
-            && own.AppliedIndex == own.LastIndex
-            && EarliestWrite(patient) is null;
+        static bool LeadsWithoutWrites(ExaminedNode node) =>
+            node is { View.Status: { Role: "leader", Revision: 0 } ownStatus, Report: not null }
+            && ownStatus.AppliedIndex == ownStatus.LastIndex
+            && EarliestWrite(node) is null;
     }
 
-    private static IEnumerable<Finding> Replicas(IReadOnlyList<Patient> patients)
+    private static IEnumerable<Finding> Replicas(IReadOnlyList<ExaminedNode> nodes)
     {
         const string check = "replicas";
-        var same = patients
-            .Where(patient => patient.View.Status?.StateHash is not null)
-            .GroupBy(patient => patient.View.Status!.Revision)
+        var same = nodes
+            .Where(node => node.View.Status?.StateHash is not null)
+            .GroupBy(node => node.View.Status!.Revision)
             .ToList();
-        var differ = same.Find(group => group.Select(patient => patient.View.Status!.StateHash).Distinct().Count() > 1);
+        var differ = same.Find(group => group.Select(node => node.View.Status!.StateHash).Distinct().Count() > 1);
         if (differ is not null)
         {
             yield return new Finding(
                 Severity.Critical,
                 check,
                 null,
-                $"at revision {differ.Key} the state hashes differ: {string.Join(", ", differ.Select(patient => $"{patient.Name} {patient.View.Status!.StateHash}"))}",
+                $"at revision {differ.Key} the state hashes differ: {string.Join(", ", differ.Select(node => $"{node.Name} {node.View.Status!.StateHash}"))}",
                 "Stop writing, keep all data folders, and rebuild the node that differs from the others with --rebuild."
             );
         }
@@ -232,20 +232,20 @@ internal static class ClusterChecks
         }
     }
 
-    private static IEnumerable<Finding> Clocks(IReadOnlyList<Patient> patients)
+    private static IEnumerable<Finding> Clocks(IReadOnlyList<ExaminedNode> nodes)
     {
         const string check = "clock";
-        var reporting = patients.Where(patient => patient.Report is not null).ToList();
+        var reporting = nodes.Where(node => node.Report is not null).ToList();
         if (reporting.Count == 0)
         {
             yield break;
         }
 
-        var slowest = reporting.MinBy(patient => patient.ClockOffsetMs)!;
-        var fastest = reporting.MaxBy(patient => patient.ClockOffsetMs)!;
+        var slowest = reporting.MinBy(node => node.ClockOffsetMs)!;
+        var fastest = reporting.MaxBy(node => node.ClockOffsetMs)!;
         var apart = fastest.ClockOffsetMs - slowest.ClockOffsetMs;
         var uncertainty = fastest.UncertaintyMs + slowest.UncertaintyMs;
-        var limit = reporting.Min(patient => patient.Report!.MaxClockSkewMs);
+        var limit = reporting.Min(node => node.Report!.MaxClockSkewMs);
         var message =
             reporting.Count == 1
                 ? $"{Ms(Math.Abs(reporting[0].ClockOffsetMs))} apart from this machine's, give or take {Ms(reporting[0].UncertaintyMs)}"
@@ -278,12 +278,12 @@ internal static class ClusterChecks
         }
     }
 
-    private static IEnumerable<Finding> Versions(IReadOnlyList<Patient> patients)
+    private static IEnumerable<Finding> Versions(IReadOnlyList<ExaminedNode> nodes)
     {
         const string check = "version";
-        var versions = patients
-            .Where(patient => patient.Report is not null)
-            .GroupBy(patient => $"{patient.Report!.Version}, protocol {patient.Report.Protocol}")
+        var versions = nodes
+            .Where(node => node.Report is not null)
+            .GroupBy(node => $"{node.Report!.Version}, protocol {node.Report.Protocol}")
             .OrderBy(group => group.Key, StringComparer.Ordinal)
             .ToList();
         if (versions.Count > 1)
@@ -294,7 +294,7 @@ internal static class ClusterChecks
                 null,
                 string.Join(
                     "; ",
-                    versions.Select(group => $"{string.Join(", ", group.Select(patient => patient.Name))}: {group.Key}")
+                    versions.Select(group => $"{string.Join(", ", group.Select(node => node.Name))}: {group.Key}")
                 ),
                 "This is normal during a rolling upgrade; otherwise upgrade the older nodes."
             );
@@ -308,7 +308,7 @@ internal static class ClusterChecks
     /// <summary>
     /// Checks the settings that must be equal on all nodes, because otherwise behaviour changes with the leader.
     /// </summary>
-    private static IEnumerable<Finding> Settings(IReadOnlyList<Patient> patients)
+    private static IEnumerable<Finding> Settings(IReadOnlyList<ExaminedNode> nodes)
     {
         (string Name, Func<NodeReport, string> Of)[] settings =
         [
@@ -319,9 +319,9 @@ internal static class ClusterChecks
         ];
         foreach (var (name, of) in settings)
         {
-            var values = patients
-                .Where(patient => patient.Report is not null)
-                .GroupBy(patient => of(patient.Report!))
+            var values = nodes
+                .Where(node => node.Report is not null)
+                .GroupBy(node => of(node.Report!))
                 .ToList();
             if (values.Count > 1)
             {
@@ -329,7 +329,7 @@ internal static class ClusterChecks
                     Severity.Warning,
                     "settings",
                     null,
-                    $"{name} differs: {string.Join("; ", values.Select(group => $"{group.Key} at {string.Join(", ", group.Select(patient => patient.Name))}"))}",
+                    $"{name} differs: {string.Join("; ", values.Select(group => $"{group.Key} at {string.Join(", ", group.Select(node => node.Name))}"))}",
                     "Start all nodes with the same value: only the leader's counts."
                 );
             }

@@ -27,7 +27,7 @@ internal static class DoctorCommand
                 globals,
                 async (context, client) =>
                 {
-                    var (patients, examination) = await ExamineAsync(context, client);
+                    var (nodes, examination) = await ExamineAsync(context, client);
                     if (context.Json)
                     {
                         await context.Terminal.Out.WriteLineAsync(
@@ -36,7 +36,7 @@ internal static class DoctorCommand
                     }
                     else
                     {
-                        Show(context.Terminal, patients, examination, context.Parsed.GetValue(all));
+                        Show(context.Terminal, nodes, examination, context.Parsed.GetValue(all));
                     }
 
                     return examination.ExitCode;
@@ -47,19 +47,19 @@ internal static class DoctorCommand
     }
 
     /// <summary>Queries all nodes, and runs the checks.</summary>
-    internal static async Task<(IReadOnlyList<Patient>, Examination)> ExamineAsync(
+    internal static async Task<(IReadOnlyList<ExaminedNode>, Examination)> ExamineAsync(
         CommandContext context,
         RaftClusterClient client
     )
     {
         var timeLimit = context.Timeout < _timeLimit ? context.Timeout : _timeLimit;
         var views = await StatusCommand.ViewsAsync(client, context.Nodes, timeLimit, context.Cancellation);
-        var patients = new List<Patient>();
+        var nodes = new List<ExaminedNode>();
         // Query one at a time, because concurrent queries would slow each other down.
         foreach (var view in views)
         {
-            patients.Add(
-                await Patient.QueryAsync(client, view, timeLimit, context.Terminal.Time, context.Cancellation)
+            nodes.Add(
+                await ExaminedNode.QueryAsync(client, view, timeLimit, context.Terminal.Time, context.Cancellation)
             );
         }
 
@@ -69,16 +69,16 @@ internal static class DoctorCommand
         var subscriptions = views.Any(static view => view.Status?.Role == "leader")
             ? await SubscriptionChecks.RunAsync(client, timeLimit, context.Cancellation)
             : [];
-        return (patients, new Examination([.. Examine(patients).Findings, .. sites, .. subscriptions]));
+        return (nodes, new Examination([.. Examine(nodes).Findings, .. sites, .. subscriptions]));
     }
 
     /// <summary>Runs the checks on the nodes' reports.</summary>
-    internal static Examination Examine(IReadOnlyList<Patient> patients)
+    internal static Examination Examine(IReadOnlyList<ExaminedNode> nodes)
     {
-        var report = StatusReport.Of([.. patients.Select(patient => patient.View)]);
+        var report = StatusReport.Of([.. nodes.Select(node => node.View)]);
         return new Examination([
-            .. ClusterChecks.Of(patients),
-            .. patients.SelectMany(patient => NodeChecks.Of(patient, report.LagOf(patient.View))),
+            .. ClusterChecks.Of(nodes),
+            .. nodes.SelectMany(node => NodeChecks.Of(node, report.LagOf(node.View))),
         ]);
     }
 
@@ -97,7 +97,7 @@ internal static class DoctorCommand
             ]
         );
 
-    private static void Show(Terminal terminal, IReadOnlyList<Patient> patients, Examination examination, bool all)
+    private static void Show(Terminal terminal, IReadOnlyList<ExaminedNode> nodes, Examination examination, bool all)
     {
         var table = new Table().Border(TableBorder.Rounded).AddColumns("", "check", "node", "finding");
         foreach (
@@ -123,9 +123,9 @@ internal static class DoctorCommand
 
         if (terminal.IsInteractive)
         {
-            foreach (var patient in patients.Where(patient => patient.View.Status?.Disk is { Total: > 0 }))
+            foreach (var node in nodes.Where(node => node.View.Status?.Disk is { Total: > 0 }))
             {
-                terminal.Canvas.Write(DiskOf(patient));
+                terminal.Canvas.Write(DiskOf(node));
             }
         }
 
@@ -137,15 +137,15 @@ internal static class DoctorCommand
     }
 
     /// <summary>Draws a node's disk usage as a bar.</summary>
-    private static Rows DiskOf(Patient patient)
+    private static Rows DiskOf(ExaminedNode node)
     {
-        var disk = patient.View.Status!.Disk!;
+        var disk = node.View.Status!.Disk!;
         var other = Math.Max(
             0,
             disk.Total - disk.Free - disk.Rows - disk.Copies - disk.Log - disk.Spare - disk.Snapshots
         );
         return new Rows(
-            new Markup($"[bold]{Markup.Escape(patient.Name)}[/] {Markup.Escape(disk.Folder ?? "")}"),
+            new Markup($"[bold]{Markup.Escape(node.Name)}[/] {Markup.Escape(disk.Folder ?? "")}"),
             new BreakdownChart()
                 .UseValueFormatter(value => Bytes.Format((long)value))
                 .AddItem("rows", disk.Rows, Color.Blue)

@@ -6,7 +6,7 @@ namespace RaftCluster.Cli;
 /// <summary>The doctor's checks of each node.</summary>
 internal static class NodeChecks
 {
-    private const long MuchBehind = 10_000;
+    private const long MaxLagEntries = 10_000;
     private const double SlowSyncMs = 100;
     private const double VerySlowSyncMs = 1000;
 
@@ -21,25 +21,25 @@ internal static class NodeChecks
         "xen",
     ];
 
-    internal static IEnumerable<Finding> Of(Patient patient, long? lag) =>
+    internal static IEnumerable<Finding> Of(ExaminedNode node, long? lag) =>
         [
-            .. Disk(patient),
-            .. Sync(patient),
-            .. State(patient, lag),
-            .. Elections(patient),
-            .. Retention(patient),
-            .. Certificate(patient),
-            .. Backups(patient),
-            .. Archive(patient),
-            .. Clock(patient),
-            .. Snapshot(patient),
-            .. ReplicaChecks.Of(patient),
+            .. Disk(node),
+            .. Sync(node),
+            .. State(node, lag),
+            .. Elections(node),
+            .. Retention(node),
+            .. Certificate(node),
+            .. Backups(node),
+            .. Archive(node),
+            .. Clock(node),
+            .. Snapshot(node),
+            .. ReplicaChecks.Of(node),
         ];
 
-    private static IEnumerable<Finding> Disk(Patient patient)
+    private static IEnumerable<Finding> Disk(ExaminedNode node)
     {
         const string check = "disk";
-        if (patient.View.Status?.Disk is not { } disk)
+        if (node.View.Status?.Disk is not { } disk)
         {
             yield break;
         }
@@ -53,40 +53,40 @@ internal static class NodeChecks
             { Low: true } => new Finding(
                 Severity.Critical,
                 check,
-                patient.Name,
+                node.Name,
                 $"{message}: too little, only writes that free space are accepted",
                 "Give the disk more space, or delete rows in batches and run 'raftctl compact' after each; writes then resume automatically."
             ),
             { Reserve: 0 } => new Finding(
                 Severity.Note,
                 check,
-                patient.Name,
+                node.Name,
                 $"{message}: with --disk-reserve 0 the node ends when the disk is full"
             ),
             _ when disk.Free < 2 * needed => new Finding(
                 Severity.Warning,
                 check,
-                patient.Name,
+                node.Name,
                 $"{message}: writes are rejected below {Bytes.Format(needed)}",
                 "Give the disk more space, keep less history (--keep-history), or run 'raftctl compact'."
             ),
-            _ => new Finding(Severity.Good, check, patient.Name, message),
+            _ => new Finding(Severity.Good, check, node.Name, message),
         };
         if (disk.Aside > 0)
         {
             yield return new Finding(
                 Severity.Note,
                 check,
-                patient.Name,
+                node.Name,
                 $"{Bytes.Format(disk.Aside)} are in damaged logs that were set aside",
                 $"Once you no longer need to inspect them, remove the folders damaged.N in {disk.Folder}."
             );
         }
     }
 
-    private static IEnumerable<Finding> Snapshot(Patient patient)
+    private static IEnumerable<Finding> Snapshot(ExaminedNode node)
     {
-        var status = patient.View.Status;
+        var status = node.View.Status;
         if (
             status?.Members.FirstOrDefault(member => member.Id == status.Node)?.Snapshot is { LacksRoom: true } snapshot
             && snapshot.Index > status.AppliedIndex
@@ -95,16 +95,16 @@ internal static class NodeChecks
             yield return new Finding(
                 Severity.Critical,
                 "disk",
-                patient.Name,
+                node.Name,
                 $"it can't catch up: its disk has no space for a snapshot of {Bytes.Format(snapshot.TotalBytes)}",
                 "Give the disk more space. Or, while the other nodes are healthy, start the node with an empty folder."
             );
         }
     }
 
-    private static IEnumerable<Finding> Sync(Patient patient)
+    private static IEnumerable<Finding> Sync(ExaminedNode node)
     {
-        if (patient.Report?.Sync is not { } sync)
+        if (node.Report?.Sync is not { } sync)
         {
             yield break;
         }
@@ -116,24 +116,24 @@ internal static class NodeChecks
             >= VerySlowSyncMs => new Finding(
                 Severity.Critical,
                 "sync",
-                patient.Name,
+                node.Name,
                 message,
                 "Every write waits for this: the disk is overloaded or failing; see its own reports."
             ),
             >= SlowSyncMs => new Finding(
                 Severity.Warning,
                 "sync",
-                patient.Name,
+                node.Name,
                 message,
                 "Every write waits for this: give the log a faster disk, or one of its own."
             ),
-            _ => new Finding(Severity.Good, "sync", patient.Name, message),
+            _ => new Finding(Severity.Good, "sync", node.Name, message),
         };
     }
 
-    private static IEnumerable<Finding> State(Patient patient, long? lag)
+    private static IEnumerable<Finding> State(ExaminedNode node, long? lag)
     {
-        if ((patient.View.Status, lag) is not ({ } status, { } behind))
+        if ((node.View.Status, lag) is not ({ } status, { } behind))
         {
             yield break;
         }
@@ -143,7 +143,7 @@ internal static class NodeChecks
             yield return new Finding(
                 Severity.Warning,
                 "rebuild",
-                patient.Name,
+                node.Name,
                 $"is being rebuilt from the others: {lost}",
                 "Wait: it gives no vote until then. 'raftctl status' shows how far it is; see why its disk lost what it had."
             );
@@ -154,7 +154,7 @@ internal static class NodeChecks
             yield return new Finding(
                 Severity.Critical,
                 "leader",
-                patient.Name,
+                node.Name,
                 $"serves no writes and no fresh reads: {why}",
                 "Every node must be able to connect to every other one: see the firewall of the leader's peer port."
             );
@@ -165,29 +165,29 @@ internal static class NodeChecks
             yield return new Finding(
                 Severity.Note,
                 "drained",
-                patient.Name,
+                node.Name,
                 "does not lead, for maintenance",
-                $"'raftctl node undrain {patient.Name}' when that has ended."
+                $"'raftctl node undrain {node.Name}' when that has ended."
             );
         }
 
-        yield return behind > MuchBehind
+        yield return behind > MaxLagEntries
             ? new Finding(
                 Severity.Warning,
                 "lag",
-                patient.Name,
+                node.Name,
                 string.Create(CultureInfo.InvariantCulture, $"{behind} entries behind"),
                 "It catches up by itself if its disk and network are fast enough; see the findings on both."
             )
             : new Finding(
                 Severity.Good,
                 "lag",
-                patient.Name,
+                node.Name,
                 string.Create(CultureInfo.InvariantCulture, $"{behind} entries behind")
             );
         foreach (var member in status.Role == "leader" ? status.Members : [])
         {
-            if (member.Id != status.Node && member.LastContactMs > 5 * (patient.Report?.ElectionTimeoutMs ?? 1000))
+            if (member.Id != status.Node && member.LastContactMs > 5 * (node.Report?.ElectionTimeoutMs ?? 1000))
             {
                 yield return new Finding(
                     Severity.Warning,
@@ -200,16 +200,16 @@ internal static class NodeChecks
         }
     }
 
-    private static IEnumerable<Finding> Elections(Patient patient)
+    private static IEnumerable<Finding> Elections(ExaminedNode node)
     {
-        foreach (var peer in patient.Report?.Peers ?? [])
+        foreach (var peer in node.Report?.Peers ?? [])
         {
             if (peer.RoundTrip is not { } trip)
             {
                 continue;
             }
 
-            var report = patient.Report!;
+            var report = node.Report!;
             var message =
                 $"{peer.Id} responds to it in {Ms(trip.P50Ms)}, 99 of 100 times in {Ms(trip.P99Ms)}; "
                 + $"a leader is considered failed after {Ms(report.ElectionTimeoutMs)} (--election-timeout)";
@@ -217,18 +217,18 @@ internal static class NodeChecks
                 ? new Finding(
                     Severity.Warning,
                     "elections",
-                    patient.Name,
+                    node.Name,
                     message,
                     $"Live leaders will be considered failed: make --election-timeout at least {Ms(10 * trip.P99Ms)}, or the network faster."
                 )
-                : new Finding(Severity.Good, "elections", patient.Name, message);
+                : new Finding(Severity.Good, "elections", node.Name, message);
         }
     }
 
-    private static IEnumerable<Finding> Retention(Patient patient)
+    private static IEnumerable<Finding> Retention(ExaminedNode node)
     {
         const string check = "history";
-        if (patient.Report is not { History: { } history } report)
+        if (node.Report is not { History: { } history } report)
         {
             yield break;
         }
@@ -243,7 +243,7 @@ internal static class NodeChecks
             yield return new Finding(
                 Severity.Note,
                 check,
-                patient.Name,
+                node.Name,
                 $"{message}: it grows for ever",
                 "Set --keep-history or --keep-revisions, or run 'raftctl compact' now and then."
             );
@@ -252,32 +252,32 @@ internal static class NodeChecks
 
         // The oldest revision may be older than the limit, because the state at the boundary stays readable however old
         // it is.
-        var beyond =
-            report.KeepRevisions is { } kept
-            && history.Revision - history.OldestRevision > kept + 100_000
-            && patient.View.Status?.Role == "leader";
-        yield return beyond
+        var exceedsLimit =
+            report.KeepRevisions is { } keepRevisions
+            && history.Revision - history.OldestRevision > keepRevisions + 100_000
+            && node.View.Status?.Role == "leader";
+        yield return exceedsLimit
             ? new Finding(
                 Severity.Warning,
                 check,
-                patient.Name,
+                node.Name,
                 $"{message}: more than that",
                 "See whether the cluster has a leader that can write: it bounds history."
             )
-            : new Finding(Severity.Good, check, patient.Name, message);
+            : new Finding(Severity.Good, check, node.Name, message);
     }
 
-    private static IEnumerable<Finding> Certificate(Patient patient)
+    private static IEnumerable<Finding> Certificate(ExaminedNode node)
     {
         const string check = "certificate";
-        if (patient.Report is not { } report)
+        if (node.Report is not { } report)
         {
             yield break;
         }
 
         if (report.Certificate is not { } certificate)
         {
-            yield return new Finding(Severity.Good, check, patient.Name, "not configured: nothing is encrypted");
+            yield return new Finding(Severity.Good, check, node.Name, "not configured: nothing is encrypted");
             yield break;
         }
 
@@ -286,7 +286,7 @@ internal static class NodeChecks
             yield return new Finding(
                 Severity.Warning,
                 check,
-                patient.Name,
+                node.Name,
                 "--tls-optional: connections without TLS are accepted, too",
                 "When its log names no more clients without TLS, start it with https in --http, and without the option."
             );
@@ -299,7 +299,7 @@ internal static class NodeChecks
             yield return new Finding(
                 Severity.Critical,
                 check,
-                patient.Name,
+                node.Name,
                 $"{message}, from {certificate.NotBefore:u} on: not now",
                 "Replace it."
             );
@@ -309,68 +309,68 @@ internal static class NodeChecks
             yield return new Finding(
                 Severity.Warning,
                 check,
-                patient.Name,
+                node.Name,
                 $"{message}: {left.TotalDays:0} days",
                 "Replace it before."
             );
         }
         else
         {
-            yield return new Finding(Severity.Good, check, patient.Name, message);
+            yield return new Finding(Severity.Good, check, node.Name, message);
         }
     }
 
-    private static IEnumerable<Finding> Backups(Patient patient)
+    private static IEnumerable<Finding> Backups(ExaminedNode node)
     {
-        if (patient.View.Status?.Backup is { } backup)
+        if (node.View.Status?.Backup is { } backup)
         {
             yield return backup switch
             {
                 { Error: { } error } => new Finding(
                     Severity.Warning,
                     "backup",
-                    patient.Name,
+                    node.Name,
                     $"the backups in {backup.Folder} fail: {error}",
                     $"Until that is mended, the newest one is {(backup.At is { } at ? $"of {at:u}" : "none at all")}: 'raftctl backup save' makes one elsewhere."
                 ),
                 { At: null } => new Finding(
                     Severity.Note,
                     "backup",
-                    patient.Name,
+                    node.Name,
                     $"none in {backup.Folder} yet: the first one is being made"
                 ),
-                _ => new Finding(Severity.Good, "backup", patient.Name, $"made in {backup.Folder}"),
+                _ => new Finding(Severity.Good, "backup", node.Name, $"made in {backup.Folder}"),
             };
         }
     }
 
-    private static IEnumerable<Finding> Archive(Patient patient)
+    private static IEnumerable<Finding> Archive(ExaminedNode node)
     {
-        if (patient.View.Status?.Backup is { } backup && ArchiveText.Lag(backup) is { } lag)
+        if (node.View.Status?.Backup is { } backup && ArchiveText.Lag(backup) is { } lag)
         {
             var message = $"the archive in {backup.Folder} {lag}";
             yield return ArchiveText.IsBehind(backup)
                 ? new Finding(
                     Severity.Warning,
                     "archive",
-                    patient.Name,
+                    node.Name,
                     message,
                     "It lacks the newer writes. Check that the node has a leader, and see 'raftctl status' for errors."
                 )
-                : new Finding(Severity.Good, "archive", patient.Name, message);
+                : new Finding(Severity.Good, "archive", node.Name, message);
         }
     }
 
-    private static IEnumerable<Finding> Clock(Patient patient)
+    private static IEnumerable<Finding> Clock(ExaminedNode node)
     {
-        if (patient.Report?.ClockSource is { } source)
+        if (node.Report?.ClockSource is { } source)
         {
             yield return _goodClocks.Contains(source)
-                ? new Finding(Severity.Good, "clock source", patient.Name, source)
+                ? new Finding(Severity.Good, "clock source", node.Name, source)
                 : new Finding(
                     Severity.Note,
                     "clock source",
-                    patient.Name,
+                    node.Name,
                     $"{source}: reading the time is slow",
                     "Choose tsc or the hypervisor's own in the kernel's clocksource."
                 );

@@ -11,29 +11,29 @@ internal static class ReplicaChecks
     /// <summary>A comparison is overdue after this many periods plus a minute.</summary>
     private const int Periods = 3;
 
-    internal static IEnumerable<Finding> Of(Patient patient)
+    internal static IEnumerable<Finding> Of(ExaminedNode node)
     {
-        if (patient.Report?.Copies is not { } replicas)
+        if (node.Report?.Copies is not { } replicas)
         {
             yield break;
         }
 
         yield return replicas.Incomplete == 0
-            ? new Finding(Severity.Good, Check, patient.Name, "it has lost no rows of the tables without a leader")
-            : Incomplete(patient, replicas.Incomplete);
+            ? new Finding(Severity.Good, Check, node.Name, "it has lost no rows of the tables without a leader")
+            : Incomplete(node, replicas.Incomplete);
         if (replicas.LostFiles is [_, ..] files)
         {
             yield return new Finding(
                 Severity.Warning,
                 Check,
-                patient.Name,
+                node.Name,
                 $"it has set aside rows that no table shows, in its data folder: {string.Join(", ", files)}",
                 "Its log says why. Write the rows that you need with 'raftctl import FILE --table TABLE', and remove "
                     + "the files."
             );
         }
 
-        foreach (var finding in (replicas.Placed ?? []).SelectMany(table => Of(patient, table)))
+        foreach (var finding in (replicas.Placed ?? []).SelectMany(table => Of(node, table)))
         {
             yield return finding;
         }
@@ -46,7 +46,7 @@ internal static class ReplicaChecks
                 yield return new Finding(
                     isOverdue ? Severity.Warning : Severity.Note,
                     Check,
-                    patient.Name,
+                    node.Name,
                     string.Create(
                         CultureInfo.InvariantCulture,
                         $"{peer.Hints} rows wait for {peer.Node}, with which it has not compared for {peer.ComparedAgoMs / 1000:0} s"
@@ -59,33 +59,33 @@ internal static class ReplicaChecks
         }
     }
 
-    private static Finding Incomplete(Patient patient, long tables)
+    private static Finding Incomplete(ExaminedNode node, long tables)
     {
         var message = string.Create(
             CultureInfo.InvariantCulture,
             $"its replica of {tables} of the tables without a leader is incomplete, and counts for no read"
         );
-        return patient.View.Status?.Disk is { Low: true }
+        return node.View.Status?.Disk is { Low: true }
             ? new Finding(
                 Severity.Warning,
                 Check,
-                patient.Name,
+                node.Name,
                 $"{message}: its disk is low, so it accepts no rows",
                 "Give the disk more space: the others then fill the replica."
             )
             : new Finding(
                 Severity.Warning,
                 Check,
-                patient.Name,
+                node.Name,
                 message,
                 "Start all voters: they fill it. If a majority of the disks is lost, run "
                     + "'raftctl table compare TABLE --accept-loss'."
             );
     }
 
-    private static IEnumerable<Finding> Of(Patient leader, PlacedInfo table)
+    private static IEnumerable<Finding> Of(ExaminedNode leader, PlacedInfo table)
     {
-        var look = $"See 'raftctl table placement {table.Table}'.";
+        var advice = $"See 'raftctl table placement {table.Table}'.";
         if (table.Unavailable > 0)
         {
             yield return new Finding(
@@ -102,7 +102,7 @@ internal static class ReplicaChecks
 
         foreach (var warning in table.Warnings)
         {
-            yield return new Finding(Severity.Warning, Check, leader.Name, $"{table.Table}: {warning}", look);
+            yield return new Finding(Severity.Warning, Check, leader.Name, $"{table.Table}: {warning}", advice);
         }
 
         if (table.Unsettled > 0)
@@ -115,7 +115,7 @@ internal static class ReplicaChecks
                     CultureInfo.InvariantCulture,
                     $"{table.Unsettled} partitions of {table.Table} have yet to move"
                 ),
-                table.Paused ? "Moves are paused: run 'raftctl placement resume'." : look
+                table.Paused ? "Moves are paused: run 'raftctl placement resume'." : advice
             );
         }
     }

@@ -142,16 +142,16 @@ internal static class ParseErrors
         var names = isOption
             ? Options(at)
             : [.. command.Subcommands.Where(each => !each.Hidden).Select(each => each.Name)];
-        var meant = names.Select(name => (Name: name, Distance: Distance(name, word))).MinBy(each => each.Distance);
+        var closest = names.Select(name => (Name: name, Distance: Distance(name, word))).MinBy(each => each.Distance);
         // Prefer another program's name for the same thing, then a close spelling.
         string? proposal = null;
         if (_otherNames.TryGetValue(word, out var other) && names.Contains(other.Split(' ')[0]))
         {
             proposal = other;
         }
-        else if (meant.Name is not null && meant.Distance <= Math.Max(1, word.Length / 3))
+        else if (closest.Name is not null && closest.Distance <= Math.Max(1, word.Length / 3))
         {
-            proposal = meant.Name;
+            proposal = closest.Name;
         }
 
         return $"'{path}' has no {(isOption ? "option" : "command")} '{word}'"
@@ -198,13 +198,13 @@ internal static class ParseErrors
             _ => ("the value", typeof(object), []),
         };
         type = Nullable.GetUnderlyingType(type) ?? type;
-        var wanted = type switch
+        var expected = type switch
         {
             { IsEnum: true } => "one of " + string.Join(", ", Enum.GetNames(type)).ToLowerInvariant(),
             _ when type == typeof(bool) => "true or false",
             _ => "an integer, as 1000",
         };
-        return $"{name} is {wanted}, not '{(words is [.., var last] ? last.Value : "")}'";
+        return $"{name} is {expected}, not '{(words is [.., var last] ? last.Value : "")}'";
     }
 
     /// <summary>The case-insensitive edit distance, counting a swap of adjacent letters as one edit.</summary>

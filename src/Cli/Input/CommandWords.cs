@@ -31,21 +31,21 @@ internal static class CommandWords
             return null;
         }
 
-        var parts = new List<byte[]>();
+        var rawWords = new List<byte[]>();
         for (var begin = 0; begin < all.Length; )
         {
             var end = Array.IndexOf(all, (byte)0, begin) is var found and >= 0 ? found : all.Length;
-            parts.Add(all[begin..end]);
+            rawWords.Add(all[begin..end]);
             begin = end + 1;
         }
 
         // The raw command line also has the program's own name in front.
-        var own = parts.Count - words.Count;
-        for (var at = Math.Max(0, own); at < parts.Count; at++)
+        var programWordCount = rawWords.Count - words.Count;
+        for (var at = Math.Max(0, programWordCount); at < rawWords.Count; at++)
         {
-            if (!Utf8.IsValid(parts[at]))
+            if (!Utf8.IsValid(rawWords[at]))
             {
-                return $"word {at - own + 1} of the command line is not UTF-8, as '{words[at - own]}' shows it; a value's bytes can come from a file ('@file') or standard input ('-')";
+                return $"word {at - programWordCount + 1} of the command line is not UTF-8, as '{words[at - programWordCount]}' shows it; a value's bytes can come from a file ('@file') or standard input ('-')";
             }
         }
 

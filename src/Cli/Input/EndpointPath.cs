@@ -34,10 +34,10 @@ internal static class EndpointPath
     {
         var path = endpoint.AbsolutePath.TrimEnd('/');
         var parts = path.Split('/', StringSplitOptions.RemoveEmptyEntries);
-        var right = endpoint.GetLeftPart(UriPartial.Authority);
+        var correctUrl = endpoint.GetLeftPart(UriPartial.Authority);
         if (parts is ["ui"] || endpoint.Fragment.Length > 0)
         {
-            return $"the endpoint {endpoint} is the address of a web page: write {right}.";
+            return $"the endpoint {endpoint} is the address of a web page: write {correctUrl}.";
         }
 
         if (
@@ -48,15 +48,15 @@ internal static class EndpointPath
             return null;
         }
 
-        var fault = $"the endpoint {endpoint} has a path of the API in it: write {right}.";
+        var error = $"the endpoint {endpoint} has a path of the API in it: write {correctUrl}.";
         if (!path.StartsWith(Rows, StringComparison.Ordinal))
         {
-            return fault;
+            return error;
         }
 
         var begins = Uri.UnescapeDataString((path[Rows.Length..] + Rows + "/").TrimStart('/'));
-        return fault
+        return error
             + $"\nRows that were written with it have keys that begin with {begins}. This copies them to where they belong:\n"
-            + $"  raftctl list --prefix '{begins}' --json -e {right} | raftctl import - --prefix '{begins}' --to '' -e {right}";
+            + $"  raftctl list --prefix '{begins}' --json -e {correctUrl} | raftctl import - --prefix '{begins}' --to '' -e {correctUrl}";
     }
 }

@@ -32,9 +32,9 @@ internal static class InputValue
     /// <inheritdoc cref="ReadAsync(Terminal, string, CancellationToken)"/>
     internal static async Task<(byte[] Bytes, string? Type)> ReadAsync(CommandContext context, ValueArgument argument)
     {
-        var stated = context.Parsed.GetValue(argument);
-        var read = await ReadAsync(context.Terminal, stated ?? "-", context.Cancellation);
-        if (stated is null && read.Bytes.Length == 0)
+        var specified = context.Parsed.GetValue(argument);
+        var read = await ReadAsync(context.Terminal, specified ?? "-", context.Cancellation);
+        if (specified is null && read.Bytes.Length == 0)
         {
             // Warn even with --json, which may itself be the value that was mistaken for an option.
             await context.Terminal.Error.WriteLineAsync(
@@ -113,9 +113,9 @@ internal static class InputValue
     private static byte[] ObjectOf(byte[] text, string what, string hint)
     {
         var bytes = TextFile.Utf8(text).ToArray();
-        if (TextFile.FindUtf8Error(bytes) is { } fault)
+        if (TextFile.FindUtf8Error(bytes) is { } error)
         {
-            throw new ArgumentException($"{what} {fault}.");
+            throw new ArgumentException($"{what} {error}.");
         }
 
         try

@@ -30,8 +30,8 @@ internal static class JsonErrorText
             what = "most likely a byte-order mark, as in a file that was concatenated from several";
         }
 
-        return malformed is { LineNumber: { } line, BytePositionInLine: { } place }
-            ? string.Create(CultureInfo.InvariantCulture, $"line {line + 1}, byte {place + 1}, is not JSON: {what}")
+        return malformed is { LineNumber: { } line, BytePositionInLine: { } position }
+            ? string.Create(CultureInfo.InvariantCulture, $"line {line + 1}, byte {position + 1}, is not JSON: {what}")
             : $"no JSON: {what}";
     }
 }

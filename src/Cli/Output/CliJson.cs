@@ -90,7 +90,7 @@ internal sealed record LeaseLine(
 internal sealed record LeaseRowLine(string Table, string? Key, byte[]? Key64)
 {
     internal static LeaseRowLine Of(LeaseRow row) =>
-        new(row.Table, RowText.Shown(row.Key), KeyText.HasBytes(row.Key) ? KeyText.ToBytes(row.Key) : null);
+        new(row.Table, RowText.ForDisplay(row.Key), KeyText.HasBytes(row.Key) ? KeyText.ToBytes(row.Key) : null);
 }
 
 internal sealed record LockLine(string Name, bool Held, LockStatus? Status = null);

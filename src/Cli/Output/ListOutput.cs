@@ -51,7 +51,7 @@ internal sealed class ListOutput(CommandContext context, string things, params s
     /// <summary>Narrows the widest column until all fit, without cutting a heading.</summary>
     private static void Narrow(int[] widths, string[] names, int availableWidth)
     {
-        for (var over = widths.Sum() - availableWidth; over > 0; over--)
+        for (var excess = widths.Sum() - availableWidth; excess > 0; excess--)
         {
             var widest = Enumerable.Range(0, widths.Length).MaxBy(at => widths[at] > names[at].Length ? widths[at] : 0);
             widths[widest] = Math.Max(1, widths[widest] - 1);
@@ -63,13 +63,13 @@ internal sealed class ListOutput(CommandContext context, string things, params s
         var canvas = context.Terminal.Canvas;
         string[] names = [.. headings.Select(static heading => heading.TrimStart('>'))];
         int[] widths = [.. names.Select((name, at) => Math.Max(name.Length, _rows.Max(row => row[at].GetCellWidth())))];
-        var hasLines = widths.Sum() + (3 * widths.Length) + 1 <= canvas.Profile.Width;
-        if (!hasLines)
+        var hasBorders = widths.Sum() + (3 * widths.Length) + 1 <= canvas.Profile.Width;
+        if (!hasBorders)
         {
             Narrow(widths, names, canvas.Profile.Width - (2 * (widths.Length - 1)));
         }
 
-        var table = new Table().Border(hasLines ? TableBorder.Rounded : TableBorder.None);
+        var table = new Table().Border(hasBorders ? TableBorder.Rounded : TableBorder.None);
         for (var at = 0; at < names.Length; at++)
         {
             _ = table.AddColumn(
@@ -77,7 +77,7 @@ internal sealed class ListOutput(CommandContext context, string things, params s
                 {
                     Width = widths[at],
                     Alignment = headings[at].StartsWith('>') ? Justify.Right : Justify.Left,
-                    Padding = hasLines ? new Padding(1, 0) : new Padding(0, 0, at == names.Length - 1 ? 0 : 2, 0),
+                    Padding = hasBorders ? new Padding(1, 0) : new Padding(0, 0, at == names.Length - 1 ? 0 : 2, 0),
                 }
             );
         }

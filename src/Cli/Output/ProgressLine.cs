@@ -17,7 +17,7 @@ internal sealed class ProgressLine(Terminal terminal)
     {
         if (
             !terminal.IsInteractive
-            || (Volatile.Read(ref _shownAt) is var shown and not 0 && terminal.Time.GetElapsedTime(shown) < _every)
+            || (Volatile.Read(ref _shownAt) is var lastUpdate and not 0 && terminal.Time.GetElapsedTime(lastUpdate) < _every)
         )
         {
             return;

@@ -14,7 +14,7 @@ internal static class RowText
         var text = withValue && Utf8.IsValid(row.Value.Span);
         var isText = !KeyText.HasBytes(row.Key);
         return new RowLine(
-            Shown(row.Key),
+            ForDisplay(row.Key),
             Found: true,
             text ? row.Text : null,
             withValue && !text ? Convert.ToBase64String(row.Value.Span) : null,
@@ -32,7 +32,7 @@ internal static class RowText
     }
 
     /// <summary>Converts a key to valid text. This is lossy for bytes that are not UTF-8.</summary>
-    internal static string Shown(string key) =>
+    internal static string ForDisplay(string key) =>
         KeyText.HasBytes(key) ? Encoding.UTF8.GetString(KeyText.ToBytes(key)) : key;
 
     /// <summary>
@@ -142,7 +142,7 @@ internal static class RowText
         );
 
     /// <summary>Escapes text with <see cref="Printable"/> on a terminal, and leaves it unchanged for a pipe.</summary>
-    internal static string Shown(Terminal terminal, string text) =>
+    internal static string ForDisplay(Terminal terminal, string text) =>
         terminal.IsInteractive ? Printable(text, keepsLines: true) : text;
 
     /// <summary>Escapes text to fit on one line. A key's non-UTF-8 bytes become <c>\xff</c>.</summary>

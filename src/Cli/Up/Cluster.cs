@@ -38,12 +38,12 @@ internal sealed class Cluster : IAsyncDisposable
     /// <exception cref="UpRejectedException">One can't be started.</exception>
     internal void Start(NodeProgram program, string logLevel, bool restarts)
     {
-        foreach (var place in _layout.Nodes)
+        foreach (var nodeLayout in _layout.Nodes)
         {
             _supervisors.Add(
                 new NodeSupervisor(
-                    place,
-                    () => NodeProcess.Start(program, _layout, place, logLevel, _time),
+                    nodeLayout,
+                    () => NodeProcess.Start(program, _layout, nodeLayout, logLevel, _time),
                     restarts,
                     _events,
                     _time
@@ -61,7 +61,7 @@ internal sealed class Cluster : IAsyncDisposable
         while (true)
         {
             var nodes = await PollAsync(stop);
-            await _events.WriteAsync(new UpEvent.Seen(nodes), stop);
+            await _events.WriteAsync(new UpEvent.Polled(nodes), stop);
             await ThrowIfAnyExitedAsync();
             var leader = Leader(nodes);
             if (leader is { Ready: true })
@@ -69,8 +69,8 @@ internal sealed class Cluster : IAsyncDisposable
                 leaderSince ??= _time.GetTimestamp();
                 if (nodes.All(node => node.Ready) || _time.GetElapsedTime(leaderSince.Value) > _waitForAll)
                 {
-                    await _events.WriteAsync(new UpEvent.Ready(_layout, leader.Place.Id, nodes), stop);
-                    return leader.Place.Id;
+                    await _events.WriteAsync(new UpEvent.Ready(_layout, leader.Layout.Id, nodes), stop);
+                    return leader.Layout.Id;
                 }
             }
 
@@ -93,9 +93,9 @@ internal sealed class Cluster : IAsyncDisposable
     /// <summary>Keeps the nodes running and publishes events, until cancelled.</summary>
     internal async Task SuperviseAsync(string leader, CancellationToken stop)
     {
-        var keeping = Task.WhenAll(_supervisors.Select(supervisor => supervisor.SuperviseAsync(stop)));
+        var supervising = Task.WhenAll(_supervisors.Select(supervisor => supervisor.SuperviseAsync(stop)));
         await WatchAsync(leader, stop);
-        await keeping;
+        await supervising;
     }
 
     /// <summary>Stops every node, and leaves none behind.</summary>
@@ -125,7 +125,7 @@ internal sealed class Cluster : IAsyncDisposable
             while (true)
             {
                 var nodes = await PollAsync(stop);
-                await _events.WriteAsync(new UpEvent.Seen(nodes), stop);
+                await _events.WriteAsync(new UpEvent.Polled(nodes), stop);
                 var leads = Leader(nodes);
                 if (leads is null && known.Node is not null)
                 {
@@ -134,12 +134,12 @@ internal sealed class Cluster : IAsyncDisposable
                 }
                 else if (leads is { Status: { } status })
                 {
-                    if (known.Node != leads.Place.Id || (known.Term != 0 && known.Term != status.Term))
+                    if (known.Node != leads.Layout.Id || (known.Term != 0 && known.Term != status.Term))
                     {
-                        await _events.WriteAsync(new UpEvent.LeaderChanged(leads.Place.Id, status.Term), stop);
+                        await _events.WriteAsync(new UpEvent.LeaderChanged(leads.Layout.Id, status.Term), stop);
                     }
 
-                    known = (leads.Place.Id, status.Term);
+                    known = (leads.Layout.Id, status.Term);
                 }
 
                 await Task.Delay(_pollInterval, _time, stop);
@@ -160,7 +160,7 @@ internal sealed class Cluster : IAsyncDisposable
             {
                 var reason = ProcessEnd.Describe(await process.Exited, process.ExitMessage);
                 throw new UpRejectedException(
-                    $"{supervisor.Place.Id} did not start, {reason} (log: {supervisor.Place.Log})"
+                    $"{supervisor.Layout.Id} did not start, {reason} (log: {supervisor.Layout.Log})"
                 );
             }
         }
@@ -184,12 +184,12 @@ internal sealed class Cluster : IAsyncDisposable
         {
             try
             {
-                status = await _client.GetNodeStatusAsync(supervisor.Place.Http, _responseWithin, stop);
+                status = await _client.GetNodeStatusAsync(supervisor.Layout.Http, _responseWithin, stop);
                 process.HasResponded = true;
                 // A drained node is as its operator wants it.
                 ready =
                     status.Drained
-                    || (await _client.GetHealthAsync(supervisor.Place.Http, _responseWithin, stop)).Ready;
+                    || (await _client.GetHealthAsync(supervisor.Layout.Http, _responseWithin, stop)).Ready;
             }
             catch (RaftClusterException)
             {
@@ -198,7 +198,7 @@ internal sealed class Cluster : IAsyncDisposable
         }
 
         return new NodeState(
-            supervisor.Place,
+            supervisor.Layout,
             process.Pid,
             phase,
             supervisor.Restarts,

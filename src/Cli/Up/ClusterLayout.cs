@@ -6,7 +6,7 @@ using RaftCluster.Shared;
 namespace RaftCluster.Cli.Up;
 
 /// <summary>One node of a cluster on this machine.</summary>
-internal sealed record NodePlace(string Id, Uri Http, string Peer, string Data)
+internal sealed record NodeLayout(string Id, Uri Http, string Peer, string Data)
 {
     /// <summary>The path of the node's log file.</summary>
     internal string Log => Path.Combine(Data, "node.log");
@@ -15,7 +15,7 @@ internal sealed record NodePlace(string Id, Uri Http, string Peer, string Data)
 }
 
 /// <summary>The layout options from the command line; null where not specified.</summary>
-internal sealed record LayoutWish(string Folder, int? Nodes, int? HttpPort, int? PeerPort)
+internal sealed record LayoutOptions(string Folder, int? Nodes, int? HttpPort, int? PeerPort)
 {
     /// <summary>The cluster's name among sites; it is kept in the cluster, not in the folder's layout.</summary>
     internal string? Site { get; init; }
@@ -25,7 +25,7 @@ internal sealed record LayoutWish(string Folder, int? Nodes, int? HttpPort, int?
 /// The nodes of a data folder, stored in its <c>raftctl.json</c> so that a second <c>up</c> resumes the same cluster.
 /// The cluster's name is random, so nodes of two folders never mistake each other for members.
 /// </summary>
-internal sealed record ClusterLayout(string Folder, string Cluster, ImmutableArray<NodePlace> Nodes)
+internal sealed record ClusterLayout(string Folder, string Cluster, ImmutableArray<NodeLayout> Nodes)
 {
     /// <summary>The cluster's name among sites; null to leave it as it is.</summary>
     internal string? Site { get; private init; }
@@ -45,7 +45,7 @@ internal sealed record ClusterLayout(string Folder, string Cluster, ImmutableArr
     /// <exception cref="UpRejectedException">
     /// The folder has other content, or a layout that contradicts the options.
     /// </exception>
-    internal static ClusterLayout Open(LayoutWish options)
+    internal static ClusterLayout Open(LayoutOptions options)
     {
         var folder = Path.GetFullPath(options.Folder);
         var file = Path.Combine(folder, FileName);
@@ -85,12 +85,12 @@ internal sealed record ClusterLayout(string Folder, string Cluster, ImmutableArr
         );
         var file = Path.Combine(Folder, FileName);
         // Write and then rename, because a partial file would make the folder unusable.
-        var aside = file + ".new";
-        File.WriteAllBytes(aside, JsonSerializer.SerializeToUtf8Bytes(content, CliJson.Default.LayoutFile));
-        File.Move(aside, file, overwrite: true);
+        var temporary = file + ".new";
+        File.WriteAllBytes(temporary, JsonSerializer.SerializeToUtf8Bytes(content, CliJson.Default.LayoutFile));
+        File.Move(temporary, file, overwrite: true);
     }
 
-    private static ClusterLayout New(string folder, LayoutWish options)
+    private static ClusterLayout New(string folder, LayoutOptions options)
     {
         var count = options.Nodes ?? DefaultNodes;
         var http = options.HttpPort ?? DefaultHttpPort;
@@ -98,7 +98,7 @@ internal sealed record ClusterLayout(string Folder, string Cluster, ImmutableArr
         var nodes = Enumerable
             .Range(0, count)
             .Select(n =>
-                Place(
+                LayoutOf(
                     folder,
                     new LayoutNode(
                         string.Create(CultureInfo.InvariantCulture, $"n{n + 1}"),
@@ -116,7 +116,7 @@ internal sealed record ClusterLayout(string Folder, string Cluster, ImmutableArr
         {
             var read = JsonSerializer.Deserialize(File.ReadAllBytes(file), CliJson.Default.LayoutFile);
             return read is { Format: Format, Nodes.Count: > 0, Cluster: not null }
-                ? new ClusterLayout(folder, read.Cluster, [.. read.Nodes.Select(node => Place(folder, node))])
+                ? new ClusterLayout(folder, read.Cluster, [.. read.Nodes.Select(node => LayoutOf(folder, node))])
                 : throw new UpRejectedException($"{file} is of another version of raftctl.");
         }
         catch (Exception broken) when (broken is JsonException or UriFormatException or FormatException)
@@ -125,7 +125,7 @@ internal sealed record ClusterLayout(string Folder, string Cluster, ImmutableArr
         }
     }
 
-    private static ClusterLayout Checked(ClusterLayout layout, LayoutWish options)
+    private static ClusterLayout Checked(ClusterLayout layout, LayoutOptions options)
     {
         if (options.Nodes is { } count && count != layout.Nodes.Length)
         {
@@ -145,6 +145,6 @@ internal sealed record ClusterLayout(string Folder, string Cluster, ImmutableArr
             );
     }
 
-    private static NodePlace Place(string folder, LayoutNode node) =>
+    private static NodeLayout LayoutOf(string folder, LayoutNode node) =>
         new(node.Id, new Uri(node.Http), node.Peer, Path.Combine(folder, node.Id));
 }

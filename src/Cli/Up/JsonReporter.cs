@@ -29,11 +29,11 @@ internal sealed class JsonReporter(Terminal terminal) : UpReporter
                 Nodes:
                 [
                     .. ready.Nodes.Select(node => new UpNodeLine(
-                        node.Place.Id,
-                        node.Place.Http.GetLeftPart(UriPartial.Authority),
-                        node.Place.Peer,
+                        node.Layout.Id,
+                        node.Layout.Http.GetLeftPart(UriPartial.Authority),
+                        node.Layout.Peer,
                         node.Pid,
-                        node.Place.Data
+                        node.Layout.Data
                     )),
                 ]
             ),

@@ -17,7 +17,7 @@ internal sealed class LiveReporter(Terminal terminal, ClusterLayout layout) : Up
     {
         terminal.Canvas.MarkupLineInterpolated($"[bold]RaftCluster[/] {layout.Cluster}, data in {layout.Folder}");
         var live = terminal
-            .Canvas.Live(Picture([]))
+            .Canvas.Live(Render([]))
             .Overflow(VerticalOverflow.Crop)
             .Cropping(VerticalOverflowCropping.Bottom);
         return live.StartAsync(async canvas =>
@@ -25,20 +25,20 @@ internal sealed class LiveReporter(Terminal terminal, ClusterLayout layout) : Up
             var nodes = System.Collections.Immutable.ImmutableArray<NodeState>.Empty;
             await foreach (var happened in events.ReadAllAsync())
             {
-                nodes = happened is UpEvent.Seen seen ? seen.Nodes : nodes;
+                nodes = happened is UpEvent.Polled seen ? seen.Nodes : nodes;
                 _ready |= happened is UpEvent.Ready;
                 if (Sentence(happened) is { } line)
                 {
-                    Note(line);
+                    AddEvent(line);
                 }
 
-                canvas.UpdateTarget(Picture([.. nodes]));
+                canvas.UpdateTarget(Render([.. nodes]));
                 canvas.Refresh();
             }
         });
     }
 
-    private void Note(string line)
+    private void AddEvent(string line)
     {
         if (_latest.Count == ShownEvents)
         {
@@ -50,7 +50,7 @@ internal sealed class LiveReporter(Terminal terminal, ClusterLayout layout) : Up
         );
     }
 
-    private Rows Picture(NodeState[] nodes)
+    private Rows Render(NodeState[] nodes)
     {
         List<IRenderable> parts = [terminal.Canvas.Fitting(NodeTable.Of(layout, nodes))];
         parts.AddRange(_latest.Select(line => new Markup(line)));

@@ -41,7 +41,7 @@ internal sealed class NodeProcess : IDisposable
     internal static NodeProcess Start(
         NodeProgram program,
         ClusterLayout layout,
-        NodePlace node,
+        NodeLayout node,
         string logLevel,
         TimeProvider time
     )

@@ -36,7 +36,7 @@ internal sealed record NodeProgram(string FileName, string? Assembly)
         throw new UpRejectedException($"{Name} is not in {folders[0]}; build it with 'dotnet build -c Release'.");
     }
 
-    internal ProcessStartInfo Start(ClusterLayout layout, NodePlace node, string logLevel)
+    internal ProcessStartInfo Start(ClusterLayout layout, NodeLayout node, string logLevel)
     {
         var start = Start([
             "--node",

@@ -8,7 +8,7 @@ namespace RaftCluster.Cli.Up;
 /// after its start.
 /// </summary>
 internal sealed class NodeSupervisor(
-    NodePlace place,
+    NodeLayout layout,
     Func<NodeProcess> start,
     bool restarts,
     ChannelWriter<UpEvent> events,
@@ -29,7 +29,7 @@ internal sealed class NodeSupervisor(
     private NodeProcess _process = start();
     private bool _stopping;
 
-    internal NodePlace Place => place;
+    internal NodeLayout Layout => layout;
 
     internal NodeProcess Process
     {
@@ -59,12 +59,12 @@ internal sealed class NodeSupervisor(
             {
                 var code = await process.Exited.WaitAsync(stop);
                 await Task.Delay(_grace, time, stop);
-                await events.WriteAsync(new UpEvent.Exited(place.Id, process.Pid, code, process.ExitMessage), stop);
+                await events.WriteAsync(new UpEvent.Exited(layout.Id, process.Pid, code, process.ExitMessage), stop);
                 if (!restarts || ProcessEnd.IsPermanent(code))
                 {
                     Phase = Phase.Down;
                     var why = restarts ? "starting it again would end the same way" : "--no-restart";
-                    await events.WriteAsync(new UpEvent.GivenUp(place.Id, why), stop);
+                    await events.WriteAsync(new UpEvent.GivenUp(layout.Id, why), stop);
                     return;
                 }
 
@@ -83,13 +83,13 @@ internal sealed class NodeSupervisor(
             catch (UpRejectedException rejected)
             {
                 Phase = Phase.Down;
-                await events.WriteAsync(new UpEvent.GivenUp(place.Id, rejected.Message), CancellationToken.None);
+                await events.WriteAsync(new UpEvent.GivenUp(layout.Id, rejected.Message), CancellationToken.None);
                 return;
             }
 
             Phase = Phase.Running;
             Restarts++;
-            await events.WriteAsync(new UpEvent.Restarted(place.Id, Process.Pid, Restarts), CancellationToken.None);
+            await events.WriteAsync(new UpEvent.Restarted(layout.Id, Process.Pid, Restarts), CancellationToken.None);
         }
     }
 
@@ -115,7 +115,7 @@ internal sealed class NodeSupervisor(
         catch (Exception late) when (late is TimeoutException or OperationCanceledException)
         {
             process.Kill();
-            await events.WriteAsync(new UpEvent.Killed(place.Id), CancellationToken.None);
+            await events.WriteAsync(new UpEvent.Killed(layout.Id), CancellationToken.None);
             _ = await process.Exited;
         }
     }

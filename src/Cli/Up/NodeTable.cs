@@ -18,27 +18,27 @@ internal static class NodeTable
             .AddNumbers("uptime");
         var commit = nodes.Select(node => node.Status?.CommitIndex ?? 0).DefaultIfEmpty().Max();
         var term = nodes.Select(node => node.Status?.Term ?? 0).DefaultIfEmpty().Max();
-        foreach (var place in layout.Nodes)
+        foreach (var nodeLayout in layout.Nodes)
         {
-            var node = nodes.FirstOrDefault(seen => seen.Place.Id == place.Id);
-            _ = table.AddRow(Cells(place, node, commit, term));
+            var node = nodes.FirstOrDefault(seen => seen.Layout.Id == nodeLayout.Id);
+            _ = table.AddRow(Cells(nodeLayout, node, commit, term));
         }
 
         return table;
     }
 
-    private static string[] Cells(NodePlace place, NodeState? node, long commit, long term)
+    private static string[] Cells(NodeLayout nodeLayout, NodeState? node, long commit, long term)
     {
         var status = node?.Status;
         return
         [
-            Markup.Escape(place.Id),
+            Markup.Escape(nodeLayout.Id),
             node is { Phase: Phase.Running } ? Numbers.Format(node.Pid) : "-",
             Role(node, term),
             Numbers.Format(status?.Term),
             Numbers.Format(status?.Revision),
             Numbers.Format(status is null ? null : Math.Max(0, commit - status.AppliedIndex)),
-            Markup.Escape(place.Http.GetLeftPart(UriPartial.Authority)),
+            Markup.Escape(nodeLayout.Http.GetLeftPart(UriPartial.Authority)),
             Uptime(node),
         ];
     }

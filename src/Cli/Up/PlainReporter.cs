@@ -18,7 +18,7 @@ internal sealed class PlainReporter(Terminal terminal, ClusterLayout layout) : U
                     await terminal.Out.WriteLineAsync(
                         string.Create(
                             CultureInfo.InvariantCulture,
-                            $"{node.Place.Id}: pid {node.Pid}, http {node.Place.Http.GetLeftPart(UriPartial.Authority)}, peer {node.Place.Peer}, log {node.Place.Log}"
+                            $"{node.Layout.Id}: pid {node.Pid}, http {node.Layout.Http.GetLeftPart(UriPartial.Authority)}, peer {node.Layout.Peer}, log {node.Layout.Log}"
                         )
                     );
                 }

@@ -16,7 +16,7 @@ internal static class Ports
         }
     }
 
-    private static void MustBeFree(NodePlace node, int port, string option)
+    private static void MustBeFree(NodeLayout node, int port, string option)
     {
         using var probe = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
         try

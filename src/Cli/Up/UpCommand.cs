@@ -76,7 +76,7 @@ internal static class UpCommand
                 context =>
                 {
                     var parsed = context.Parsed;
-                    var wish = new LayoutWish(
+                    var layoutOptions = new LayoutOptions(
                         parsed.GetRequiredValue(data),
                         parsed.GetValue(nodes),
                         parsed.GetValue(http),
@@ -85,26 +85,26 @@ internal static class UpCommand
                     {
                         Site = parsed.GetValue(site),
                     };
-                    return RunAsync(context, wish, parsed.GetRequiredValue(logLevel), !parsed.GetValue(noRestart));
+                    return RunAsync(context, layoutOptions, parsed.GetRequiredValue(logLevel), !parsed.GetValue(noRestart));
                 }
             )
         );
         return command;
     }
 
-    private static async Task<int> RunAsync(CommandContext context, LayoutWish wish, string logLevel, bool restarts)
+    private static async Task<int> RunAsync(CommandContext context, LayoutOptions layoutOptions, string logLevel, bool restarts)
     {
         try
         {
-            using var held = FolderLock.Acquire(Path.GetFullPath(wish.Folder));
-            var layout = ClusterLayout.Open(wish);
+            using var folderLock = FolderLock.Acquire(Path.GetFullPath(layoutOptions.Folder));
+            var layout = ClusterLayout.Open(layoutOptions);
             Ports.MustBeFree(layout);
             var program = NodeProgram.Find();
             // Save only after all checks, so that a failed start leaves no layout that the next one would have to
             // match.
             layout.Save();
             var events = Channel.CreateUnbounded<UpEvent>(new UnboundedChannelOptions { SingleReader = true });
-            var telling = Reporter(context, layout).ReportAsync(events.Reader);
+            var reporting = Reporter(context, layout).ReportAsync(events.Reader);
             try
             {
                 await KeepUpAsync(context, layout, program, logLevel, restarts, events.Writer);
@@ -112,7 +112,7 @@ internal static class UpCommand
             finally
             {
                 events.Writer.Complete();
-                await telling;
+                await reporting;
             }
 
             return ExitCodes.Ok;

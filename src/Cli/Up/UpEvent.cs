@@ -39,7 +39,7 @@ internal abstract record UpEvent
     internal sealed record Stopped : UpEvent;
 
     /// <summary>The current state of all nodes.</summary>
-    internal sealed record Seen(ImmutableArray<NodeState> Nodes) : UpEvent;
+    internal sealed record Polled(ImmutableArray<NodeState> Nodes) : UpEvent;
 }
 
 /// <summary>What a node's process is doing.</summary>
@@ -56,7 +56,7 @@ internal enum Phase
 }
 
 /// <summary>One node at one moment.</summary>
-/// <param name="Place">The node's id, addresses and data folder.</param>
+/// <param name="Layout">The node's id, addresses and data folder.</param>
 /// <param name="Pid">Its process; the last one when it does not run.</param>
 /// <param name="Phase">What the process does.</param>
 /// <param name="Restarts">How often it was started again.</param>
@@ -65,7 +65,7 @@ internal enum Phase
 /// <param name="Ready">Whether it serves.</param>
 /// <param name="HasResponded">Whether this process has ever responded. Until then it counts as starting.</param>
 internal sealed record NodeState(
-    NodePlace Place,
+    NodeLayout Layout,
     int Pid,
     Phase Phase,
     int Restarts,

@@ -100,7 +100,7 @@ public sealed class IssuerCatalog
         return (await _dispatcher.SendAsync(call, cancellation)).Status is not HttpStatusCode.NotFound;
     }
 
-    private static IssuerInfo? IssuerOf(Attempt.Answered response) =>
+    private static IssuerInfo? IssuerOf(Attempt.Responded response) =>
         response.Status is HttpStatusCode.NotFound ? null : Requests.Body(response, ClientJson.Default.IssuerInfo);
 
     private static string PathOf(string name) => $"{Path}/{Uri.EscapeDataString(name)}";

@@ -9,7 +9,7 @@ namespace RaftCluster.Client;
 /// </summary>
 internal sealed class TokenRefreshHandler(
     HttpMessageHandler inner,
-    Func<string?, CancellationToken, ValueTask<string?>> newest
+    Func<string?, CancellationToken, ValueTask<string?>> getToken
 ) : DelegatingHandler(inner)
 {
     /// <summary>
@@ -44,7 +44,7 @@ internal sealed class TokenRefreshHandler(
         CancellationToken cancellationToken
     )
     {
-        var token = await newest(null, cancellationToken);
+        var token = await getToken(null, cancellationToken);
         SetAuthorization(request, token);
         var response = await base.SendAsync(request, cancellationToken);
         if (response.StatusCode is not HttpStatusCode.Unauthorized)
@@ -52,10 +52,10 @@ internal sealed class TokenRefreshHandler(
             return response;
         }
 
-        string? other;
+        string? reloaded;
         try
         {
-            other = await newest(token ?? "", cancellationToken);
+            reloaded = await getToken(token ?? "", cancellationToken);
         }
         catch
         {
@@ -63,22 +63,22 @@ internal sealed class TokenRefreshHandler(
             throw;
         }
 
-        if (other is null || other == token)
+        if (reloaded is null || reloaded == token)
         {
             return response;
         }
 
         response.Dispose();
-        SetAuthorization(request, other);
+        SetAuthorization(request, reloaded);
         return await base.SendAsync(request, cancellationToken);
     }
 
     private static void SetAuthorization(HttpRequestMessage request, string? token)
     {
         _ = request.Headers.Remove("Authorization");
-        if (HeaderText.OrNone(token, "The token") is { } sound)
+        if (HeaderText.OrNone(token, "The token") is { } validToken)
         {
-            request.Headers.Put("Authorization", $"Bearer {sound}");
+            request.Headers.Put("Authorization", $"Bearer {validToken}");
         }
     }
 }

@@ -53,10 +53,10 @@ internal sealed class BackupStream : IDisposable
         }
 
         byte[] seen = [.. _tail, .. bytes];
-        var certain = Math.Max(0, seen.Length - HashBytes);
-        _content.AppendData(seen.AsSpan(0, certain));
-        _before = certain > 0 ? seen[certain - 1] : _before;
-        _tail = seen[certain..];
+        var beforeTail = Math.Max(0, seen.Length - HashBytes);
+        _content.AppendData(seen.AsSpan(0, beforeTail));
+        _before = beforeTail > 0 ? seen[beforeTail - 1] : _before;
+        _tail = seen[beforeTail..];
     }
 
     /// <summary>Verifies the checksums after the last byte, and returns the result.</summary>
@@ -68,14 +68,14 @@ internal sealed class BackupStream : IDisposable
     {
         var content = _content.GetCurrentHash();
         _content.AppendData(_tail);
-        var whole = _content.GetHashAndReset();
+        var fileHash = _content.GetHashAndReset();
         if (Info is not { } info || _before != EndMark || !content.AsSpan().SequenceEqual(_tail))
         {
             throw new InvalidDataException("it is incomplete: it does not end with the checksum of what is before");
         }
 
-        return digest is null || digest.AsSpan().SequenceEqual(whole)
-            ? new BackupResult(info, Length, whole)
+        return digest is null || digest.AsSpan().SequenceEqual(fileHash)
+            ? new BackupResult(info, Length, fileHash)
             : throw new InvalidDataException("what came is not what the node sent: the checksums differ");
     }
 

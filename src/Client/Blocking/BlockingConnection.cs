@@ -131,9 +131,9 @@ internal sealed class BlockingConnection(BlockingSocket socket, Stream stream) :
 
             _ = ReadHeaders();
         }
-        else if (ValueOf(headers, "Content-Length") is { } stated)
+        else if (ValueOf(headers, "Content-Length") is { } contentLength)
         {
-            Copy(Number(stated, NumberStyles.None), body);
+            Copy(Number(contentLength, NumberStyles.None), body);
         }
         else
         {

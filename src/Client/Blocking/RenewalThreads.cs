@@ -25,7 +25,7 @@ internal sealed class RenewalThreads : TimeProvider
 
     private long _timers;
     private int _threads;
-    private int _free;
+    private int _idleThreads;
 
     /// <inheritdoc/>
     public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
@@ -53,18 +53,18 @@ internal sealed class RenewalThreads : TimeProvider
                 Monitor.Pulse(_gate);
             }
 
-            KeepOneFree();
+            EnsureIdleThread();
             return true;
         }
     }
 
-    private void KeepOneFree()
+    private void EnsureIdleThread()
     {
-        if (_free == 0 && _due.Count > 0 && _threads < MaximumThreads)
+        if (_idleThreads == 0 && _due.Count > 0 && _threads < MaximumThreads)
         {
             new Thread(Work) { IsBackground = true, Name = "RaftCluster renewal" }.UnsafeStart();
             _threads++;
-            _free++;
+            _idleThreads++;
         }
     }
 
@@ -76,7 +76,7 @@ internal sealed class RenewalThreads : TimeProvider
             timer.Fire();
             lock (_gate)
             {
-                _free++;
+                _idleThreads++;
             }
         }
     }
@@ -91,7 +91,7 @@ internal sealed class RenewalThreads : TimeProvider
             {
                 var first = _due.Min;
                 var wait = first is null ? _idleTimeout : GetElapsedTime(GetTimestamp(), first.DueAt);
-                isLastThread = _free == 1 && _threads == MaximumThreads;
+                isLastThread = _idleThreads == 1 && _threads == MaximumThreads;
                 if (isLastThread)
                 {
                     wait += _maximumDelay;
@@ -100,15 +100,15 @@ internal sealed class RenewalThreads : TimeProvider
                 if (wait <= TimeSpan.Zero)
                 {
                     _ = _due.Remove(first!);
-                    _free--;
-                    KeepOneFree();
+                    _idleThreads--;
+                    EnsureIdleThread();
                     Monitor.Pulse(_gate);
                     return first;
                 }
 
-                if (GetElapsedTime(idleSince) >= _idleTimeout && (first is null || _free > 1))
+                if (GetElapsedTime(idleSince) >= _idleTimeout && (first is null || _idleThreads > 1))
                 {
-                    _free--;
+                    _idleThreads--;
                     _threads--;
                     Monitor.Pulse(_gate);
                     return null;

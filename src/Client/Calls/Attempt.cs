@@ -8,9 +8,9 @@ internal abstract record Attempt
     private Attempt() { }
 
     /// <summary>The node responded.</summary>
-    internal sealed record Answered(
+    internal sealed record Responded(
         HttpStatusCode Status,
-        AnswerHeaders Headers,
+        ResponseHeaders Headers,
         byte[] Body,
         Problem? Problem,
         TimeSpan? RetryAfter
@@ -36,7 +36,7 @@ internal abstract record Attempt
 }
 
 /// <summary>The parsed headers that are common to all responses.</summary>
-internal sealed record AnswerHeaders(
+internal sealed record ResponseHeaders(
     string? Session,
     string? Node,
     string? Leader,

@@ -72,7 +72,7 @@ internal sealed record Call(HttpMethod Method, string Target)
     internal bool SendsWaitHeader { get; init; } = true;
 
     /// <summary>The write as a batch item; null if it can't be batched.</summary>
-    internal GatheredWrite? BatchItem { get; init; }
+    internal BatchedWrite? BatchItem { get; init; }
 
     /// <summary>The maximum response size in bytes; null for no limit.</summary>
     internal int? MaxResponse { get; init; }

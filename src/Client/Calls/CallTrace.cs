@@ -73,7 +73,7 @@ internal sealed class CallTrace : IDisposable
             ["raftcluster.result"] = ClientTelemetry.ResultOf(attempt),
         };
         _ = _activity.SetTag("server.address", endpoint.Host).SetTag("server.port", endpoint.Port);
-        if (attempt is Attempt.Answered response)
+        if (attempt is Attempt.Responded response)
         {
             tags["http.response.status_code"] = (int)response.Status;
             _ = _activity.SetTag("db.response.status_code", response.Status.ToString("D"));
@@ -83,7 +83,7 @@ internal sealed class CallTrace : IDisposable
     }
 
     /// <summary>The call has its response.</summary>
-    internal void Responded(Attempt.Answered response)
+    internal void Responded(Attempt.Responded response)
     {
         if (_activity is { IsAllDataRequested: true })
         {

@@ -22,7 +22,7 @@ internal sealed partial class ClientTelemetry
     private readonly Histogram<double> _duration;
     private readonly Counter<long> _retries;
     private readonly Counter<long> _leaderChanges;
-    private Lead? _knownLeader;
+    private KnownLeader? _knownLeader;
 
     internal ClientTelemetry(RaftClusterOptions options)
     {
@@ -63,8 +63,8 @@ internal sealed partial class ClientTelemetry
     internal static string ResultOf(Attempt attempt) =>
         attempt switch
         {
-            Attempt.Answered { Problem.Code: { } code } => code,
-            Attempt.Answered => "answered",
+            Attempt.Responded { Problem.Code: { } code } => code,
+            Attempt.Responded => "answered",
             Attempt.NotSent => "not-sent",
             _ => "lost",
         };
@@ -125,7 +125,7 @@ internal sealed partial class ClientTelemetry
             return;
         }
 
-        if (Interlocked.CompareExchange(ref _knownLeader, new Lead(leader, now), known) != known)
+        if (Interlocked.CompareExchange(ref _knownLeader, new KnownLeader(leader, now), known) != known)
         {
             // A concurrent response has recorded a leader first.
             return;
@@ -156,5 +156,5 @@ internal sealed partial class ClientTelemetry
     )]
     private static partial void LogLeaderChanged(ILogger log, string previous, string leader, long term);
 
-    private sealed record Lead(string Leader, long Term);
+    private sealed record KnownLeader(string Leader, long Term);
 }

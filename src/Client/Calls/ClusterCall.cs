@@ -8,7 +8,7 @@ internal static class ClusterCall
     internal static Call View { get; } = new(HttpMethod.Get, "/v1/cluster") { PrefersLeader = true };
 
     /// <summary>Parses the response; null if it did not come from a node.</summary>
-    internal static ClusterStatus? Read(Attempt.Answered response)
+    internal static ClusterStatus? Read(Attempt.Responded response)
     {
         try
         {

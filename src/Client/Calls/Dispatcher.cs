@@ -62,7 +62,7 @@ internal sealed class Dispatcher(
     /// Sends a call, with retries. Returns a 2xx, 304 or 404 response, or the 412 of a failed precondition, and throws
     /// for anything else.
     /// </summary>
-    internal async Task<Attempt.Answered> SendAsync(Call call, CancellationToken cancellation)
+    internal async Task<Attempt.Responded> SendAsync(Call call, CancellationToken cancellation)
     {
         using var trace = CallTrace.Start(call, _telemetry);
         try
@@ -78,14 +78,14 @@ internal sealed class Dispatcher(
         }
     }
 
-    private async Task<Attempt.Answered> SendAsync(Call call, CallTrace trace, CancellationToken cancellation)
+    private async Task<Attempt.Responded> SendAsync(Call call, CallTrace trace, CancellationToken cancellation)
     {
         var timeout = Timeouts.Of(call.Timeout ?? options.Patience);
         var started = options.Time.GetTimestamp();
         var failures = new Failures();
         var pauses = 0;
         var isUnbatched = call.BatchItem is null || BlockingCalls.IsEnabled;
-        var outlasts = call.OutlastsTimeout || (call.Timeout ?? options.SpecifiedTimeout) is null;
+        var mayOutlastTimeout = call.OutlastsTimeout || (call.Timeout ?? options.SpecifiedTimeout) is null;
         if (call.PrefersLeader && _selector.TakeUnresolvedLeader())
         {
             await FindLeaderAsync(timeout, cancellation);
@@ -114,7 +114,7 @@ internal sealed class Dispatcher(
 
             // 1. Send one attempt, in a batch if possible.
             var limit = IdleLimit(call, endpoint, timeout, remaining);
-            var limits = LimitsOf(call, limit, outlasts ? Timeouts.Endless : remaining);
+            var limits = LimitsOf(call, limit, mayOutlastTimeout ? Timeouts.Endless : remaining);
             var batched = isUnbatched ? null : await GetBatcher().TryAsync(call, endpoint, limit, cancellation);
             // An idempotency key is bound to one form of the write, batched or single. Once the key may have been used,
             // the node would take the other form for a different write.
@@ -150,17 +150,17 @@ internal sealed class Dispatcher(
                 // An earlier attempt is known to be applied, so that outcome overrides any later failure.
                 case not Verdict.Retry
                     when failures.Applied is { } applied
-                        && attempt is not Attempt.Answered { Status: < HttpStatusCode.MultipleChoices }:
+                        && attempt is not Attempt.Responded { Status: < HttpStatusCode.MultipleChoices }:
                     throw applied;
                 case Verdict.Done when IsOutcomeKnown(attempt):
-                    return Accept(call, (Attempt.Answered)attempt with { Attempts = attempts }, endpoint);
+                    return Accept(call, (Attempt.Responded)attempt with { Attempts = attempts }, endpoint);
                 case Verdict.Fail when IsOutcomeKnown(attempt):
-                    throw Failed(call, (Attempt.Answered)attempt, endpoint);
+                    throw Failed(call, (Attempt.Responded)attempt, endpoint);
                 case Verdict.Done or Verdict.Fail:
                     throw new OutcomeUnknownException(
-                        $"An earlier attempt may have been applied, and now the write is rejected: {((Attempt.Answered)attempt).Failure}",
+                        $"An earlier attempt may have been applied, and now the write is rejected: {((Attempt.Responded)attempt).Failure}",
                         endpoint,
-                        Failed(call, (Attempt.Answered)attempt, endpoint)
+                        Failed(call, (Attempt.Responded)attempt, endpoint)
                     );
                 case Verdict.Unknown:
                     throw Unknown(attempt, endpoint);
@@ -178,7 +178,7 @@ internal sealed class Dispatcher(
             remaining = timeout - options.Time.GetElapsedTime(started);
             // Another node may be healthy, so back off only after a response, or after every endpoint has failed.
             var pause =
-                attempt is Attempt.Answered || attempts % _selector.Endpoints.Length == 0
+                attempt is Attempt.Responded || attempts % _selector.Endpoints.Length == 0
                     ? Pause(pauses++, attempt)
                     : TimeSpan.Zero;
             if (pause >= remaining)
@@ -194,14 +194,14 @@ internal sealed class Dispatcher(
         }
 
         bool IsOutcomeKnown(Attempt attempt) =>
-            !failures.MayBeApplied || RetryPolicy.Settles(call, (Attempt.Answered)attempt);
+            !failures.MayBeApplied || RetryPolicy.Settles(call, (Attempt.Responded)attempt);
     }
 
     /// <summary>Adopts the session token of a restored cluster that has rejected the client's token.</summary>
     /// <returns>Whether the client now has another token than the one that was sent.</returns>
     internal bool TryResetSession(string? sent, Attempt? attempt)
     {
-        if (attempt is not Attempt.Answered response || !SessionTracker.IsRejected(response.Problem))
+        if (attempt is not Attempt.Responded response || !SessionTracker.IsRejected(response.Problem))
         {
             return false;
         }
@@ -211,12 +211,12 @@ internal sealed class Dispatcher(
     }
 
     /// <summary>Sends a call once to one node, without retries.</summary>
-    internal async Task<Attempt.Answered> SendOnceAsync(Call call, Uri endpoint, CancellationToken cancellation)
+    internal async Task<Attempt.Responded> SendOnceAsync(Call call, Uri endpoint, CancellationToken cancellation)
     {
         var timeout = Timeouts.Of(call.Timeout ?? options.Patience);
         var limits = new AttemptLimits(timeout, timeout, AbandonsSilentNode: false);
         var attempt = await TryAsync(call, endpoint, limits, cancellation);
-        if (attempt is Attempt.Answered response)
+        if (attempt is Attempt.Responded response)
         {
             Learn(call, response);
             return response;
@@ -237,13 +237,13 @@ internal sealed class Dispatcher(
         var attempt = await TryAsync(ClusterCall.View, _selector.Choose(prefersLeader: false), limit, cancellation);
         // If this fails, the call goes to any node, which forwards it at the cost of one hop.
         if (
-            attempt is Attempt.Answered { Status: HttpStatusCode.OK } response
+            attempt is Attempt.Responded { Status: HttpStatusCode.OK } response
             && ClusterCall.Read(response) is { } status
         )
         {
             _selector.LearnMembers(status);
         }
-        else if (attempt is Attempt.Answered { Status: HttpStatusCode.Forbidden })
+        else if (attempt is Attempt.Responded { Status: HttpStatusCode.Forbidden })
         {
             _selector.StopResolvingLeaders();
         }
@@ -270,8 +270,8 @@ internal sealed class Dispatcher(
         {
             using var request = Request(call, endpoint, body, limits);
             using var response = await transport.SendAsync(request, endpoint, timer);
-            var answer = await ResponseReader.ReadAsync(response, options.Time, timer, call.MaxResponse, timer.Token);
-            return answer with { SentAt = timer.StartedAt };
+            var parsed = await ResponseReader.ReadAsync(response, options.Time, timer, call.MaxResponse, timer.Token);
+            return parsed with { SentAt = timer.StartedAt };
         }
         catch (OperationCanceledException stopped)
         {
@@ -384,10 +384,10 @@ internal sealed class Dispatcher(
     private TimeSpan Pause(int pauses, Attempt attempt)
     {
         var pause = Backoff.Of(pauses, options.FirstBackoff, options.LongestBackoff, options.Jitter.NextDouble());
-        return attempt is Attempt.Answered { RetryAfter: { } asked } && asked > pause ? asked : pause;
+        return attempt is Attempt.Responded { RetryAfter: { } retryAfter } && retryAfter > pause ? retryAfter : pause;
     }
 
-    private Attempt.Answered Accept(Call call, Attempt.Answered response, Uri endpoint)
+    private Attempt.Responded Accept(Call call, Attempt.Responded response, Uri endpoint)
     {
         Learn(call, response);
         // Any web server can return 404. It means "no such row" only if it comes from a node.
@@ -403,7 +403,7 @@ internal sealed class Dispatcher(
 
     private void Learn(Call call, Attempt attempt)
     {
-        if (attempt is Attempt.Answered response)
+        if (attempt is Attempt.Responded response)
         {
             session.Observe(
                 response.Headers.Session,
@@ -418,7 +418,7 @@ internal sealed class Dispatcher(
         }
     }
 
-    private static RaftClusterException Failed(Call call, Attempt.Answered response, Uri endpoint)
+    private static RaftClusterException Failed(Call call, Attempt.Responded response, Uri endpoint)
     {
         var problem = response.Failure;
         if (problem.Outcome is Outcome.Unspecified)
@@ -444,7 +444,7 @@ internal sealed class Dispatcher(
     private static OutcomeUnknownException Unknown(Attempt attempt, Uri endpoint) =>
         attempt switch
         {
-            Attempt.Answered response => new OutcomeUnknownException(response.Failure, endpoint),
+            Attempt.Responded response => new OutcomeUnknownException(response.Failure, endpoint),
             Attempt.Lost lost => new OutcomeUnknownException(
                 $"{endpoint.Authority}: {lost.Reason}; whether the write was applied is unknown.",
                 endpoint,

@@ -18,7 +18,7 @@ internal sealed class Failures
     {
         _last[endpoint] = attempt;
         _lastEndpoint = endpoint;
-        if (attempt is Attempt.Answered { Problem.Outcome: Outcome.Applied } late)
+        if (attempt is Attempt.Responded { Problem.Outcome: Outcome.Applied } late)
         {
             Applied = new RaftClusterException(late.Failure, endpoint);
         }
@@ -36,7 +36,7 @@ internal sealed class Failures
     {
         // Prefer a node's own report of the unknown outcome, if the last attempt has one.
         var last = _last[_lastEndpoint!];
-        return last is Attempt.Answered { Problem.Outcome: Outcome.Unknown } response
+        return last is Attempt.Responded { Problem.Outcome: Outcome.Unknown } response
             ? new OutcomeUnknownException(response.Failure, _lastEndpoint)
             : new OutcomeUnknownException(
                 $"Whether the write was applied is unknown. {Summary()}",
@@ -57,11 +57,11 @@ internal sealed class Failures
     {
         // A node's response is more informative than the silence of the others.
         var last = _last[_lastEndpoint!];
-        if (last is not Attempt.Answered)
+        if (last is not Attempt.Responded)
         {
             foreach (var (endpoint, attempt) in _last)
             {
-                if (attempt is Attempt.Answered)
+                if (attempt is Attempt.Responded)
                 {
                     last = attempt;
                     _lastEndpoint = endpoint;
@@ -71,9 +71,9 @@ internal sealed class Failures
 
         return last switch
         {
-            Attempt.Answered response when RetryPolicy.IsUnavailable(response.Status) =>
+            Attempt.Responded response when RetryPolicy.IsUnavailable(response.Status) =>
                 new ClusterUnavailableException(response.Failure, _lastEndpoint),
-            Attempt.Answered response => new RaftClusterException(response.Failure, _lastEndpoint),
+            Attempt.Responded response => new RaftClusterException(response.Failure, _lastEndpoint),
             _ => new ClusterUnavailableException(Summary(), _lastEndpoint, Cause(last)),
         };
     }
@@ -82,7 +82,7 @@ internal sealed class Failures
 
     private string SummaryPrefix()
     {
-        if (_last.Values.Any(attempt => attempt is Attempt.Answered))
+        if (_last.Values.Any(attempt => attempt is Attempt.Responded))
         {
             return "No node served it: ";
         }
@@ -97,7 +97,7 @@ internal sealed class Failures
         {
             Attempt.NotSent failed => $"{at.Key.Authority}: {failed.Reason}",
             Attempt.Lost failed => $"{at.Key.Authority}: {failed.Reason}",
-            Attempt.Answered response => $"{at.Key.Authority}: {response.Failure}",
+            Attempt.Responded response => $"{at.Key.Authority}: {response.Failure}",
             _ => at.Key.Authority,
         };
 }

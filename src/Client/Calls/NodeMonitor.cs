@@ -89,9 +89,9 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
             }
         }
         else if (
-            node.Responded is { HasLeader: false } own
-            && IsRecent(own.SentAt)
-            && HasWitness(node, own.SentAt, static probe => probe.HasLeader)
+            node.Responded is { HasLeader: false } lastProbe
+            && IsRecent(lastProbe.SentAt)
+            && HasWitness(node, lastProbe.SentAt, static probe => probe.HasLeader)
         )
         {
             // The node responds but has no leader, while another node has one.
@@ -125,7 +125,7 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
     /// Whether another node's probe, sent at or after <paramref name="since"/>, proves that the problem is at the
     /// suspect. Probes the nodes that have no such result.
     /// </summary>
-    private bool HasWitness(Node suspect, long since, Func<AnsweredProbe, bool> proves)
+    private bool HasWitness(Node suspect, long since, Func<ProbeResult, bool> proves)
     {
         var isProven = false;
         foreach (var witness in options.Endpoints.Where(other => other != suspect.Endpoint).Select(NodeAt))
@@ -211,7 +211,7 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
             await response.Content.LoadIntoBufferAsync(MaxProbeResponseLength, timeout.Token);
             var checks = await response.Content.ReadAsStringAsync(timeout.Token);
             var hasLeader = !checks.Contains("[-]leader:", StringComparison.Ordinal);
-            node.Responded = new AnsweredProbe(node.ProbedAt, _time.GetElapsedTime(node.ProbedAt), hasLeader);
+            node.Responded = new ProbeResult(node.ProbedAt, _time.GetElapsedTime(node.ProbedAt), hasLeader);
             node.IsCutOff &= !hasLeader;
             RecordReceived(node.Endpoint);
         }
@@ -232,7 +232,7 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
 
     private Node NodeAt(Uri endpoint) => _nodes.GetOrAdd(endpoint, static at => new Node(at));
 
-    private sealed record AnsweredProbe(long SentAt, TimeSpan Duration, bool HasLeader);
+    private sealed record ProbeResult(long SentAt, TimeSpan Duration, bool HasLeader);
 
     private sealed class Node(Uri endpoint)
     {
@@ -243,7 +243,7 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
         internal volatile bool IsSuspect;
         internal volatile bool IsSilent;
         internal volatile bool IsCutOff;
-        internal volatile AnsweredProbe? Responded;
+        internal volatile ProbeResult? Responded;
 
         internal Uri Endpoint => endpoint;
 

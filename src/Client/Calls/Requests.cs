@@ -34,7 +34,7 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
                 ),
                 ("Raft-Max-Staleness", read.MaxStaleness is { } max ? WireNames.Of(max) : null),
                 ("Raft-R", read.R?.ToString()),
-                ("Raft-Sloppy", Switch(read.Sloppy))
+                ("Raft-Sloppy", BooleanText(read.Sloppy))
             ),
             Session = consistency is Consistency.Session ? session.Token : null,
             FollowsSession = consistency is Consistency.Session,
@@ -74,7 +74,7 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
         headers.AddRange(
             NonNullHeaders(
                 ("Raft-W", write.W?.ToString()),
-                ("Raft-Sloppy", Switch(write.Sloppy)),
+                ("Raft-Sloppy", BooleanText(write.Sloppy)),
                 ("Raft-Resolve", HeaderText.OrNone(write.Resolve, "The context"))
             )
         );
@@ -127,7 +127,7 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
     internal Fence FenceOf(string name, long number, string? granted) =>
         new(name, number) { Grant = (session, granted) };
 
-    private static string? Switch(bool? isOn)
+    private static string? BooleanText(bool? isOn)
     {
         if (isOn is null)
         {
@@ -144,13 +144,13 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
 
     private static (string, string)[] NonNullHeaders(params ReadOnlySpan<(string Name, string? Value)> headers)
     {
-        (string, string)[] stated = [];
+        (string, string)[] present = [];
         foreach (var (name, value) in headers)
         {
-            stated = value is null ? stated : [.. stated, (name, value)];
+            present = value is null ? present : [.. present, (name, value)];
         }
 
-        return stated;
+        return present;
     }
 
     private static string Header(Fence fence) =>
@@ -197,7 +197,7 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
     /// </param>
     /// <exception cref="RaftClusterException">The body does not have the expected shape.</exception>
     internal static T Body<T>(
-        Attempt.Answered response,
+        Attempt.Responded response,
         JsonTypeInfo<T> type,
         Outcome outcome = Outcome.Unspecified,
         string? expected = null

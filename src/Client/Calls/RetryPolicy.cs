@@ -41,17 +41,17 @@ internal static class RetryPolicy
             (Attempt.NotSent, _) => Verdict.Retry,
             (Attempt.Lost, CallKind.Write) => Verdict.Unknown,
             (Attempt.Lost, _) => Verdict.Retry,
-            (Attempt.Answered response, _) when IsResult(response) => Verdict.Done,
-            (Attempt.Answered response, CallKind.Read) => AfterRead(response),
+            (Attempt.Responded response, _) when IsResult(response) => Verdict.Done,
+            (Attempt.Responded response, CallKind.Read) => AfterRead(response),
             // A table without a leader stores no idempotency keys, so a retry would be a new write.
-            (Attempt.Answered { Problem.Code: "copies-timeout" }, _) => Verdict.Unknown,
+            (Attempt.Responded { Problem.Code: "copies-timeout" }, _) => Verdict.Unknown,
             // The write is applied at its home site. A retry with the same key keeps waiting until it has replicated to
             // this site.
-            (Attempt.Answered { Problem: { Outcome: Outcome.Applied, Retryable: true } }, CallKind.RepeatableWrite) =>
+            (Attempt.Responded { Problem: { Outcome: Outcome.Applied, Retryable: true } }, CallKind.RepeatableWrite) =>
                 Verdict.Retry,
-            (Attempt.Answered response, CallKind.Write) => AfterWrite(response),
+            (Attempt.Responded response, CallKind.Write) => AfterWrite(response),
             // Where a plain write's outcome stays unknown, a retry with the idempotency key finds it out.
-            (Attempt.Answered response, CallKind.RepeatableWrite) => AfterWrite(response) switch
+            (Attempt.Responded response, CallKind.RepeatableWrite) => AfterWrite(response) switch
             {
                 Verdict.Unknown => Verdict.Retry,
                 var verdict => verdict,
@@ -70,7 +70,7 @@ internal static class RetryPolicy
     /// <summary>
     /// Whether the caller has reached a limit. The node is healthy, so the client waits and stays with it.
     /// </summary>
-    internal static bool IsRateLimited(Attempt attempt) => attempt is Attempt.Answered { Problem.Code: "rate-limited" };
+    internal static bool IsRateLimited(Attempt attempt) => attempt is Attempt.Responded { Problem.Code: "rate-limited" };
 
     /// <summary>Whether the attempt may have applied the write, or may still do so.</summary>
     internal static bool MayHaveApplied(CallKind kind, Attempt attempt) =>
@@ -78,7 +78,7 @@ internal static class RetryPolicy
         && attempt switch
         {
             Attempt.Lost => true,
-            Attempt.Answered response => !IsResult(response) && AfterWrite(response) is Verdict.Unknown,
+            Attempt.Responded response => !IsResult(response) && AfterWrite(response) is Verdict.Unknown,
             _ => false,
         };
 
@@ -88,7 +88,7 @@ internal static class RetryPolicy
     /// the request or its table. Neither does a rejection by a table without a leader, which stores no keys: the retry
     /// may be conflicting with its own first attempt.
     /// </summary>
-    internal static bool Settles(Call call, Attempt.Answered response) =>
+    internal static bool Settles(Call call, Attempt.Responded response) =>
         response.Headers.Replayed
         || response.Problem?.Outcome is Outcome.Applied
         || response.Status switch
@@ -112,21 +112,21 @@ internal static class RetryPolicy
             var status => (int)status is >= 200 and < 300,
         };
 
-    private static bool IsResult(Attempt.Answered response) =>
+    private static bool IsResult(Attempt.Responded response) =>
         (int)response.Status is >= 200 and < 300
         || response.Status is HttpStatusCode.NotModified
         // A missing row is a valid result. An unknown path is a client bug or an older node.
         || (response.Status is HttpStatusCode.NotFound && response.Problem?.Code is not "no-such-resource")
         || (response.Status is HttpStatusCode.PreconditionFailed && response.Problem?.Code is not FencedCode);
 
-    private static Verdict AfterRead(Attempt.Answered response) =>
+    private static Verdict AfterRead(Attempt.Responded response) =>
         response.Failure.Retryable
         || IsUnavailable(response.Status)
         || response.Status is HttpStatusCode.InternalServerError
             ? Verdict.Retry
             : Verdict.Fail;
 
-    private static Verdict AfterWrite(Attempt.Answered response) =>
+    private static Verdict AfterWrite(Attempt.Responded response) =>
         response.Failure.Outcome switch
         {
             Outcome.Unknown => Verdict.Unknown,

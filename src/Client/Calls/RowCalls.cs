@@ -75,7 +75,7 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
         var call = requests.Write($"{name}.put", HttpMethod.Put, target, value, options);
         if (CanBatch(options) && value.Length <= WriteBatcher.MaxValueLength)
         {
-            call = call with { BatchItem = new GatheredWrite("put", key, value, call.ContentType) };
+            call = call with { BatchItem = new BatchedWrite("put", key, value, call.ContentType) };
         }
 
         var response = await dispatcher.SendAsync(call, cancellation);
@@ -244,7 +244,7 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
         var call = requests.Write($"{name}.delete", HttpMethod.Delete, target, default, options);
         if (key is not null && CanBatch(options))
         {
-            call = call with { BatchItem = new GatheredWrite("delete", key, default, ContentType: null) };
+            call = call with { BatchItem = new BatchedWrite("delete", key, default, ContentType: null) };
         }
 
         var response = await dispatcher.SendAsync(call, cancellation);
@@ -294,7 +294,7 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
         && options.When == Precondition.None
         && !options.Idempotency.IsGiven;
 
-    private void ThrowIfRejected(Attempt.Answered response, string? key, WriteOptions options)
+    private void ThrowIfRejected(Attempt.Responded response, string? key, WriteOptions options)
     {
         if (response.Status is HttpStatusCode.PreconditionFailed && requests.ThrowsOnRejection(options))
         {
@@ -305,7 +305,7 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
         }
     }
 
-    private static PutResult Written(Attempt.Answered response)
+    private static PutResult Written(Attempt.Responded response)
     {
         var replayed = response.Headers.Replayed;
         switch (response.Status)
@@ -336,7 +336,7 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
 
     /// <summary>Whether there is no such row.</summary>
     /// <exception cref="RaftClusterException">The table does not exist.</exception>
-    private static bool IsAbsent(Attempt.Answered response) =>
+    private static bool IsAbsent(Attempt.Responded response) =>
         response switch
         {
             { Status: not HttpStatusCode.NotFound } => false,
@@ -351,7 +351,7 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
         };
 
     /// <summary>An empty listing is a 200, so a 404 means that the table does not exist.</summary>
-    private static RangeBody ListBody(Attempt.Answered response) =>
+    private static RangeBody ListBody(Attempt.Responded response) =>
         response.Status is HttpStatusCode.NotFound
             ? throw new RaftClusterException(response.Failure, endpoint: null)
             : Requests.Body(response, ClientJson.Default.RangeBody);
@@ -362,7 +362,7 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
             : throw new ArgumentException("Only a put gives a row a time to live or a lease.", nameof(options));
 
     private static string TtlQuery(TimeSpan? time) =>
-        time is not { } stated ? "" : $"?ttl={(stated == Timeout.InfiniteTimeSpan ? "never" : WireNames.Of(stated))}";
+        time is not { } ttl ? "" : $"?ttl={(ttl == Timeout.InfiniteTimeSpan ? "never" : WireNames.Of(ttl))}";
 
     private static string Text(long number) => number.ToString(CultureInfo.InvariantCulture);
 }

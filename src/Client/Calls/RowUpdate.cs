@@ -87,10 +87,10 @@ internal static class RowUpdate
         var values = versions.ConvertAll(version => version.Deserialize(type)!);
         var before = values.ConvertAll(value => Columns(value, type));
         var after = Columns(merge(values), type);
-        var taken = Math.Max(0, before.FindIndex(one => JsonNode.DeepEquals(one, after)));
+        var baseVersion = Math.Max(0, before.FindIndex(one => JsonNode.DeepEquals(one, after)));
         return versions.Count == 0
             ? Overlay([], [], after)
-            : Overlay(JsonObject.Create(versions[taken])!, before[taken], after);
+            : Overlay(JsonObject.Create(versions[baseVersion])!, before[baseVersion], after);
     }
 
     /// <summary>
@@ -101,7 +101,7 @@ internal static class RowUpdate
         write.TimeToLive switch
         {
             null => write.Lease is not null && write.Lease == read?.Lease ? read.TimeLeft : null,
-            var stated => stated == Timeout.InfiniteTimeSpan ? null : stated,
+            var ttl => ttl == Timeout.InfiniteTimeSpan ? null : ttl,
         };
 
     private static byte[] Overlay(JsonObject row, JsonObject before, JsonObject after)

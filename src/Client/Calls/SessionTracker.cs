@@ -20,13 +20,13 @@ internal sealed class SessionTracker
     /// </summary>
     private const int MarkedHistoryLength = 17;
 
-    private volatile Held? _current;
+    private volatile TokenState? _current;
 
     internal string? Token
     {
         get => _current?.Token;
         // The revision of a token from another client is unknown.
-        set => _current = value is null ? null : new Held(value, Revision: null);
+        set => _current = value is null ? null : new TokenState(value, Revision: null);
     }
 
     /// <summary>
@@ -54,15 +54,15 @@ internal sealed class SessionTracker
         while (true)
         {
             var current = _current;
-            var newer =
+            var shouldReplace =
                 current is null
                 || (
-                    current.Revision is { } known ? revision >= known || Differ(token, current.Token, length) : advances
+                    current.Revision is { } known ? revision >= known || IsOtherHistory(token, current.Token, length) : advances
                 );
             if (
-                !newer
+                !shouldReplace
                 || current?.Token == token
-                || Interlocked.CompareExchange(ref _current, new Held(token, revision), current) == current
+                || Interlocked.CompareExchange(ref _current, new TokenState(token, revision), current) == current
             )
             {
                 return;
@@ -70,8 +70,8 @@ internal sealed class SessionTracker
         }
     }
 
-    private static bool Differ(string one, string other, int length) =>
+    private static bool IsOtherHistory(string one, string other, int length) =>
         Math.Min(one.Length, other.Length) > HistoryLength && string.CompareOrdinal(one, 0, other, 0, length) != 0;
 
-    private sealed record Held(string Token, long? Revision);
+    private sealed record TokenState(string Token, long? Revision);
 }

@@ -14,7 +14,7 @@ namespace RaftCluster.Client;
 /// <param name="Key">The row's key in the table kv.</param>
 /// <param name="Value">A put's value.</param>
 /// <param name="ContentType">Its media type; null for none.</param>
-internal sealed record GatheredWrite(string Operation, string Key, ReadOnlyMemory<byte> Value, string? ContentType);
+internal sealed record BatchedWrite(string Operation, string Key, ReadOnlyMemory<byte> Value, string? ContentType);
 
 /// <summary>
 /// Batches concurrent writes, per node: the writes that arrive while a request is in flight form the next request. A
@@ -52,7 +52,7 @@ internal sealed class WriteBatcher(TimeProvider time, Func<Call, Uri, TimeSpan, 
         SkipValidation = true,
     };
 
-    private readonly ConcurrentDictionary<Uri, Lane> _lanes = new();
+    private readonly ConcurrentDictionary<Uri, NodeQueue> _queues = new();
 
     /// <summary>Tries a write at a node, together with others.</summary>
     /// <param name="call">The write.</param>
@@ -62,19 +62,19 @@ internal sealed class WriteBatcher(TimeProvider time, Func<Call, Uri, TimeSpan, 
     /// <returns>The attempt's result; null if nothing was applied and the write must be sent unbatched.</returns>
     internal async Task<Attempt?> TryAsync(Call call, Uri endpoint, TimeSpan limit, CancellationToken cancellation)
     {
-        var lane = _lanes.GetOrAdd(endpoint, static _ => new Lane());
+        var queue = _queues.GetOrAdd(endpoint, static _ => new NodeQueue());
         var waiting = new PendingWrite(call, time.GetTimestamp(), limit);
-        lock (lane)
+        lock (queue)
         {
-            if (lane.UnbatchedSince is { } since && time.GetElapsedTime(since) < _unbatchedPeriod)
+            if (queue.UnbatchedSince is { } since && time.GetElapsedTime(since) < _unbatchedPeriod)
             {
                 return null;
             }
 
-            lane.Queue.Enqueue(waiting);
+            queue.Queue.Enqueue(waiting);
         }
 
-        Pump(lane, endpoint);
+        SendReadyBatches(queue, endpoint);
         using var end = new CancellationTokenSource(limit, time);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(end.Token, cancellation);
         try
@@ -92,9 +92,9 @@ internal sealed class WriteBatcher(TimeProvider time, Func<Call, Uri, TimeSpan, 
         }
     }
 
-    private void Pump(Lane lane, Uri endpoint)
+    private void SendReadyBatches(NodeQueue queue, Uri endpoint)
     {
-        while (TakeBatch(lane, endpoint) is { } batch)
+        while (TakeBatch(queue, endpoint) is { } batch)
         {
             // A batch serves many callers, so it must not inherit one caller's trace or synchronization context.
             var trace = Activity.Current;
@@ -103,7 +103,7 @@ internal sealed class WriteBatcher(TimeProvider time, Func<Call, Uri, TimeSpan, 
             SynchronizationContext.SetSynchronizationContext(null);
             try
             {
-                _ = ExchangeAsync(lane, endpoint, batch);
+                _ = ExchangeAsync(queue, endpoint, batch);
             }
             finally
             {
@@ -113,14 +113,14 @@ internal sealed class WriteBatcher(TimeProvider time, Func<Call, Uri, TimeSpan, 
         }
     }
 
-    private List<PendingWrite>? TakeBatch(Lane lane, Uri endpoint)
+    private List<PendingWrite>? TakeBatch(NodeQueue queue, Uri endpoint)
     {
-        lock (lane)
+        lock (queue)
         {
             // While a batch is in flight, let the next one fill up, unless it is full or has waited long enough.
             if (
-                lane.InFlight == MaxInFlight
-                || (lane.InFlight > 0 && lane.Queue.Count < MaxItems && !IsLate(lane, endpoint))
+                queue.InFlight == MaxInFlight
+                || (queue.InFlight > 0 && queue.Queue.Count < MaxItems && !IsLate(queue, endpoint))
             )
             {
                 return null;
@@ -128,7 +128,7 @@ internal sealed class WriteBatcher(TimeProvider time, Func<Call, Uri, TimeSpan, 
 
             var taken = new List<PendingWrite>();
             var bytes = 0;
-            while (taken.Count < MaxItems && bytes < MaxBytes && lane.Queue.TryDequeue(out var next))
+            while (taken.Count < MaxItems && bytes < MaxBytes && queue.Queue.TryDequeue(out var next))
             {
                 if (next.TryClaim())
                 {
@@ -142,8 +142,8 @@ internal sealed class WriteBatcher(TimeProvider time, Func<Call, Uri, TimeSpan, 
                 return null;
             }
 
-            lane.InFlight++;
-            lane.SentAt = time.GetTimestamp();
+            queue.InFlight++;
+            queue.SentAt = time.GetTimestamp();
             return taken;
         }
     }
@@ -152,40 +152,40 @@ internal sealed class WriteBatcher(TimeProvider time, Func<Call, Uri, TimeSpan, 
     /// Whether the last request has been in flight so long that the next should be sent in parallel. If not, schedules
     /// another check.
     /// </summary>
-    private bool IsLate(Lane lane, Uri endpoint)
+    private bool IsLate(NodeQueue queue, Uri endpoint)
     {
-        var left = MaxBatchDelay - time.GetElapsedTime(lane.SentAt);
+        var left = MaxBatchDelay - time.GetElapsedTime(queue.SentAt);
         if (left <= TimeSpan.Zero)
         {
             return true;
         }
 
-        if (lane.Queue.Count > 0 && !lane.IsTimed)
+        if (queue.Queue.Count > 0 && !queue.IsTimerRunning)
         {
-            lane.IsTimed = true;
-            lane.Timer ??= time.CreateTimer(
-                _ => OnTimer(lane, endpoint),
+            queue.IsTimerRunning = true;
+            queue.Timer ??= time.CreateTimer(
+                _ => OnTimer(queue, endpoint),
                 null,
                 Timeout.InfiniteTimeSpan,
                 Timeout.InfiniteTimeSpan
             );
-            lane.Timer.Change(left, Timeout.InfiniteTimeSpan);
+            queue.Timer.Change(left, Timeout.InfiniteTimeSpan);
         }
 
         return false;
     }
 
-    private void OnTimer(Lane lane, Uri endpoint)
+    private void OnTimer(NodeQueue queue, Uri endpoint)
     {
-        lock (lane)
+        lock (queue)
         {
-            lane.IsTimed = false;
+            queue.IsTimerRunning = false;
         }
 
-        Pump(lane, endpoint);
+        SendReadyBatches(queue, endpoint);
     }
 
-    private async Task ExchangeAsync(Lane lane, Uri endpoint, List<PendingWrite> batch)
+    private async Task ExchangeAsync(NodeQueue queue, Uri endpoint, List<PendingWrite> batch)
     {
         try
         {
@@ -196,7 +196,7 @@ internal sealed class WriteBatcher(TimeProvider time, Func<Call, Uri, TimeSpan, 
                 IsRepeatable = batch.TrueForAll(static waiting => waiting.Call.Kind is CallKind.RepeatableWrite),
             };
             var attempt = await send(call, endpoint, batch.Max(waiting => waiting.Left(time)), CancellationToken.None);
-            Complete(lane, batch, attempt);
+            Complete(queue, batch, attempt);
         }
         catch (Exception failure)
         {
@@ -205,25 +205,25 @@ internal sealed class WriteBatcher(TimeProvider time, Func<Call, Uri, TimeSpan, 
         }
         finally
         {
-            lock (lane)
+            lock (queue)
             {
-                lane.InFlight--;
+                queue.InFlight--;
             }
 
-            Pump(lane, endpoint);
+            SendReadyBatches(queue, endpoint);
         }
     }
 
-    private void Complete(Lane lane, List<PendingWrite> batch, Attempt attempt)
+    private void Complete(NodeQueue queue, List<PendingWrite> batch, Attempt attempt)
     {
-        if (attempt is Attempt.Answered { Status: HttpStatusCode.OK } response)
+        if (attempt is Attempt.Responded { Status: HttpStatusCode.OK } response)
         {
             CompleteEach(batch, response);
             return;
         }
 
         var isRejected =
-            attempt is Attempt.Answered
+            attempt is Attempt.Responded
             {
                 Status: HttpStatusCode.BadRequest
                     or HttpStatusCode.NotFound
@@ -231,12 +231,12 @@ internal sealed class WriteBatcher(TimeProvider time, Func<Call, Uri, TimeSpan, 
                     or HttpStatusCode.RequestEntityTooLarge
                     or HttpStatusCode.UnsupportedMediaType,
             };
-        if (attempt is Attempt.Answered { Status: HttpStatusCode.NotFound })
+        if (attempt is Attempt.Responded { Status: HttpStatusCode.NotFound })
         {
             // The node is too old to support batches, so send writes individually for a while.
-            lock (lane)
+            lock (queue)
             {
-                lane.UnbatchedSince = time.GetTimestamp();
+                queue.UnbatchedSince = time.GetTimestamp();
             }
         }
 
@@ -244,7 +244,7 @@ internal sealed class WriteBatcher(TimeProvider time, Func<Call, Uri, TimeSpan, 
         batch.ForEach(waiting => waiting.Completion.TrySetResult(isRejected ? null : attempt));
     }
 
-    private static void CompleteEach(List<PendingWrite> batch, Attempt.Answered response)
+    private static void CompleteEach(List<PendingWrite> batch, Attempt.Responded response)
     {
         Attempt[] responses = [];
         Exception? wrong = null;
@@ -277,11 +277,11 @@ internal sealed class WriteBatcher(TimeProvider time, Func<Call, Uri, TimeSpan, 
     }
 
     /// <summary>Builds the response that the node would have returned for the item if it had been sent alone.</summary>
-    private static Attempt.Answered ItemResponse(Attempt.Answered response, JsonElement item)
+    private static Attempt.Responded ItemResponse(Attempt.Responded response, JsonElement item)
     {
         var status = (HttpStatusCode)item.GetProperty("status").GetInt32();
-        var problem = item.TryGetProperty("problem", out var told)
-            ? told.Deserialize(ClientJson.Default.Problem)
+        var problem = item.TryGetProperty("problem", out var problemJson)
+            ? problemJson.Deserialize(ClientJson.Default.Problem)
             : null;
         if (item.TryGetProperty("deleted", out var deleted) && deleted.ValueKind == JsonValueKind.False)
         {
@@ -358,7 +358,7 @@ internal sealed class WriteBatcher(TimeProvider time, Func<Call, Uri, TimeSpan, 
     }
 
     /// <summary>The queue and state for one node. Lock the object itself to access it.</summary>
-    private sealed class Lane
+    private sealed class NodeQueue
     {
         public Queue<PendingWrite> Queue { get; } = new();
 
@@ -368,7 +368,7 @@ internal sealed class WriteBatcher(TimeProvider time, Func<Call, Uri, TimeSpan, 
         public long SentAt { get; set; }
 
         /// <summary>Whether the timer runs.</summary>
-        public bool IsTimed { get; set; }
+        public bool IsTimerRunning { get; set; }
 
         /// <summary>
         /// Flushes the queued writes. It holds no resources once it has fired, so it is never disposed.

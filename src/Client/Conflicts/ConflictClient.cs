@@ -204,16 +204,16 @@ public sealed class ConflictClient
     )
     {
         // Read again, because time has passed while the caller chose a value.
-        var standing = (await GetAsync(table, key, cancellation))?.Versions ?? [];
-        if (standing.All(static version => version.TtlMs is null))
+        var versions = (await GetAsync(table, key, cancellation))?.Versions ?? [];
+        if (versions.All(static version => version.TtlMs is null))
         {
             return "";
         }
 
         // Use the expiry of the versions that equal the new value, or else of all versions. Null means no expiry, and 0
         // an explicit "never".
-        var taken = standing.Where(version => IsSame(version.Value, value)).ToList();
-        var left = (taken.Count > 0 ? taken : standing).Select(static version => version.TtlMs).ToList();
+        var matching = versions.Where(version => IsSame(version.Value, value)).ToList();
+        var left = (matching.Count > 0 ? matching : versions).Select(static version => version.TtlMs).ToList();
         if (left.Contains(null))
         {
             return "";

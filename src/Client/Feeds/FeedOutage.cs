@@ -32,7 +32,7 @@ internal sealed class FeedOutage(Dispatcher dispatcher, TimeSpan? timeout)
     /// <exception cref="RaftClusterException">The failure is permanent, or the timeout has expired.</exception>
     internal async Task HandleFailureAsync(Uri endpoint, Attempt failed, CancellationToken cancellation)
     {
-        if (failed is Attempt.Answered rejected && RetryPolicy.Decide(CallKind.Read, rejected) != Verdict.Retry)
+        if (failed is Attempt.Responded rejected && RetryPolicy.Decide(CallKind.Read, rejected) != Verdict.Retry)
         {
             throw new RaftClusterException(rejected.Failure with { Outcome = Outcome.NotApplied }, endpoint);
         }
@@ -50,12 +50,12 @@ internal sealed class FeedOutage(Dispatcher dispatcher, TimeSpan? timeout)
         }
 
         var pause = Backoff.Of(_pauses++, _options.FirstBackoff, _options.LongestBackoff, _options.Jitter.NextDouble());
-        if (isLimited && failed is Attempt.Answered { RetryAfter: { } asked } && asked > pause)
+        if (isLimited && failed is Attempt.Responded { RetryAfter: { } asked } && asked > pause)
         {
             pause = asked;
         }
 
-        if (timeout is { } longest && _options.Time.GetElapsedTime(_startedAt) + pause >= Timeouts.Of(longest))
+        if (timeout is { } limit && _options.Time.GetElapsedTime(_startedAt) + pause >= Timeouts.Of(limit))
         {
             throw _failures.AsException();
         }

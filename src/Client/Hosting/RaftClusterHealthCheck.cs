@@ -16,13 +16,13 @@ internal sealed class RaftClusterHealthCheck(RaftClusterClient client) : IHealth
     )
     {
         ArgumentNullException.ThrowIfNull(context);
-        var timeout = (context.Registration.Timeout is { Ticks: > 0 } stated ? stated : _defaultTimeout) * 0.75;
+        var timeout = (context.Registration.Timeout is { Ticks: > 0 } specified ? specified : _defaultTimeout) * 0.75;
         // Run both reads concurrently, so that they share one timeout.
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         // A silent node would use up the timeout, so try every node after a quarter of it.
-        var later = Task.Delay(timeout / 4, client.Options.Time, stop.Token);
-        var localRead = HedgedReadAsync(Consistency.Local, timeout, later, stop.Token);
-        var (served, failed) = await HedgedReadAsync(Consistency.Linearizable, timeout, later, cancellationToken);
+        var hedgeDelay = Task.Delay(timeout / 4, client.Options.Time, stop.Token);
+        var localRead = HedgedReadAsync(Consistency.Local, timeout, hedgeDelay, stop.Token);
+        var (served, failed) = await HedgedReadAsync(Consistency.Linearizable, timeout, hedgeDelay, cancellationToken);
         if (served is not null)
         {
             await stop.CancelAsync();
@@ -30,19 +30,19 @@ internal sealed class RaftClusterHealthCheck(RaftClusterClient client) : IHealth
         }
 
         // A token that may read no rows still sees a node's view of the cluster.
-        return (await localRead).Served is { } alone && failed is not RaftClusterException { Code: "forbidden" }
-            ? HealthCheckResult.Degraded($"Only a node's replica can be read: {failed!.Message}", failed, Data(alone))
+        return (await localRead).Served is { } localSource && failed is not RaftClusterException { Code: "forbidden" }
+            ? HealthCheckResult.Degraded($"Only a node's replica can be read: {failed!.Message}", failed, Data(localSource))
             : new HealthCheckResult(context.Registration.FailureStatus, failed!.Message, failed);
     }
 
     /// <summary>
-    /// Reads in the normal way and, once <paramref name="later"/> completes, also at every endpoint. Returns the first
+    /// Reads in the normal way and, once <paramref name="hedgeDelay"/> completes, also at every endpoint. Returns the first
     /// success.
     /// </summary>
     private async Task<(Source? Served, Exception? Failed)> HedgedReadAsync(
         Consistency consistency,
         TimeSpan timeout,
-        Task later,
+        Task hedgeDelay,
         CancellationToken cancellation
     )
     {
@@ -53,13 +53,13 @@ internal sealed class RaftClusterHealthCheck(RaftClusterClient client) : IHealth
             client.Options.Endpoints.Length == 1
                 ? []
                 : client
-                    .Options.Endpoints.Select(endpoint => DelayedReadAsync(endpoint, options, later, stop.Token))
+                    .Options.Endpoints.Select(endpoint => DelayedReadAsync(endpoint, options, hedgeDelay, stop.Token))
                     .ToList();
         try
         {
-            await foreach (var asked in Task.WhenEach([usual, .. others]))
+            await foreach (var read in Task.WhenEach([usual, .. others]))
             {
-                if (await asked is { Served: not null } response)
+                if (await read is { Served: not null } response)
                 {
                     return response;
                 }
@@ -91,11 +91,11 @@ internal sealed class RaftClusterHealthCheck(RaftClusterClient client) : IHealth
     private async Task<(Source? Served, Exception? Failed)> DelayedReadAsync(
         Uri endpoint,
         ReadOptions options,
-        Task later,
+        Task hedgeDelay,
         CancellationToken cancellation
     )
     {
-        await later.WaitAsync(cancellation);
+        await hedgeDelay.WaitAsync(cancellation);
         try
         {
             return (

@@ -114,9 +114,9 @@ public static partial class RaftClusterServices
         var settings = monitor.Get(name);
         if (provider.GetService<ILoggerFactory>()?.CreateLogger<RaftClusterClient>() is { } log)
         {
-            foreach (var doubt in SettingsTimes.Warnings(settings).Concat(SettingsEndpoints.Warnings(settings)))
+            foreach (var warning in SettingsTimes.Warnings(settings).Concat(SettingsEndpoints.Warnings(settings)))
             {
-                LogDoubtful(log, doubt);
+                LogDoubtful(log, warning);
             }
         }
 

@@ -114,7 +114,7 @@ public sealed class RaftClusterSettings
             CertificateFile = CertificateFile,
             KeyFile = KeyFile,
             Endpoints = Endpoints.Select(endpoint => new Uri(endpoint)).ToImmutableArray(),
-            SpecifiedTimeout = _timeout is { } stated ? Timeouts.Of(stated) : null,
+            SpecifiedTimeout = _timeout is { } specified ? Timeouts.Of(specified) : null,
             SilenceTimeout = SilenceTimeout,
             ConnectTimeout = ConnectTimeout,
             Consistency = Consistency,
@@ -148,20 +148,20 @@ internal sealed class SettingsValidation : IValidateOptions<RaftClusterSettings>
             }
         }
 
-        Usable(nameof(options.Token), options.Token, token => HeaderText.Of(token, "The token"));
-        Readable(nameof(options.AuthoritiesFile), options.AuthoritiesFile, file => new AuthoritiesFile(file).Newest());
+        CheckUsable(nameof(options.Token), options.Token, token => HeaderText.Of(token, "The token"));
+        CheckReadable(nameof(options.AuthoritiesFile), options.AuthoritiesFile, file => new AuthoritiesFile(file).Newest());
         // A callback takes precedence, and the file is then never read.
-        Readable(
+        CheckReadable(
             nameof(options.TokenFile),
             options.TokenFile,
             file => options is { TokenProvider: null, RenewToken: null } ? TokenFile.Read(file) : file
         );
-        Readable(
+        CheckReadable(
             nameof(options.CertificateFile),
             options.CertificateFile,
             file => new ClientCertificate(file, options.KeyFile ?? file).Newest()
         );
-        Readable(nameof(options.KeyFile), options.KeyFile, file => file);
+        CheckReadable(nameof(options.KeyFile), options.KeyFile, file => file);
         if (options is { KeyFile: not null, CertificateFile: null })
         {
             errors.Add(
@@ -169,9 +169,9 @@ internal sealed class SettingsValidation : IValidateOptions<RaftClusterSettings>
             );
         }
 
-        Positive($"{nameof(options.Timeout)} ({nameof(options.Patience)})", options.Patience);
-        Positive(nameof(options.SilenceTimeout), options.SilenceTimeout);
-        Positive(nameof(options.ConnectTimeout), options.ConnectTimeout);
+        CheckPositive($"{nameof(options.Timeout)} ({nameof(options.Patience)})", options.Patience);
+        CheckPositive(nameof(options.SilenceTimeout), options.SilenceTimeout);
+        CheckPositive(nameof(options.ConnectTimeout), options.ConnectTimeout);
         if (options.ConnectTimeout > SettingsTimes.MaxDuration)
         {
             errors.Add(
@@ -188,14 +188,14 @@ internal sealed class SettingsValidation : IValidateOptions<RaftClusterSettings>
 
         return errors.Count == 0 ? ValidateOptionsResult.Success : ValidateOptionsResult.Fail(errors);
 
-        void Readable(string setting, string? path, Func<string, object> read) =>
-            Usable(
+        void CheckReadable(string setting, string? path, Func<string, object> read) =>
+            CheckUsable(
                 setting,
                 path,
                 file => File.Exists(file) ? read(file) : throw new IOException($"there is no file '{file}'.")
             );
 
-        void Usable(string setting, string? text, Func<string, object> use)
+        void CheckUsable(string setting, string? text, Func<string, object> use)
         {
             try
             {
@@ -207,7 +207,7 @@ internal sealed class SettingsValidation : IValidateOptions<RaftClusterSettings>
             }
         }
 
-        void Positive(string setting, TimeSpan time)
+        void CheckPositive(string setting, TimeSpan time)
         {
             if (Timeouts.Of(time) <= TimeSpan.Zero)
             {

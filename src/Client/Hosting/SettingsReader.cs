@@ -23,16 +23,16 @@ internal static class SettingsReader
         ["AuthoritiesFile"] = (settings, text) => settings.AuthoritiesFile = text,
         ["CertificateFile"] = (settings, text) => settings.CertificateFile = text,
         ["KeyFile"] = (settings, text) => settings.KeyFile = text,
-        ["Timeout"] = (settings, text) => settings.Timeout = Time(text),
-        ["Patience"] = (settings, text) => settings.Patience = Time(text),
-        ["ConnectTimeout"] = (settings, text) => settings.ConnectTimeout = Time(text),
-        ["SilenceTimeout"] = (settings, text) => settings.SilenceTimeout = Time(text),
-        ["Consistency"] = (settings, text) => settings.Consistency = Level(text),
-        ["FollowLeader"] = (settings, text) => settings.FollowLeader = Switch(text),
-        ["Idempotent"] = (settings, text) => settings.Idempotent = Switch(text),
-        ["GatherWrites"] = (settings, text) => settings.GatherWrites = Switch(text),
-        ["Http2"] = (settings, text) => settings.Http2 = Switch(text),
-        ["ThrowOnRefusal"] = (settings, text) => settings.ThrowOnRefusal = Switch(text),
+        ["Timeout"] = (settings, text) => settings.Timeout = ParseTime(text),
+        ["Patience"] = (settings, text) => settings.Patience = ParseTime(text),
+        ["ConnectTimeout"] = (settings, text) => settings.ConnectTimeout = ParseTime(text),
+        ["SilenceTimeout"] = (settings, text) => settings.SilenceTimeout = ParseTime(text),
+        ["Consistency"] = (settings, text) => settings.Consistency = ParseConsistency(text),
+        ["FollowLeader"] = (settings, text) => settings.FollowLeader = ParseBoolean(text),
+        ["Idempotent"] = (settings, text) => settings.Idempotent = ParseBoolean(text),
+        ["GatherWrites"] = (settings, text) => settings.GatherWrites = ParseBoolean(text),
+        ["Http2"] = (settings, text) => settings.Http2 = ParseBoolean(text),
+        ["ThrowOnRefusal"] = (settings, text) => settings.ThrowOnRefusal = ParseBoolean(text),
     };
 
     /// <summary>
@@ -46,7 +46,7 @@ internal static class SettingsReader
         if (name == Options.DefaultName)
         {
             var section = configuration.GetSection(Section);
-            connection = section[ConnectionName] is { Length: > 0 } stated ? stated : "raft";
+            connection = section[ConnectionName] is { Length: > 0 } specified ? specified : "raft";
             if (connection != "raft" && configuration.GetConnectionString(connection) is null)
             {
                 errors.Add($"{Section}:{ConnectionName}: there is no ConnectionStrings:{connection}.");
@@ -65,18 +65,18 @@ internal static class SettingsReader
             }
         }
 
-        var place = $"ConnectionStrings:{connection}";
+        var connectionPath = $"ConnectionStrings:{connection}";
         try
         {
             foreach (var (key, text) in Parts(configuration.GetConnectionString(connection) ?? ""))
             {
                 // Don't print an unknown name: the text before an equals sign may be part of a token.
-                Set(_setters.ContainsKey(key) ? $"{place}: {key}" : $"A name in {place}", key, text);
+                Set(_setters.ContainsKey(key) ? $"{connectionPath}: {key}" : $"A name in {connectionPath}", key, text);
             }
         }
         catch (ArgumentException)
         {
-            errors.Add($"{place} can't be read: write Endpoints=http://host:port,http://host:port;Token=secret.");
+            errors.Add($"{connectionPath} can't be read: write Endpoints=http://host:port,http://host:port;Token=secret.");
         }
 
         if (errors.Count > 0)
@@ -127,15 +127,15 @@ internal static class SettingsReader
     /// <summary>
     /// Accepts only the form that includes seconds, because .NET reads 30 as days and 00:30 as minutes.
     /// </summary>
-    private static TimeSpan Time(string text) =>
+    private static TimeSpan ParseTime(string text) =>
         text.Count(':') >= 2 && TimeSpan.TryParse(text, CultureInfo.InvariantCulture, out var time)
             ? time
             : throw new FormatException("write hours, minutes and seconds, as 00:00:30.");
 
-    private static bool Switch(string text) =>
+    private static bool ParseBoolean(string text) =>
         bool.TryParse(text, out var isOn) ? isOn : throw new FormatException("write true or false.");
 
-    private static Consistency Level(string text) =>
+    private static Consistency ParseConsistency(string text) =>
         Enum.TryParse<Consistency>(text, ignoreCase: true, out var level)
             ? level
             : throw new FormatException("write Linearizable, Session or Local.");

@@ -54,12 +54,12 @@ public abstract partial class SingleInstanceService : BackgroundService
 
                 LogInterrupted(_log, _name, cause: null);
             }
-            catch (RaftClusterException passing)
-                when (passing.Retryable
-                    || passing is ClusterUnavailableException or OutcomeUnknownException or FencedException
+            catch (RaftClusterException transient)
+                when (transient.Retryable
+                    || transient is ClusterUnavailableException or OutcomeUnknownException or FencedException
                 )
             {
-                LogInterrupted(_log, _name, passing);
+                LogInterrupted(_log, _name, transient);
                 await Task.Delay(_pause, stoppingToken);
             }
         }

@@ -31,7 +31,7 @@ internal sealed class LeaseRenewer : IDisposable
         _countedFrom = countedFrom;
         Lost = _lost.Token;
         _expiryTimer = _time.CreateTimer(
-            static keeper => ((LeaseRenewer)keeper!).OnExpiryTimer(),
+            static renewer => ((LeaseRenewer)renewer!).OnExpiryTimer(),
             this,
             Timeout.InfiniteTimeSpan,
             Timeout.InfiniteTimeSpan

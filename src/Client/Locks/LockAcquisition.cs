@@ -26,10 +26,10 @@ internal sealed class LockAcquisition(
 
     private readonly TimeSpan _timeout = Timeouts.Of(options.Patience ?? requests.Timeout);
 
-    internal abstract record End;
+    internal abstract record Result;
 
     /// <summary>The lock was granted. Its lease started no earlier than <paramref name="CountedFrom"/>.</summary>
-    internal sealed record Granted(long Fence, long Lease, long CountedFrom) : End
+    internal sealed record Granted(long Fence, long Lease, long CountedFrom) : Result
     {
         /// <summary>
         /// Whether the only request sent created the grant, so that the lease is no older than that request.
@@ -40,9 +40,9 @@ internal sealed class LockAcquisition(
         internal string? Session { get; init; }
     }
 
-    internal sealed record Taken(LockResult.Held By) : End;
+    internal sealed record HeldByOther(LockResult.Held By) : Result;
 
-    internal async Task<End> RunAsync(CancellationToken cancellation)
+    internal async Task<Result> RunAsync(CancellationToken cancellation)
     {
         var started = dispatcher.Time.GetTimestamp();
         for (var first = true; ; first = false)
@@ -82,7 +82,7 @@ internal sealed class LockAcquisition(
         return left;
     }
 
-    private async Task<End> RequestAsync(TimeSpan left, bool first, CancellationToken cancellation)
+    private async Task<Result> RequestAsync(TimeSpan left, bool first, CancellationToken cancellation)
     {
         var write = new WriteOptions { Idempotency = Idempotency.None, Patience = left + _timeout };
         var call = requests.Write(
@@ -120,7 +120,7 @@ internal sealed class LockAcquisition(
         }
         catch (RaftClusterException held) when (held.Code is RetryPolicy.HeldCode)
         {
-            return new Taken(new LockResult.Held(held.Problem!.Holder, held.Problem.Fence, held.Problem.Since));
+            return new HeldByOther(new LockResult.Held(held.Problem!.Holder, held.Problem.Fence, held.Problem.Since));
         }
     }
 

@@ -208,7 +208,7 @@ public class LockClient
                         granted
                     )
                 )
-                : (LockResult)((LockAcquisition.Taken)result).By;
+                : (LockResult)((LockAcquisition.HeldByOther)result).By;
         }
         catch (Exception) when (options.Owner is null)
         {

@@ -144,7 +144,7 @@ public sealed class SiteCatalog
     /// <exception cref="RaftClusterException">The table is not waiting, or its sums would be counted twice.</exception>
     public async Task JoinAsync(string table, CancellationToken cancellation = default)
     {
-        var own =
+        var localSite =
             (await ListAsync(cancellation)).Name
             ?? throw new RaftClusterException(
                 new Problem
@@ -156,7 +156,7 @@ public sealed class SiteCatalog
                 endpoint: null
             );
         var body = JsonSerializer.SerializeToUtf8Bytes(new SiteBody(Join: table), ClientJson.Default.SiteBody);
-        await PutAsync(own, body, cancellation);
+        await PutAsync(localSite, body, cancellation);
     }
 
     /// <summary>Takes this cluster out of a table's sharing. Every site keeps its rows.</summary>
@@ -189,12 +189,12 @@ public sealed class SiteCatalog
     /// <returns>Whether any link or table referred to the site.</returns>
     public async Task<bool> RemoveLostAsync(string name, CancellationToken cancellation = default)
     {
-        var own = (await ListAsync(cancellation)).Name;
+        var localSite = (await ListAsync(cancellation)).Name;
         var tables = await new TableCatalog(_dispatcher, _requests).ListAsync(
             new ReadOptions { Consistency = Consistency.Linearizable },
             cancellation
         );
-        var shared = tables.Where(table => name != own && table.Sites?.Contains(name) == true).ToList();
+        var shared = tables.Where(table => name != localSite && table.Sites?.Contains(name) == true).ToList();
         foreach (var table in shared)
         {
             await ChangeAsync(table.Name!, Without, force: true, cancellation);
@@ -209,7 +209,7 @@ public sealed class SiteCatalog
                     Sites = rest,
                     Home = found.Home?.ToDictionary(
                         static home => home.Key,
-                        home => home.Value == name ? own! : home.Value,
+                        home => home.Value == name ? localSite! : home.Value,
                         StringComparer.Ordinal
                     ),
                 }

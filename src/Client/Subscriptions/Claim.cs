@@ -94,15 +94,15 @@ internal sealed class Claim : IAsyncDisposable
         {
             string[] done,
                 released;
-            Retry[] again;
+            Retry[] failed;
             lock (_lock)
             {
                 done = [.. _done];
-                again = [.. _failed];
+                failed = [.. _failed];
                 released = [.. _released];
             }
 
-            var verdicts = new Settlement(_id, OrNone(done), OrNone(again), OrNone(released));
+            var verdicts = new Settlement(_id, OrNone(done), OrNone(failed), OrNone(released));
             if (verdicts != new Settlement(_id) && !await SendAsync("settle", verdicts, cancellationToken))
             {
                 return false;
@@ -111,7 +111,7 @@ internal sealed class Claim : IAsyncDisposable
             lock (_lock)
             {
                 _done.RemoveRange(0, done.Length);
-                _failed.RemoveRange(0, again.Length);
+                _failed.RemoveRange(0, failed.Length);
                 _released.RemoveRange(0, released.Length);
             }
 
@@ -174,16 +174,16 @@ internal sealed class Claim : IAsyncDisposable
                     return;
                 }
 
-                var begun = Time.GetTimestamp();
+                var roundStartedAt = Time.GetTimestamp();
                 _ = await SettleAsync(_ended.Token);
-                var asked = Time.GetTimestamp();
+                var extendSentAt = Time.GetTimestamp();
                 if (HasOpenEvents() && await SendAsync("extend", new Settlement(_id), _ended.Token))
                 {
-                    var left = _duration - Time.GetElapsedTime(asked);
+                    var left = _duration - Time.GetElapsedTime(extendSentAt);
                     _lost.CancelAfter(left > TimeSpan.Zero ? left : TimeSpan.Zero);
                 }
 
-                var rest = (_duration / 3) - Time.GetElapsedTime(begun);
+                var rest = (_duration / 3) - Time.GetElapsedTime(roundStartedAt);
                 pause = rest > TimeSpan.Zero ? rest : TimeSpan.Zero;
             }
         }

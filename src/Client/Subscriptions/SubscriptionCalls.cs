@@ -31,7 +31,7 @@ internal sealed class SubscriptionCalls(Dispatcher dispatcher, Requests requests
         };
 
     /// <summary>Reads a response. A missing subscription is a failure here.</summary>
-    internal static T Body<T>(Attempt.Answered response, Func<JsonElement, T> read)
+    internal static T Body<T>(Attempt.Responded response, Func<JsonElement, T> read)
     {
         if (response.Status is HttpStatusCode.NotFound or HttpStatusCode.PreconditionFailed)
         {

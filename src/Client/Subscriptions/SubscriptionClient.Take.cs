@@ -63,10 +63,10 @@ public sealed partial class SubscriptionClient
     )
     {
         var read = Reader(type, options);
-        var taker = new ClaimPoller(_calls, _path, options ?? new());
+        var poller = new ClaimPoller(_calls, _path, options ?? new());
         while (true)
         {
-            await using var claim = await taker.TakeAsync(taker.Max, cancellationToken);
+            await using var claim = await poller.TakeAsync(poller.Max, cancellationToken);
             List<TakenEvent<T>> batch = [.. claim.Events.Select(taken => read(claim, taken)).OfType<TakenEvent<T>>()];
             if (batch.Count > 0)
             {
@@ -121,12 +121,12 @@ public sealed partial class SubscriptionClient
     )
         where TEvent : TakenEvent
     {
-        var taker = new ClaimPoller(_calls, _path, options ?? new());
+        var poller = new ClaimPoller(_calls, _path, options ?? new());
         var time = _calls.Dispatcher.Time;
         // Start with one event, and adapt the batch size to the worker's speed.
         for (var max = 1; ; )
         {
-            await using var claim = await taker.TakeAsync(max, cancellationToken);
+            await using var claim = await poller.TakeAsync(max, cancellationToken);
             var begun = time.GetTimestamp();
             var count = 0;
             foreach (var taken in claim.Events)
@@ -146,7 +146,7 @@ public sealed partial class SubscriptionClient
                 }
             }
 
-            max = taker.NextSize(count, time.GetElapsedTime(begun));
+            max = poller.NextSize(count, time.GetElapsedTime(begun));
         }
     }
 }

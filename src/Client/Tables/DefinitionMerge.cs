@@ -80,20 +80,20 @@ internal static class DefinitionMerge
     }
 
     /// <summary>Returns the settings in which a table differs from the program's definition.</summary>
-    internal static List<string> Kept(JsonObject table, JsonObject requested)
+    internal static List<string> DifferingSettings(JsonObject table, JsonObject requested)
     {
-        var kept = _settings.Where(name => !JsonNode.DeepEquals(table[name], requested[name])).ToList();
+        var differing = _settings.Where(name => !JsonNode.DeepEquals(table[name], requested[name])).ToList();
         if (table["leaderless"] is JsonObject existing)
         {
             var specified = requested["leaderless"] as JsonObject ?? [];
-            kept.AddRange(
+            differing.AddRange(
                 from setting in _leaderlessSettings
                 where !JsonNode.DeepEquals(SettingOf(existing, setting), SettingOf(specified, setting))
                 select $"leaderless.{setting}"
             );
         }
 
-        return kept;
+        return differing;
     }
 
     /// <summary>Merges one property of the definition other than its columns.</summary>
@@ -198,14 +198,14 @@ internal static class DefinitionMerge
         var merged = (JsonObject)found.DeepClone();
         foreach (var (name, value) in requested)
         {
-            var stays = name switch
+            var keepsExisting = name switch
             {
                 "type" => Is(found[name], "any"),
                 "nullable" => found[name]?.GetValueKind() is JsonValueKind.True,
                 "default" => value is null || (isOlder && found[name] is not null),
                 _ => false,
             };
-            if (!stays)
+            if (!keepsExisting)
             {
                 merged[name] = value?.DeepClone();
             }

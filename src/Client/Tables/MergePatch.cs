@@ -23,8 +23,8 @@ internal static class MergePatch
         {
             if (member is { Get: { } get, IsExtensionData: false } && !patch.ContainsKey(member.Name))
             {
-                patch[member.Name] = get(value!) is { } left
-                    ? JsonSerializer.SerializeToNode(left, type.Options.GetTypeInfo(member.PropertyType))
+                patch[member.Name] = get(value!) is { } omitted
+                    ? JsonSerializer.SerializeToNode(omitted, type.Options.GetTypeInfo(member.PropertyType))
                     : null;
             }
         }
@@ -48,8 +48,8 @@ internal static class MergePatch
             if (!before.TryGetPropertyValue(name, out var old) || !JsonNode.DeepEquals(old, value))
             {
                 // A patch merges into the existing object, so removed properties must be named.
-                patch[name] = (old, value) is (JsonObject was, JsonObject wanted)
-                    ? Between(was, wanted)
+                patch[name] = (old, value) is (JsonObject oldObject, JsonObject newObject)
+                    ? Between(oldObject, newObject)
                     : value?.DeepClone();
             }
         }

@@ -357,11 +357,11 @@ public partial class TableCatalog
                 : null;
             // kv has no ETag, and no revision before its first quota.
             var revision = response.Headers.ETag ?? (long?)found?["revision"];
-            var missing = found is null ? requested : DefinitionMerge.Of(found, requested, onlyAdds);
-            var kept = DefinitionMerge.Kept(missing ?? found!, requested);
-            if (missing is null)
+            var merged = found is null ? requested : DefinitionMerge.Of(found, requested, onlyAdds);
+            var differing = DefinitionMerge.DifferingSettings(merged ?? found!, requested);
+            if (merged is null)
             {
-                return new DefineResult.Defined(revision ?? 0, Created: false) { Kept = kept };
+                return new DefineResult.Defined(revision ?? 0, Created: false) { Kept = differing };
             }
 
             unchanged = unchanged with
@@ -370,13 +370,13 @@ public partial class TableCatalog
             };
             var result = await ReplaceAsync(
                 name,
-                Encoding.UTF8.GetBytes(missing.ToJsonString()),
+                Encoding.UTF8.GetBytes(merged.ToJsonString()),
                 unchanged,
                 cancellation
             );
             if (result is DefineResult.Defined defined)
             {
-                return defined with { Kept = [.. kept.Union(defined.Kept)] };
+                return defined with { Kept = [.. differing.Union(defined.Kept)] };
             }
 
             if (tries == MaxTries)

@@ -27,10 +27,10 @@ internal static class KeyPath
     internal static string Encode(string key, bool isOpaque = false)
     {
         ArgumentNullException.ThrowIfNull(key);
-        var longest = isOpaque ? MaxKeyLength : MaxNameLength;
+        var maxBytes = isOpaque ? MaxKeyLength : MaxNameLength;
         if (key.Length == 0)
         {
-            throw new ArgumentException($"The key is empty: it has 1 to {longest} bytes.", nameof(key));
+            throw new ArgumentException($"The key is empty: it has 1 to {maxBytes} bytes.", nameof(key));
         }
 
         if (key.Contains('\0', StringComparison.Ordinal))
@@ -39,18 +39,18 @@ internal static class KeyPath
         }
 
         // Proxies may normalize "/./", "/../" and "//", but they leave a percent-encoded slash or dot alone.
-        var fold = HasFoldableSegment(key);
-        if (!fold && key.Length <= longest && !key.AsSpan().ContainsAnyExcept(_plain))
+        var escapesSeparators = HasFoldableSegment(key);
+        if (!escapesSeparators && key.Length <= maxBytes && !key.AsSpan().ContainsAnyExcept(_plain))
         {
             return key;
         }
 
-        var bytes = Bytes(key, isOpaque, longest);
+        var bytes = Bytes(key, isOpaque, maxBytes);
         var path = new StringBuilder(bytes.Length + 16);
         foreach (var octet in bytes)
         {
-            var kept = _plain.Contains((char)octet) && !(fold && (char)octet is '/' or '.');
-            _ = kept ? path.Append((char)octet) : path.Append('%').Append(Hex(octet >> 4)).Append(Hex(octet & 15));
+            var isLiteral = _plain.Contains((char)octet) && !(escapesSeparators && (char)octet is '/' or '.');
+            _ = isLiteral ? path.Append((char)octet) : path.Append('%').Append(Hex(octet >> 4)).Append(Hex(octet & 15));
         }
 
         return path.ToString();

@@ -4,7 +4,7 @@ using System.Text.Json;
 
 namespace RaftCluster.Client;
 
-/// <summary>Reads an HTTP response into an <see cref="Attempt.Answered"/>.</summary>
+/// <summary>Reads an HTTP response into an <see cref="Attempt.Responded"/>.</summary>
 internal static class ResponseReader
 {
     /// <summary>A body up to this length arrives in a few packets, so its progress is not tracked.</summary>
@@ -16,7 +16,7 @@ internal static class ResponseReader
     private const int MaxFirstBufferLength = 4 << 20;
 
     /// <summary>Reads a response, and reports its progress to the attempt's timer, if there is one.</summary>
-    internal static async Task<Attempt.Answered> ReadAsync(
+    internal static async Task<Attempt.Responded> ReadAsync(
         HttpResponseMessage response,
         TimeProvider time,
         AttemptTimer? timer,
@@ -30,7 +30,7 @@ internal static class ResponseReader
             max is null && content.Headers.ContentLength <= ShortBody
                 ? await content.ReadAsByteArrayAsync(cancellation)
                 : await ReadLongAsync(content, max ?? Array.MaxLength, timer, cancellation);
-        return new Attempt.Answered(
+        return new Attempt.Responded(
             response.StatusCode,
             Headers(response),
             body,
@@ -76,10 +76,10 @@ internal static class ResponseReader
         return buffer;
     }
 
-    private static AnswerHeaders Headers(HttpResponseMessage response)
+    private static ResponseHeaders Headers(HttpResponseMessage response)
     {
         var headers = response.Headers;
-        return new AnswerHeaders(
+        return new ResponseHeaders(
             First(headers, "Raft-Session"),
             First(headers, "Raft-Node"),
             First(headers, "Raft-Leader"),

@@ -49,14 +49,14 @@ internal sealed partial class Rebuild(
         {
             (false, _) => DiskState.Rebuilding,
             (_, true) => DiskState.New,
-            _ => DiskState.Whole,
+            _ => DiskState.Intact,
         };
 
     /// <summary>The stage of the rebuild, as reported to leaders.</summary>
     public RecoveryStage Stage =>
         Disk switch
         {
-            DiskState.Whole => RecoveryStage.Done,
+            DiskState.Intact => RecoveryStage.Done,
             _ when _termKnown.Task.IsCompleted => RecoveryStage.CatchingUp,
             _ => RecoveryStage.TermUnknown,
         };
@@ -206,7 +206,7 @@ internal sealed partial class Rebuild(
             return true;
         }
 
-        var request = new VoteRequest(VoteKind.Before, raft.Term, 0, 0);
+        var request = new VoteRequest(VoteKind.PreVote, raft.Term, 0, 0);
         if (await leader.RequestVoteAsync(request, static () => true, token).ConfigureAwait(false) is not { } reply)
         {
             return false;

@@ -29,7 +29,7 @@ internal sealed partial class SnapshotInstall(
     /// <summary>
     /// Whether this node has already applied this position, or has its entry in the log, and so needs no snapshot.
     /// </summary>
-    public bool Has(LogPlace position) =>
+    public bool Has(LogPosition position) =>
         machine.Applied.Index >= position.Index || log.TermAt(position.Index) == position.Term;
 
     /// <summary>Verifies and installs the snapshot.</summary>
@@ -46,7 +46,7 @@ internal sealed partial class SnapshotInstall(
         using var pause = await applying.PauseAsync().ConfigureAwait(false);
         try
         {
-            if (Has(new LogPlace(position.Index, position.Term)))
+            if (Has(new LogPosition(position.Index, position.Term)))
             {
                 folders.DiscardIncoming();
                 return null;

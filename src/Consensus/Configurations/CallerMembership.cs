@@ -30,14 +30,14 @@ internal sealed class CallerMembership(ConfigurationStore configurations, IRaftL
         var newest = configurations.Newest(log);
         if (knownIndex > newest.Index || newest.Configuration.Find(caller) is not null)
         {
-            return new CallerStanding.Answered();
+            return new CallerStanding.Accepted();
         }
 
         // Only a committed configuration proves a removal, because the newest one may still be truncated.
         var committed = Committed;
         if (committed.Configuration.Find(caller) is not null)
         {
-            return new CallerStanding.Answered();
+            return new CallerStanding.Accepted();
         }
 
         if (committed.Index > 0 && knownIndex <= committed.Index)
@@ -55,7 +55,7 @@ internal abstract record CallerStanding
     private CallerStanding() { }
 
     /// <summary>A member, or one that knows a newer configuration.</summary>
-    public sealed record Answered : CallerStanding;
+    public sealed record Accepted : CallerStanding;
 
     /// <summary>
     /// A former member. A committed configuration that is at least as new as the one it knows does not contain it.

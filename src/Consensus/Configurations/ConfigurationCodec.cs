@@ -13,15 +13,15 @@ internal static class ConfigurationCodec
     private const byte Format = 4;
 
     /// <summary>The format without an origin, in which members may have DNS names.</summary>
-    private const byte FormatOfNames = 3;
+    private const byte FormatWithDnsNames = 3;
 
     /// <summary>
     /// The format in which all members have IP addresses. It is still written where it suffices, for older nodes.
     /// </summary>
-    private const byte FormatOfIpAddresses = 2;
+    private const byte FormatWithIpAddresses = 2;
 
     /// <summary>The format without a state version.</summary>
-    private const byte FormatOfMembersAlone = 1;
+    private const byte FormatWithoutStateVersion = 1;
 
     public static byte[] Encode(ClusterConfiguration configuration)
     {
@@ -55,14 +55,14 @@ internal static class ConfigurationCodec
     public static ClusterConfiguration Decode(ReadOnlySpan<byte> bytes)
     {
         var reader = new FrameReader(bytes);
-        if (reader.Byte() is var format && format is < FormatOfMembersAlone or > Format)
+        if (reader.Byte() is var format && format is < FormatWithoutStateVersion or > Format)
         {
             throw new InvalidDataException(
-                $"a configuration of format {format}; this version reads {FormatOfMembersAlone} to {Format}"
+                $"a configuration of format {format}; this version reads {FormatWithoutStateVersion} to {Format}"
             );
         }
 
-        var stateVersion = format == FormatOfMembersAlone ? 0 : reader.UInt16();
+        var stateVersion = format == FormatWithoutStateVersion ? 0 : reader.UInt16();
         var origin = format == Format ? unchecked((ulong)reader.Int64()) : 0;
         var members = new List<ConfiguredMember>();
         for (var left = reader.UInt16(); left > 0; left--)
@@ -89,8 +89,8 @@ internal static class ConfigurationCodec
         configuration switch
         {
             { Origin: not 0 } => Format,
-            { HasNames: true } => FormatOfNames,
-            _ => FormatOfIpAddresses,
+            { HasNames: true } => FormatWithDnsNames,
+            _ => FormatWithIpAddresses,
         };
 
     private static ConfiguredMember ReadMember(ref FrameReader reader)

@@ -148,10 +148,10 @@ internal sealed class ConfigurationStore
     {
         lock (_gate)
         {
-            var kept = NewestUpTo(log, committed);
-            if (_known[0] != kept)
+            var retained = NewestUpTo(log, committed);
+            if (_known[0] != retained)
             {
-                Write([kept, .. _known.Where(other => other.Index > committed)]);
+                Write([retained, .. _known.Where(other => other.Index > committed)]);
             }
         }
     }

@@ -103,9 +103,9 @@ internal sealed partial class Elector(
     }
 
     /// <summary>Records that an operator wants this node to campaign, or no longer does.</summary>
-    public void RequestCampaign(bool isCalled)
+    public void RequestCampaign(bool isRequested)
     {
-        Locked(() => rules.IsCampaignRequested = isCalled);
+        Locked(() => rules.IsCampaignRequested = isRequested);
         Evaluate();
     }
 
@@ -140,9 +140,9 @@ internal sealed partial class Elector(
         {
             var verdict = Locked(() => rules.Respond(request, View, contact.Now));
             // A pre-vote or a rejection changes no state, so the rules' verdict is the response.
-            if (verdict != Verdict.Vote)
+            if (verdict != VoteVerdict.Vote)
             {
-                return Reply(raft.Term, verdict == Verdict.Agree);
+                return Reply(raft.Term, verdict == VoteVerdict.Agree);
             }
 
             // A real vote goes to the library, which stores it. The library would reject it while it remembers a recent
@@ -155,7 +155,7 @@ internal sealed partial class Elector(
                 // Give the candidate time to win before this node campaigns itself.
                 lock (_gate)
                 {
-                    rules.HoldBack(contact.Now);
+                    rules.DelayCampaign(contact.Now);
                 }
             }
 
@@ -253,11 +253,11 @@ internal sealed partial class Elector(
                     case Step.ForgetLeader:
                         raft.ForgetLeader();
                         break;
-                    case Step.Ask { Poll: var poll }:
+                    case Step.SendPoll { Poll: var poll }:
                         Announce(poll.Kind == PollKind.PreVote, view);
                         _currentPoll = poll;
                         return poll;
-                    case Step.Stand { ClearedBy: var poll } when _campaigning.IsCompleted:
+                    case Step.Campaign { ClearedBy: var poll } when _campaigning.IsCompleted:
                         Announce(poll.Kind == PollKind.RollCall, view);
                         _campaigning = StartChange(() => raft.CampaignAsync(poll.Request.Term, _stopping.Token));
                         break;
@@ -310,7 +310,7 @@ internal sealed partial class Elector(
             {
                 ballot = reply.Response == (byte)PreVoteResult.Accepted ? Ballot.Yes : Ballot.No;
                 // Step down if a voter is in a later term. The response to a pre-vote never changes the term.
-                if (poll.Request.Kind != VoteKind.Before && reply.Term > poll.Request.Term)
+                if (poll.Request.Kind != VoteKind.PreVote && reply.Term > poll.Request.Term)
                 {
                     OnLaterTerm(reply.Term);
                 }

@@ -71,7 +71,7 @@ internal sealed partial class FailureDetector(
         }
         catch (PeerUnavailableException lost)
         {
-            if (!lost.IsRejected || contact.Last != leader.Id)
+            if (!lost.IsConnectionRefused || contact.Last != leader.Id)
             {
                 return contact.Last == leader.Id;
             }

@@ -40,7 +40,7 @@ internal sealed class HandOver(
     {
         if (peers.FirstOrDefault(peer => peer.Member.Id == id) is not { } successor)
         {
-            return new LeadershipResult.Refused(
+            return new LeadershipResult.Rejected(
                 $"{id} is no voter of this cluster: {string.Join(", ", peers.Select(peer => peer.Member.Id))} are"
             );
         }
@@ -80,7 +80,7 @@ internal sealed class HandOver(
                 }
 
                 var result = await ToAsync(successor, cancellation).ConfigureAwait(false);
-                if (result is not LeadershipResult.Refused rejected)
+                if (result is not LeadershipResult.Rejected rejected)
                 {
                     return result;
                 }
@@ -88,7 +88,7 @@ internal sealed class HandOver(
                 rejections.Add(rejected.Why);
             }
 
-            return new LeadershipResult.Refused(
+            return new LeadershipResult.Rejected(
                 rejections.Count == 0 ? "there is no other node" : string.Join("; ", rejections)
             );
         }
@@ -100,7 +100,7 @@ internal sealed class HandOver(
         var term = leaderTerm();
         if (!IsReachable(successor))
         {
-            return new LeadershipResult.Refused($"{id} can't be reached");
+            return new LeadershipResult.Rejected($"{id} can't be reached");
         }
 
         if (
@@ -108,7 +108,7 @@ internal sealed class HandOver(
                 .ConfigureAwait(false)
         )
         {
-            return new LeadershipResult.Refused(TooFarBehind(successor, term));
+            return new LeadershipResult.Rejected(TooFarBehind(successor, term));
         }
 
         proposer.Pause();
@@ -135,7 +135,7 @@ internal sealed class HandOver(
         }
         catch (OperationCanceledException)
         {
-            return new LeadershipResult.Refused("writes that are under way are not committed in time");
+            return new LeadershipResult.Rejected("writes that are under way are not committed in time");
         }
 
         if (
@@ -143,7 +143,7 @@ internal sealed class HandOver(
                 .ConfigureAwait(false)
         )
         {
-            return new LeadershipResult.Refused(TooFarBehind(successor, term));
+            return new LeadershipResult.Rejected(TooFarBehind(successor, term));
         }
 
         try
@@ -152,7 +152,7 @@ internal sealed class HandOver(
                 await successor.Link!.TakeOverAsync(term, CancellationToken.None).ConfigureAwait(false) is { } rejection
             )
             {
-                return new LeadershipResult.Refused($"{id} {rejection}");
+                return new LeadershipResult.Rejected($"{id} {rejection}");
             }
         }
         catch (PeerUnavailableException)
@@ -175,7 +175,7 @@ internal sealed class HandOver(
             var leader = await leaders.WaitAsync(limit.Token).ConfigureAwait(false);
             if (leader != successor)
             {
-                return new LeadershipResult.Refused($"{successor.Id} did not take over in time, and {leader.Id} leads");
+                return new LeadershipResult.Rejected($"{successor.Id} did not take over in time, and {leader.Id} leads");
             }
 
             await WaitUntilServingAsync(link, limit.Token).ConfigureAwait(false);
@@ -183,7 +183,7 @@ internal sealed class HandOver(
         }
         catch (OperationCanceledException)
         {
-            return new LeadershipResult.Refused($"{successor.Id} stood for election, and no node was elected in time");
+            return new LeadershipResult.Rejected($"{successor.Id} stood for election, and no node was elected in time");
         }
     }
 

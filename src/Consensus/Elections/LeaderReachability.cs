@@ -69,10 +69,10 @@ internal sealed partial class LeaderReachability(
         {
             // Count a failure only if connecting failed while the leader's messages still arrive. A request that was
             // sent may only be slow; its connection is closed now, so the next probe tests a new one.
-            var counts = !lost.IsSent && contact.SinceLastContact < options.ElectionTimeout;
+            var isConnectFailure = !lost.IsSent && contact.SinceLastContact < options.ElectionTimeout;
             var why = $"it receives the leader's messages, but can't connect to it: {lost.Message}";
-            _failure = new Failure(leader, counts ? count + 1 : count, why);
-            if (counts && count + 1 == FailuresInARow)
+            _failure = new Failure(leader, isConnectFailure ? count + 1 : count, why);
+            if (isConnectFailure && count + 1 == FailuresInARow)
             {
                 Log.Unreachable(logger, why);
             }
@@ -85,10 +85,10 @@ internal sealed partial class LeaderReachability(
     /// </summary>
     private async Task YieldIfUnreachableAsync(CancellationToken token)
     {
-        var cutOff = peers.Others.Where(peer => peer.CannotCall && peer.LastContact < options.ElectionTimeout).ToList();
+        var disconnected = peers.Others.Where(peer => peer.CannotConnectToLeader && peer.LastContact < options.ElectionTimeout).ToList();
         if (
             options.Failover == FailoverMode.Manual
-            || 2 * cutOff.Count <= peers.Voters.Length
+            || 2 * disconnected.Count <= peers.Voters.Length
             || (_handedOverAt != 0 && time.GetElapsedTime(_handedOverAt) < _betweenHandOvers)
         )
         {
@@ -96,7 +96,7 @@ internal sealed partial class LeaderReachability(
         }
 
         _handedOverAt = time.GetTimestamp();
-        var names = string.Join(", ", cutOff.Select(peer => peer.Member.Id));
+        var names = string.Join(", ", disconnected.Select(peer => peer.Member.Id));
         Log.HandsOver(logger, names);
         await changes.HandOverAsync(null, token).ConfigureAwait(false);
     }

@@ -47,7 +47,7 @@ internal sealed partial class LeadershipChanges(
             case LeadershipResult.Done { Leader: { } successor } when successor.Id != options.Self.Id:
                 Log.HandedOver(logger, term, successor.Id);
                 break;
-            case LeadershipResult.Refused rejected:
+            case LeadershipResult.Rejected rejected:
                 Log.NotHandedOver(logger, term, rejected.Why);
                 break;
         }
@@ -63,12 +63,12 @@ internal sealed partial class LeadershipChanges(
         {
             return alive.Id == options.Self.Id
                 ? new LeadershipResult.Done(alive)
-                : new LeadershipResult.Refused($"{alive.Id} leads, and proved it: it can hand over");
+                : new LeadershipResult.Rejected($"{alive.Id} leads, and proved it: it can hand over");
         }
 
         if (elector.Rejection is { } rejection)
         {
-            return new LeadershipResult.Refused($"{options.Self.Id} {rejection}");
+            return new LeadershipResult.Rejected($"{options.Self.Id} {rejection}");
         }
 
         // Keep campaigning until some node leads, or the caller cancels.
@@ -84,14 +84,14 @@ internal sealed partial class LeadershipChanges(
                 {
                     return leader.Id == options.Self.Id
                         ? new LeadershipResult.Done(leader)
-                        : new LeadershipResult.Refused($"{leader.Id} leads");
+                        : new LeadershipResult.Rejected($"{leader.Id} leads");
                 }
             }
         }
         catch (OperationCanceledException)
         {
             var responses = elector.LastResponses;
-            return new LeadershipResult.Refused(
+            return new LeadershipResult.Rejected(
                 $"{options.Self.Id} was not elected{(responses.Length > 0 ? $": {responses}" : "")}"
             );
         }
@@ -118,12 +118,12 @@ internal sealed partial class LeadershipChanges(
             // If no other node can lead, undo the drain.
             if (
                 drained
-                && await HandOverAsync(null, cancellation).ConfigureAwait(false) is LeadershipResult.Refused rejected
+                && await HandOverAsync(null, cancellation).ConfigureAwait(false) is LeadershipResult.Rejected rejected
             )
             {
                 elector.IsDrained = false;
                 storage.IsDrained = false;
-                return new LeadershipResult.Refused($"no node can lead instead of {options.Self.Id}: {rejected.Why}");
+                return new LeadershipResult.Rejected($"no node can lead instead of {options.Self.Id}: {rejected.Why}");
             }
 
             return new LeadershipResult.Done(known.Leader);
@@ -135,7 +135,7 @@ internal sealed partial class LeadershipChanges(
     {
         try
         {
-            await known.WaitWhileElectedAsync(cancellation).ConfigureAwait(false);
+            await known.WaitForFirstCommitAsync(cancellation).ConfigureAwait(false);
         }
         catch (OperationCanceledException)
         {
@@ -205,7 +205,7 @@ internal sealed partial class LeadershipChanges(
         {
             while (elector.IsDrained && raft.IsLeading)
             {
-                await known.WaitWhileElectedAsync(token).ConfigureAwait(false);
+                await known.WaitForFirstCommitAsync(token).ConfigureAwait(false);
                 if (await HandOverAsync(null, token).ConfigureAwait(false) is not LeadershipResult.Done)
                 {
                     await known

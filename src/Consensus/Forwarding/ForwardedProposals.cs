@@ -43,14 +43,14 @@ internal static class ForwardedProposals
     /// </summary>
     private static Proposal[]? WithoutDiskFullRejections(Proposal[] responses)
     {
-        if (!Array.Exists(responses, static response => response is Proposal.NoRoom))
+        if (!Array.Exists(responses, static response => response is Proposal.NoSpace))
         {
             return responses;
         }
 
-        return Array.TrueForAll(responses, static response => response is Proposal.NoRoom)
+        return Array.TrueForAll(responses, static response => response is Proposal.NoSpace)
             ? null
-            : Array.ConvertAll(responses, static one => one is Proposal.NoRoom ? new Proposal.Overloaded() : one);
+            : Array.ConvertAll(responses, static one => one is Proposal.NoSpace ? new Proposal.Overloaded() : one);
     }
 
     /// <summary>Shares one timeout among all batches with the same wait, which is most batches of a frame.</summary>

@@ -6,9 +6,9 @@ namespace RaftCluster.Node.Consensus.Forwarding;
 /// The batches of transactions that a follower is forwarding to one leader. At most one frame is in flight; batches
 /// that arrive meanwhile share the next one.
 /// </summary>
-/// <param name="to">The connection to the leader.</param>
+/// <param name="link">The connection to the leader.</param>
 /// <param name="maxWaitingBytes">The maximum bytes that may wait; more are rejected as overloaded.</param>
-internal sealed class ForwardingQueue(IPeerLink to, long maxWaitingBytes)
+internal sealed class ForwardingQueue(IPeerLink link, long maxWaitingBytes)
 {
     /// <summary>
     /// The maximum bytes of transactions in a frame. A larger batch is not forwarded through this queue.
@@ -21,7 +21,7 @@ internal sealed class ForwardingQueue(IPeerLink to, long maxWaitingBytes)
     private bool _inFlight;
     private bool _closed;
 
-    public IPeerLink To => to;
+    public IPeerLink Link => link;
 
     /// <summary>Returns a token that cancels the wait for a frame's response when another leader is known.</summary>
     public Func<CancellationToken> WhenReplaced { get; init; } = static () => CancellationToken.None;
@@ -124,7 +124,7 @@ internal sealed class ForwardingQueue(IPeerLink to, long maxWaitingBytes)
         try
         {
             replaced.ThrowIfCancellationRequested();
-            responses = await to.ProposeAsync([.. batches.Select(pending => pending.Batch)], replaced)
+            responses = await link.ProposeAsync([.. batches.Select(pending => pending.Batch)], replaced)
                 .ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (replaced.IsCancellationRequested)

@@ -33,7 +33,7 @@ internal sealed class ProposalForwarder(PeerTable peers, LeaderReplacement repla
     {
         lock (_gate)
         {
-            if (_queue is { } queue && (leader is null || peers.Find(leader.Id)?.Link != queue.To))
+            if (_queue is { } queue && (leader is null || peers.Find(leader.Id)?.Link != queue.Link))
             {
                 _queue = null;
                 queue.Close();
@@ -43,14 +43,14 @@ internal sealed class ProposalForwarder(PeerTable peers, LeaderReplacement repla
 
     private ForwardingQueue QueueTo(IPeerLink link, Member leader)
     {
-        if (Volatile.Read(ref _queue) is { } known && known.To == link)
+        if (Volatile.Read(ref _queue) is { } known && known.Link == link)
         {
             return known;
         }
 
         lock (_gate)
         {
-            if (_queue?.To != link)
+            if (_queue?.Link != link)
             {
                 _queue?.Close();
                 _queue = NewQueue(link, leader);

@@ -171,7 +171,7 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
         Core.ReadIndex.ConfirmLeadershipAsync(cancellation);
 
     /// <inheritdoc/>
-    public ValueTask<MembershipAnswer> ChangeMembersAsync(MemberChange change, CancellationToken cancellation) =>
+    public ValueTask<MembershipResponse> ChangeMembersAsync(MemberChange change, CancellationToken cancellation) =>
         Core.ChangeMembersAsync(change, cancellation);
 
     /// <inheritdoc/>

@@ -60,8 +60,8 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
                     testimony,
                     sharesHistory: LineageOf(options, storage).IsSharedWith(lineage)
                 ),
-            LacksWritesOf = other => storage.FirstWrite.IsMissing(other, rows.Applied),
-            Inherit = sender => storage.FirstWrite.Inherit(sender.Began),
+            LacksWritesOf = other => storage.FirstWrite.LacksWritesOf(other, rows.Applied),
+            Inherit = sender => storage.FirstWrite.Inherit(sender.FirstWriteTime),
         };
         var core = Core = new RaftCore(
             options,

@@ -33,7 +33,7 @@ internal sealed partial class PeerServer(
     private readonly ConcurrentDictionary<string, string> _rejected = new();
 #if CHAOS
     // These mutants disable the log's check against old requests, so this check is disabled too.
-    private readonly bool _hearsOld =
+    private readonly bool _servesOldConnections =
         StateMachine.Mutant.Is(StateMachine.Mutant.TruncateOnRepeat)
         || StateMachine.Mutant.Is(StateMachine.Mutant.AcceptFrameFromThePast);
 #endif
@@ -93,8 +93,8 @@ internal sealed partial class PeerServer(
             return;
         }
 
-        var standing = callers.Of(hello.From, hello.Configuration);
-        if (standing is CallerStanding.Removed removed)
+        var membership = callers.Of(hello.From, hello.Configuration);
+        if (membership is CallerStanding.Removed removed)
         {
             var message = ExclusionMessages.RemovalOf(hello.From, removed.By);
             Log.Refused(logger, connection.RemoteEndPoint?.ToString(), message);
@@ -112,7 +112,7 @@ internal sealed partial class PeerServer(
             (_, older) =>
             {
 #if CHAOS
-                if (_hearsOld)
+                if (_servesOldConnections)
                 {
                     return connection;
                 }
@@ -140,7 +140,7 @@ internal sealed partial class PeerServer(
             {
                 if ((!_newest.TryGetValue(key, out var current) || current != connection)
 #if CHAOS
-                    && !_hearsOld
+                    && !_servesOldConnections
 #endif
                 )
                 {
@@ -150,7 +150,7 @@ internal sealed partial class PeerServer(
                 // The membership and the history (lineage) can change while the connection is open, so check them for
                 // each frame.
                 if (
-                    callers.Of(hello.From, hello.Configuration) is not CallerStanding.Answered
+                    callers.Of(hello.From, hello.Configuration) is not CallerStanding.Accepted
                     || hello.Lineage.Contradicts(identity.Lineage())
                 )
                 {
@@ -245,7 +245,7 @@ internal sealed partial class PeerServer(
             _ when hello.From == identity.NodeId
                     || callers.Of(hello.From, hello.Configuration) is CallerStanding.Stranger =>
                 $"{hello.From} is not another member of this cluster",
-            _ when _handler is null => $"{identity.NodeId} {HelloRejection.NotNow}",
+            _ when _handler is null => $"{identity.NodeId} {HelloRejection.StartingOrStopping}",
             _ => null,
         };
     }

@@ -23,9 +23,9 @@ internal sealed class PeerService(
         string leader,
         AppendRequest request,
         LogEntry[] entries,
-        bool knowsRecovery,
+        bool leaderSupportsRecovery,
         CancellationToken token
-    ) => core.AppendAsync(leader, request, entries, knowsRecovery, token);
+    ) => core.AppendAsync(leader, request, entries, leaderSupportsRecovery, token);
 
     void IPeerHandler.Disconnected(string other) => core.Detector.OnDisconnected(other);
 
@@ -39,7 +39,7 @@ internal sealed class PeerService(
 
     async ValueTask<Proposal[]?[]> IPeerHandler.ProposeAsync(ProposalBatch[] batches, CancellationToken token)
     {
-        await core.Known.WaitWhileElectedAsync(token).ConfigureAwait(false);
+        await core.Known.WaitForFirstCommitAsync(token).ConfigureAwait(false);
         // When a disk is low, accept no batch. The request layer decides which writes are still allowed, and words the
         // rejection.
         return options.DiskSpace?.Invoke().IsLow == true || report.VotersLowOnSpace.Count > 0

@@ -131,7 +131,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
             log,
             votes,
             progress,
-            () => rebuild.Disk == DiskState.Whole,
+            () => rebuild.Disk == DiskState.Intact,
             Elector.OnLaterTerm,
             logger
         );
@@ -238,7 +238,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
     public MembershipChanges Membership { get; }
 
     /// <summary>Changes the members, unless this node is handing over.</summary>
-    public async ValueTask<MembershipAnswer> ChangeMembersAsync(MemberChange change, CancellationToken cancellation)
+    public async ValueTask<MembershipResponse> ChangeMembersAsync(MemberChange change, CancellationToken cancellation)
     {
         // Otherwise the first change would collide with the one that gives a new cluster its state version.
         if (
@@ -246,7 +246,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
             && !await Versions.InitializeAsync(cancellation).ConfigureAwait(false)
         )
         {
-            return new MembershipAnswer.NotLeader();
+            return new MembershipResponse.NotLeader();
         }
 
         return await ChangeUnlessPausedAsync(change, cancellation).ConfigureAwait(false);
@@ -257,7 +257,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
         string leader,
         AppendRequest request,
         LogEntry[] entries,
-        bool knowsRecovery,
+        bool leaderSupportsRecovery,
         CancellationToken token
     )
     {
@@ -266,14 +266,14 @@ internal sealed partial class RaftCore : IAsyncDisposable
             // Read the stage first, so that the request is checked against the term that the recovery has learned.
             var recovery = Rebuild.Stage;
             var result = await ReceiveAppendAsync(leader, request, entries, token).ConfigureAwait(false);
-            if (recovery != RecoveryStage.TermUnknown || knowsRecovery)
+            if (recovery != RecoveryStage.TermUnknown || leaderSupportsRecovery)
             {
                 // A node whose folder was rolled back reports that it is catching up, like one that is being rebuilt.
                 var isRolledBack = recovery == RecoveryStage.Done && RollbackDetector.Reason is not null;
                 return new AppendReply(result.Term, result.Value.LastIndex, (byte)result.Value.Result)
                 {
                     Recovery = isRolledBack ? RecoveryStage.CatchingUp : recovery,
-                    CannotCall = Reachability.UnreachableReason(leader) is not null,
+                    CannotConnectToLeader = Reachability.UnreachableReason(leader) is not null,
                 };
             }
 
@@ -285,7 +285,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
     /// <inheritdoc cref="IPeerHandler.ReadIndexAsync"/>
     public async ValueTask<ReadIndexReply?> ReadIndexAsync(CancellationToken token)
     {
-        await Known.WaitWhileElectedAsync(token).ConfigureAwait(false);
+        await Known.WaitForFirstCommitAsync(token).ConfigureAwait(false);
         return await LeaderIndex.GetAsync(token).ConfigureAwait(false) is { } index
             ? new ReadIndexReply(index, _storage.Log.LastIndex)
             : null;
@@ -386,8 +386,8 @@ internal sealed partial class RaftCore : IAsyncDisposable
         }
     }
 
-    private ValueTask<MembershipAnswer> ChangeUnlessPausedAsync(MemberChange change, CancellationToken cancellation) =>
-        Proposer.IsPaused ? new(new MembershipAnswer.NotLeader()) : Membership.ChangeAsync(change, cancellation);
+    private ValueTask<MembershipResponse> ChangeUnlessPausedAsync(MemberChange change, CancellationToken cancellation) =>
+        Proposer.IsPaused ? new(new MembershipResponse.NotLeader()) : Membership.ChangeAsync(change, cancellation);
 
     private async Task StopElectionsAsync()
     {

@@ -27,7 +27,7 @@ internal sealed class StatusReport(
     SnapshotReceiver receiver,
     Rebuild rebuild,
     RollbackDetector rollback,
-    LeaderReachability reach,
+    LeaderReachability reachability,
     FirstWrite firstWrite,
     TimeProvider time
 )
@@ -62,7 +62,7 @@ internal sealed class StatusReport(
                 FirstIndex = log.FirstIndex,
                 FirstWriteTime = firstWrite.Time,
                 RebuildReason = rebuild.Reason ?? rollback.Reason,
-                LeaderUnreachable = reach.UnreachableReason(leader?.Id),
+                LeaderUnreachable = reachability.UnreachableReason(leader?.Id),
                 IsNew = rebuild.IsNew,
                 StateVersion = options.StateVersionOf(configuration.Configuration),
                 LocalStateVersion = options.StateVersion,

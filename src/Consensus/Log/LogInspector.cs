@@ -68,21 +68,21 @@ public static class LogInspector
     {
         var segments = LogFolder.Segments(disk, folder);
         // The segments before the last reset of the log are void.
-        var begin = segments.LastOrDefault(sequence => IsReset(disk, folder, sequence));
+        var resetSequence = segments.LastOrDefault(sequence => IsReset(disk, folder, sequence));
 
         // Each segment's end is recorded in the next one's header, so the scan reads one header ahead.
-        (string Name, SegmentHeader Header)? waiting = null;
+        (string Name, SegmentHeader Header)? pending = null;
         foreach (var sequence in segments)
         {
             var name = LogFolder.SegmentName(sequence);
             var error = ReadHeader(disk, Path.Combine(folder, name), out var header);
             error ??= header.Sequence == sequence ? null : $"its header is that of segment {header.Sequence:x16}";
             error ??=
-                waiting is { } before && before.Header.Sequence != sequence - 1
+                pending is { } before && before.Header.Sequence != sequence - 1
                     ? "the segment before it is missing"
                     : null;
             error ??=
-                waiting is { } previous && previous.Header.Salt != header.PreviousSalt
+                pending is { } previous && previous.Header.Salt != header.PreviousSalt
                     ? "it does not continue the segment before it"
                     : null;
             if (error is not null)
@@ -91,16 +91,16 @@ public static class LogInspector
             }
 
             foreach (
-                var finding in ReadSegment(disk, folder, waiting, error is null ? header.PreviousEnd : null, begin)
+                var finding in ReadSegment(disk, folder, pending, error is null ? header.PreviousEnd : null, resetSequence)
             )
             {
                 yield return finding;
             }
 
-            waiting = error is null ? (name, header) : null;
+            pending = error is null ? (name, header) : null;
         }
 
-        foreach (var finding in ReadSegment(disk, folder, waiting, end: null, begin))
+        foreach (var finding in ReadSegment(disk, folder, pending, end: null, resetSequence))
         {
             yield return finding;
         }
@@ -122,7 +122,7 @@ public static class LogInspector
         string folder,
         (string Name, SegmentHeader Header)? segment,
         long? end,
-        long begin
+        long resetSequence
     )
     {
         if (segment is not { } found)
@@ -131,9 +131,9 @@ public static class LogInspector
         }
 
         var (name, header) = found;
-        if (header.Sequence < begin)
+        if (header.Sequence < resetSequence)
         {
-            yield return new LogFinding.Void(name, LogFolder.SegmentName(begin));
+            yield return new LogFinding.Void(name, LogFolder.SegmentName(resetSequence));
             yield break;
         }
 

@@ -45,7 +45,7 @@ internal static class LogOpening
         }
 
         var last = index.Segments[^1];
-        WriteAgain(last.File, recovered.ProvenEnd, recovered.End);
+        WriteAgain(last.File, recovered.SyncedEnd, recovered.End);
         if (!recovered.IsTailTorn)
         {
             return new SegmentWriter(factory, last, recovered.End, terms.Last, terms.LastTerm, options);

@@ -32,7 +32,7 @@ internal sealed class LogRecovery
     /// <summary>
     /// The last segment is known to be on disk up to this offset. The rest may be in the page cache only.
     /// </summary>
-    public long ProvenEnd { get; private set; }
+    public long SyncedEnd { get; private set; }
 
     /// <summary>
     /// Whether a torn write left bytes after <see cref="End"/>. They must never be read as records, so the segment
@@ -125,11 +125,11 @@ internal sealed class LogRecovery
         var scan = new SegmentScan(segment.File, segment.Salt);
         var limit = next?.Header.PreviousEnd ?? long.MaxValue;
         var at = (long)SegmentHeader.RecordsBegin;
-        var proven = (long)SegmentHeader.RecordsBegin;
+        var syncedEnd = (long)SegmentHeader.RecordsBegin;
         var marked = false;
         while (at < limit && !marked && scan.TryRead(at, out var record))
         {
-            proven = record.Synced;
+            syncedEnd = record.Synced;
             marked = record.Kind == LogRecord.Mark;
             if (!marked)
             {
@@ -154,7 +154,7 @@ internal sealed class LogRecovery
                 Terms.Last + 1
             );
             End = at;
-            ProvenEnd = proven;
+            SyncedEnd = syncedEnd;
             IsTailTorn = tail == TailKind.Torn;
         }
 

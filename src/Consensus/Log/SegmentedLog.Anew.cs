@@ -7,13 +7,13 @@ public sealed partial class SegmentedLog
 {
     // Guarded by the lock: the reset that the writer has yet to perform, and the segments that it makes void.
     private readonly List<Segment> _voidSegments = [];
-    private NewBeginning? _pendingReset;
+    private PendingReset? _pendingReset;
 
     /// <inheritdoc/>
     public async ValueTask ResetAsync(long index, long term)
     {
-        var cutOff = new List<SyncWaiter>();
-        NewBeginning reset;
+        var abandonedWaiters = new List<SyncWaiter>();
+        PendingReset reset;
         lock (_gate)
         {
             ThrowIfUnusable();
@@ -22,7 +22,7 @@ public sealed partial class SegmentedLog
                 "the log is reset only to an entry that it lacks"
             );
             Invariant.Holds(_pendingReset is null, "only one reset of the log runs at a time");
-            _pendingReset = reset = new NewBeginning(
+            _pendingReset = reset = new PendingReset(
                 index,
                 term,
                 new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)
@@ -31,7 +31,7 @@ public sealed partial class SegmentedLog
             _voidSegments.AddRange(_index.RemoveAll());
             _terms = new TermIndex(index, term);
             _recent = new RecentEntries(index + 1, _options.MemoryBytes);
-            _waiters.TakeFrom(0, cutOff);
+            _waiters.TakeFrom(0, abandonedWaiters);
             _dropBefore = 0;
             _dropRequested = false;
             Volatile.Write(ref _lastIndex, index);
@@ -40,7 +40,7 @@ public sealed partial class SegmentedLog
             WakeWriter();
         }
 
-        Complete(cutOff, synced: false);
+        Complete(abandonedWaiters, synced: false);
         await reset.Done.Task.ConfigureAwait(false);
     }
 
@@ -48,7 +48,7 @@ public sealed partial class SegmentedLog
     /// The writer's part of a reset. The reset is on disk before any later entry, and before any old segment is
     /// removed.
     /// </summary>
-    private void ResetOnDisk(NewBeginning reset)
+    private void ResetOnDisk(PendingReset reset)
     {
         var segment = _writer.Reset(reset.Index, reset.Term);
         Segment[] old;
@@ -79,5 +79,5 @@ public sealed partial class SegmentedLog
         }
     }
 
-    private sealed record NewBeginning(long Index, long Term, TaskCompletionSource Done);
+    private sealed record PendingReset(long Index, long Term, TaskCompletionSource Done);
 }

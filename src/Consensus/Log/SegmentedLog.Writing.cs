@@ -144,7 +144,7 @@ public sealed partial class SegmentedLog
     /// <param name="work">What is to be done.</param>
     /// <param name="reset">A reset to perform before the batch is written; null for none.</param>
     /// <returns>False when everything is done and the log is to be closed.</returns>
-    private bool TakeBatch(out Work work, out NewBeginning? reset)
+    private bool TakeBatch(out Work work, out PendingReset? reset)
     {
         lock (_gate)
         {

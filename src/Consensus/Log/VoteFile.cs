@@ -21,8 +21,8 @@ internal readonly record struct Vote(long Sequence, long Term, ReadOnlyMemory<by
 internal static class VoteFile
 {
     public const int CopyBytes = 512;
-    public const int ReplicaDistance = 4096;
-    public const int Bytes = ReplicaDistance + CopyBytes;
+    public const int SecondCopyOffset = 4096;
+    public const int Bytes = SecondCopyOffset + CopyBytes;
 
     private const int Version = 1;
     private const int NameOffset = 32;
@@ -77,7 +77,7 @@ internal static class VoteFile
         var read = file.Read(0, bytes);
         return (
             TryRead(bytes.AsSpan(0, Math.Min(read, CopyBytes)), 0),
-            TryRead(bytes.AsSpan(ReplicaDistance, Math.Clamp(read - ReplicaDistance, 0, CopyBytes)), ReplicaDistance)
+            TryRead(bytes.AsSpan(SecondCopyOffset, Math.Clamp(read - SecondCopyOffset, 0, CopyBytes)), SecondCopyOffset)
         );
     }
 

@@ -73,7 +73,7 @@ public sealed class VoteStore : IVoteStore
             try
             {
                 WriteCopy(_file, vote, 0);
-                WriteCopy(_file, vote, VoteFile.ReplicaDistance);
+                WriteCopy(_file, vote, VoteFile.SecondCopyOffset);
             }
             catch (DiskException thrown)
             {
@@ -114,7 +114,7 @@ public sealed class VoteStore : IVoteStore
         using (var file = disk.Open(Path.Combine(folder, LogFolder.NewVote), DiskOpen.Create))
         {
             WriteCopy(file, default, 0);
-            WriteCopy(file, default, VoteFile.ReplicaDistance);
+            WriteCopy(file, default, VoteFile.SecondCopyOffset);
         }
 
         disk.Rename(Path.Combine(folder, LogFolder.NewVote), Path.Combine(folder, LogFolder.Vote));
@@ -173,15 +173,15 @@ public sealed class VoteStore : IVoteStore
         {
             // The second copy may have reached only the page cache, if the process ended or its sync failed.
             WriteCopy(_file, vote, 0);
-            WriteCopy(_file, vote, VoteFile.ReplicaDistance);
+            WriteCopy(_file, vote, VoteFile.SecondCopyOffset);
             return;
         }
 
         // The stale copy first, so that at no moment both are at risk.
         WasRepaired = true;
         var firstIsNewest = first?.Sequence == vote.Sequence;
-        WriteCopy(_file, vote, firstIsNewest ? VoteFile.ReplicaDistance : 0);
-        WriteCopy(_file, vote, firstIsNewest ? 0 : VoteFile.ReplicaDistance);
+        WriteCopy(_file, vote, firstIsNewest ? VoteFile.SecondCopyOffset : 0);
+        WriteCopy(_file, vote, firstIsNewest ? 0 : VoteFile.SecondCopyOffset);
     }
 
     /// <summary>The saved vote, boxed so that it can be replaced atomically.</summary>

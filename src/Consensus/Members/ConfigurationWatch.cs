@@ -74,9 +74,9 @@ internal sealed class ConfigurationWatch(
     public void RecordLeaderCommit(long index) => Volatile.Write(ref _leaderCommit, index);
 
     /// <summary>Checks whether a configuration that is committed here has removed this node.</summary>
-    /// <param name="reached">This node's commit index.</param>
+    /// <param name="commitIndex">This node's commit index.</param>
     /// <remarks>A node that catches up may pass an old removal, after which it was added again.</remarks>
-    public void CheckForRemoval(long reached)
+    public void CheckForRemoval(long commitIndex)
     {
         var committed = callers.Committed;
         if (_removed.Task.IsCompleted || committed.Configuration.Find(options.Self.Id) is not null)
@@ -84,7 +84,7 @@ internal sealed class ConfigurationWatch(
             return;
         }
 
-        if (HasCaughtUp(reached, log.TermAt(reached), Volatile.Read(ref _leaderCommit), raft.Term))
+        if (HasCaughtUp(commitIndex, log.TermAt(commitIndex), Volatile.Read(ref _leaderCommit), raft.Term))
         {
             _removed.TrySetResult(ExclusionMessages.RemovalOf(options.Self.Id, committed));
         }
@@ -94,10 +94,10 @@ internal sealed class ConfigurationWatch(
     /// Whether this node has all that the cluster has committed. A leader's commit index shows that only once it is at
     /// an entry of the leader's own term: after a restart it may be as old as a snapshot.
     /// </summary>
-    /// <param name="reached">This node's commit index.</param>
-    /// <param name="termOfReached">The term of that entry; null when the log no longer knows it.</param>
+    /// <param name="commitIndex">This node's commit index.</param>
+    /// <param name="termOfCommit">The term of that entry; null when the log no longer knows it.</param>
     /// <param name="leaderCommit">The commit index that a leader has sent last.</param>
     /// <param name="term">The current term.</param>
-    internal static bool HasCaughtUp(long reached, long? termOfReached, long leaderCommit, long term) =>
-        reached >= leaderCommit && termOfReached == term;
+    internal static bool HasCaughtUp(long commitIndex, long? termOfCommit, long leaderCommit, long term) =>
+        commitIndex >= leaderCommit && termOfCommit == term;
 }

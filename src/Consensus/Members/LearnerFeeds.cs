@@ -134,16 +134,16 @@ internal sealed class LearnerFeeds(
             {
                 var committed = progress.Committed;
                 var fed = await FeedOnceAsync(peer, term, committed).ConfigureAwait(false);
-                if (fed == LearnerProgress.All && KnowsOfRemoval(peer, committed))
+                if (fed == LearnerProgress.CaughtUp && KnowsOfRemoval(peer, committed))
                 {
                     Close(peer);
                     return;
                 }
 
-                if (fed != LearnerProgress.Part)
+                if (fed != LearnerProgress.Behind)
                 {
                     // The next commit wakes the feed. Otherwise it sends heartbeats as often as the library does.
-                    await WaitAsync(fed == LearnerProgress.All ? committed : long.MaxValue).ConfigureAwait(false);
+                    await WaitAsync(fed == LearnerProgress.CaughtUp ? committed : long.MaxValue).ConfigureAwait(false);
                 }
             }
         }
@@ -161,7 +161,7 @@ internal sealed class LearnerFeeds(
         }
         catch (Exception lost) when (lost is MemberUnavailableException or ObjectDisposedException)
         {
-            return LearnerProgress.Waits;
+            return LearnerProgress.Waiting;
         }
     }
 

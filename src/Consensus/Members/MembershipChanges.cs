@@ -88,7 +88,7 @@ internal sealed partial class MembershipChanges(
                 }
             )
             {
-                KnowsNames = id => id == self || peers.Find(id)?.Link?.KnowsNames == true,
+                SupportsDnsNames = id => id == self || peers.Find(id)?.Link?.SupportsDnsNames == true,
                 StateVersionOf = id => id == self ? stateVersion : peers.Find(id)?.Link?.StateVersion ?? 0,
                 LedFor = time.GetElapsedTime(Volatile.Read(ref _ledSince)),
                 DrawOrigin = static () => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))),
@@ -103,14 +103,14 @@ internal sealed partial class MembershipChanges(
     /// The replicas may take hours to get ready for a change, and may need another change for that. So a change
     /// excludes others only after they are ready, and is then decided again.
     /// </remarks>
-    public async ValueTask<MembershipAnswer> ChangeAsync(MemberChange change, CancellationToken cancellation)
+    public async ValueTask<MembershipResponse> ChangeAsync(MemberChange change, CancellationToken cancellation)
     {
         try
         {
             var term = persistent.LeaderTerm;
             if (!LeadsIn(term))
             {
-                return new MembershipAnswer.NotLeader();
+                return new MembershipResponse.NotLeader();
             }
 
             // 1. Check that the rules allow the change.
@@ -118,7 +118,7 @@ internal sealed partial class MembershipChanges(
             var decision = await DecideAsync(change, cancellation).ConfigureAwait(false);
             if (decision is not MembershipDecision.Propose { Next: var next })
             {
-                return await ConcludeAsync(change, decision, cancellation).ConfigureAwait(false);
+                return await FinishWithoutProposalAsync(change, decision, cancellation).ConfigureAwait(false);
             }
 
             // 2. Wait until the tables without a leader are ready for it.
@@ -127,12 +127,12 @@ internal sealed partial class MembershipChanges(
                 .ConfigureAwait(false);
             if (verdict.Rejection is { } rejection)
             {
-                return LeadsIn(term) ? rejection : new MembershipAnswer.NotLeader();
+                return LeadsIn(term) ? rejection : new MembershipResponse.NotLeader();
             }
 
             // 3. Check the rules again, propose the new configuration, and wait for its commit.
             var response = await CommitAsync(term, before, change, cancellation).ConfigureAwait(false);
-            if (verdict.Warning is not { } warning || response is not MembershipAnswer.Done { Changed: true } done)
+            if (verdict.Warning is not { } warning || response is not MembershipResponse.Done { Changed: true } done)
             {
                 return response;
             }
@@ -143,7 +143,7 @@ internal sealed partial class MembershipChanges(
         catch (OperationCanceledException) when (cancellation.IsCancellationRequested)
         {
             // Nothing was proposed. The code that runs after a proposal catches cancellation itself.
-            return new MembershipAnswer.NotLeader();
+            return new MembershipResponse.NotLeader();
         }
     }
 
@@ -162,9 +162,9 @@ internal sealed partial class MembershipChanges(
             var view = View;
             var decision = rules.Decide(view, change);
             var mayChange =
-                view.LedFor < settleTime || (time.GetElapsedTime(started) < settleTime && IsAnyInFlux(view));
+                view.LedFor < settleTime || (time.GetElapsedTime(started) < settleTime && IsAnyMemberUnsettled(view));
             var dependsOnMembers =
-                decision is MembershipDecision.Refuse
+                decision is MembershipDecision.Reject
                 {
                     Reason: MembershipRejection.WouldLoseQuorum
                         or MembershipRejection.LearnerBehind
@@ -181,7 +181,7 @@ internal sealed partial class MembershipChanges(
 
     // Whether a member that responded recently is recovering or has just failed a request, so that its state may soon
     // change.
-    private bool IsAnyInFlux(MembershipView view) =>
+    private bool IsAnyMemberUnsettled(MembershipView view) =>
         view.Current.Members.Any(member =>
             view.HealthOf(member.Id) is var health
             && health.LastContact <= settleTime
@@ -193,7 +193,7 @@ internal sealed partial class MembershipChanges(
     /// <summary>
     /// Proposes a change for which the replicas got ready under the configuration <paramref name="before"/>.
     /// </summary>
-    private async ValueTask<MembershipAnswer> CommitAsync(
+    private async ValueTask<MembershipResponse> CommitAsync(
         long term,
         ConfigurationAt before,
         MemberChange change,
@@ -202,26 +202,26 @@ internal sealed partial class MembershipChanges(
     {
         if (Interlocked.Exchange(ref _inProgress, 1) != 0)
         {
-            return new MembershipAnswer.Refused(MembershipRejection.ChangeInProgress, AnotherChange);
+            return new MembershipResponse.Rejected(MembershipRejection.ChangeInProgress, AnotherChange);
         }
 
         try
         {
             if (!LeadsIn(term))
             {
-                return new MembershipAnswer.NotLeader();
+                return new MembershipResponse.NotLeader();
             }
 
             var decision = rules.Decide(View, change);
             if (decision is not MembershipDecision.Propose { Next: var next })
             {
-                return await ConcludeAsync(change, decision, cancellation).ConfigureAwait(false);
+                return await FinishWithoutProposalAsync(change, decision, cancellation).ConfigureAwait(false);
             }
 
             // If the members have changed meanwhile, the replicas were prepared for the wrong configuration.
             return configurations.Newest(log).Index == before.Index
                 ? await ProposeAsync(term, next, cancellation).ConfigureAwait(false)
-                : new MembershipAnswer.Refused(MembershipRejection.ChangeInProgress, AnotherChange);
+                : new MembershipResponse.Rejected(MembershipRejection.ChangeInProgress, AnotherChange);
         }
         finally
         {
@@ -230,7 +230,7 @@ internal sealed partial class MembershipChanges(
     }
 
     /// <summary>Carries out a decision that proposes nothing.</summary>
-    private async ValueTask<MembershipAnswer> ConcludeAsync(
+    private async ValueTask<MembershipResponse> FinishWithoutProposalAsync(
         MemberChange change,
         MembershipDecision decision,
         CancellationToken cancellation
@@ -239,23 +239,23 @@ internal sealed partial class MembershipChanges(
         switch (decision)
         {
             case MembershipDecision.Nothing:
-                return new MembershipAnswer.Done(configurations.NewestUpTo(log, progress.Committed), Changed: false);
-            case MembershipDecision.Refuse rejection:
-                return new MembershipAnswer.Refused(rejection.Reason, rejection.Detail);
+                return new MembershipResponse.Done(configurations.NewestUpTo(log, progress.Committed), Changed: false);
+            case MembershipDecision.Reject rejection:
+                return new MembershipResponse.Rejected(rejection.Reason, rejection.Detail);
             case MembershipDecision.HandOverFirst:
                 Log.HandsOver(logger, change.Id);
-                return await handOver(cancellation).ConfigureAwait(false) is LeadershipResult.Refused rejected
-                    ? new MembershipAnswer.Refused(
+                return await handOver(cancellation).ConfigureAwait(false) is LeadershipResult.Rejected rejected
+                    ? new MembershipResponse.Rejected(
                         MembershipRejection.NobodyToLead,
                         $"{change.Id} leads, and can't hand over: {rejected.Why}"
                     )
-                    : new MembershipAnswer.NotLeader();
+                    : new MembershipResponse.NotLeader();
             default:
                 throw new StateMachine.InvariantException($"no way to carry out {decision}");
         }
     }
 
-    private async Task<MembershipAnswer> ProposeAsync(
+    private async Task<MembershipResponse> ProposeAsync(
         long term,
         ClusterConfiguration next,
         CancellationToken cancellation
@@ -280,7 +280,7 @@ internal sealed partial class MembershipChanges(
             when (lost is NotLeaderException or OperationCanceledException or ObjectDisposedException)
         {
             await adopt(null).ConfigureAwait(false);
-            return new MembershipAnswer.NotLeader();
+            return new MembershipResponse.NotLeader();
         }
 
         Log.Proposed(logger, entry.Index, next.ToString(), next.StateVersion);
@@ -288,7 +288,7 @@ internal sealed partial class MembershipChanges(
             .ConfigureAwait(false);
     }
 
-    private async Task<MembershipAnswer> WaitForCommitAsync(
+    private async Task<MembershipResponse> WaitForCommitAsync(
         ConfigurationAt proposed,
         Task replication,
         CancellationToken cancellation
@@ -311,17 +311,17 @@ internal sealed partial class MembershipChanges(
         }
         catch (OperationCanceledException)
         {
-            return new MembershipAnswer.Unknown("not committed within the caller's deadline");
+            return new MembershipResponse.Unknown("not committed within the caller's deadline");
         }
 
         var inEffect = configurations.NewestUpTo(log, proposed.Index);
         if ((inEffect.Index, inEffect.Term) != (proposed.Index, proposed.Term))
         {
-            return new MembershipAnswer.NotLeader(); // Another leader's entry took its place.
+            return new MembershipResponse.NotLeader(); // Another leader's entry took its place.
         }
 
         Log.Committed(logger, proposed.Index, proposed.Configuration.ToString(), proposed.Configuration.StateVersion);
-        return new MembershipAnswer.Done(proposed, Changed: true);
+        return new MembershipResponse.Done(proposed, Changed: true);
     }
 
     private static partial class Log

@@ -132,7 +132,7 @@ internal sealed partial class MembershipManager(
                 await changes
                     .ChangeAsync(new MemberChange.Alter(learner.Id) { Role = MemberRole.Voter }, expiry.Token)
                     .ConfigureAwait(false)
-                is MembershipAnswer.Refused rejected
+                is MembershipResponse.Rejected rejected
             )
             {
                 Log.NotPromoted(logger, learner.Id, rejected.Detail);

@@ -26,7 +26,7 @@ internal sealed record MembershipView(
 )
 {
     /// <summary>Whether a member can read a configuration with DNS names, as far as is known.</summary>
-    public Func<string, bool> KnowsNames { get; init; } = static _ => true;
+    public Func<string, bool> SupportsDnsNames { get; init; } = static _ => true;
 
     /// <summary>
     /// The newest entry format that a member can apply, as it reported; 0 if it has not reported one.
@@ -58,7 +58,7 @@ internal abstract record MembershipDecision
     public sealed record HandOverFirst : MembershipDecision;
 
     /// <summary>The change is rejected.</summary>
-    public sealed record Refuse(MembershipRejection Reason, string Detail) : MembershipDecision;
+    public sealed record Reject(MembershipRejection Reason, string Detail) : MembershipDecision;
 }
 
 /// <summary>
@@ -88,7 +88,7 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
         }
 
         var older = view
-            .Current.Members.Where(member => member.Id != change.Id && !view.KnowsNames(member.Id))
+            .Current.Members.Where(member => member.Id != change.Id && !view.SupportsDnsNames(member.Id))
             .Select(member => member.Id)
             .ToArray();
         if (older.Length == 0)
@@ -116,7 +116,7 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
         return (change, existing) switch
         {
             (MemberChange.Raise raise, _) => DecideRaise(view, raise),
-            (MemberChange.Add add, null) when FindPlaceholder(view, add.Member) is { } placeholder => DecideNew(
+            (MemberChange.Add add, null) when FindPlaceholder(view, add.Member) is { } placeholder => DecideAddition(
                 view with
                 {
                     Current = view.Current.Without(placeholder.Id),
@@ -126,7 +126,7 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
                     Member = add.Member,
                 }
             ),
-            (MemberChange.Add add, null) => DecideNew(
+            (MemberChange.Add add, null) => DecideAddition(
                 view,
                 new ConfiguredMember(add.Member, MemberRole.Learner, add.Promotion)
             ),
@@ -169,7 +169,7 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
         return limit - (silent < view.LedFor ? silent : view.LedFor);
     }
 
-    private static MembershipDecision.Refuse Reject(MembershipRejection reason, string detail) => new(reason, detail);
+    private static MembershipDecision.Reject Reject(MembershipRejection reason, string detail) => new(reason, detail);
 
     private static MembershipDecision DecideRaise(MembershipView view, MemberChange.Raise raise)
     {
@@ -228,7 +228,7 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
             UnstartedMember.Is(member) && member.Member.Peer.Equals(node.Peer)
         );
 
-    private static MembershipDecision DecideNew(MembershipView view, ConfiguredMember member)
+    private static MembershipDecision DecideAddition(MembershipView view, ConfiguredMember member)
     {
         if (view.Current.Members.Length >= ClusterConfiguration.MaximumMembers)
         {
@@ -246,7 +246,7 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
         return new MembershipDecision.Propose(view.Current.With(member));
     }
 
-    private static MembershipDecision.Refuse? CheckAddresses(MembershipView view, ConfiguredMember member) =>
+    private static MembershipDecision.Reject? CheckAddresses(MembershipView view, ConfiguredMember member) =>
         view.Current.Members.FirstOrDefault(other =>
             other.Id != member.Id
             && (other.Member.Url == member.Member.Url || other.Member.Peer.Equals(member.Member.Peer))
@@ -260,7 +260,7 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
 
     private MembershipDecision DecideRemoval(MembershipView view, ConfiguredMember gone) =>
         gone.IsVoter
-            ? DecideVoters(view, gone, view.Current.Without(gone.Id))
+            ? DecideVoterChange(view, gone, view.Current.Without(gone.Id))
             : new MembershipDecision.Propose(view.Current.Without(gone.Id));
 
     private MembershipDecision DecideAlteration(MembershipView view, ConfiguredMember old, MemberChange.Alter alter)
@@ -293,12 +293,12 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
 
         if (!altered.IsVoter)
         {
-            return DecideVoters(view, old, next);
+            return DecideVoterChange(view, old, next);
         }
 
         if (IsHealthy(view, old.Id))
         {
-            return DecideVoters(view, leaving: null, next);
+            return DecideVoterChange(view, leaving: null, next);
         }
 
         return Reject(
@@ -311,7 +311,7 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
     /// Checks a change of the voters. A majority of the new voters must be reachable and nearly caught up, or nothing
     /// could be committed.
     /// </summary>
-    private MembershipDecision DecideVoters(MembershipView view, ConfiguredMember? leaving, ClusterConfiguration next)
+    private MembershipDecision DecideVoterChange(MembershipView view, ConfiguredMember? leaving, ClusterConfiguration next)
     {
         var voters = next.Voters.Select(voter => voter.Id).ToArray();
         var healthy = voters.Count(id => IsHealthy(view, id));

@@ -25,7 +25,7 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
     public IReplicaHandler? Handler { get; set; }
 
     /// <summary>Whether a process listens at an address. The system accepts connections for a paused one too.</summary>
-    public Func<PeerAddress, Task<bool>> Listens { get; init; } = ListensAsync;
+    public Func<PeerAddress, Task<bool>> IsListening { get; init; } = IsListeningAsync;
 
     /// <summary>Waits, a few seconds at most, until the replicas are ready for a change.</summary>
     /// <param name="change">The requested change.</param>
@@ -83,14 +83,14 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
             _leaving[change.Id] = time.GetTimestamp();
         }
 
-        var rejection = new MembershipAnswer.Refused(
+        var rejection = new MembershipResponse.Rejected(
             wait.IsFinal ? MembershipRejection.WouldLoseQuorum : MembershipRejection.ChangeInProgress,
             isDead || responds || wait.IsFinal ? wait.Why : DescribeSilence(handler, change, now)
         );
         return new ReplicaVerdict(rejection, Warning: null);
     }
 
-    private static async Task<bool> ListensAsync(PeerAddress address)
+    private static async Task<bool> IsListeningAsync(PeerAddress address)
     {
         using var timeout = new CancellationTokenSource(_connectTimeout);
         using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
@@ -158,7 +158,7 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
         return change is not MemberChange.Remove
             || !handler.HasTables
             || view.Current.Find(change.Id) is not { } member
-            || !await Listens(member.Member.Peer).ConfigureAwait(false);
+            || !await IsListening(member.Member.Peer).ConfigureAwait(false);
     }
 
     private bool IsLeaving(IReplicaHandler handler, MemberChange change) =>
@@ -203,4 +203,4 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
 /// <summary>Whether the replicas are ready for a membership change.</summary>
 /// <param name="Rejection">Why the change can't be made now; null when it can.</param>
 /// <param name="Warning">What may be lost through the change; null for nothing.</param>
-internal readonly record struct ReplicaVerdict(MembershipAnswer.Refused? Rejection, string? Warning);
+internal readonly record struct ReplicaVerdict(MembershipResponse.Rejected? Rejection, string? Warning);

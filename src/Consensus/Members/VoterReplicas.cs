@@ -17,10 +17,10 @@ internal sealed class VoterReplicas(
 ) : IReplicaNodes
 {
     private IReplicaHandler? _replicaHandler;
-    private KnownHolders? _cached;
+    private CachedNodes? _cached;
 
     /// <inheritdoc/>
-    public CopyHolders Current
+    public ReplicaNodes Current
     {
         get
         {
@@ -34,9 +34,9 @@ internal sealed class VoterReplicas(
                         .Configuration.Members.Where(member => member.IsVoter)
                         .Select(member => member.Member.Id),
                 ];
-                cached = new KnownHolders(
+                cached = new CachedNodes(
                     committed,
-                    new CopyHolders(committed.Index, [.. nodes], Array.IndexOf(nodes, options.Self.Id))
+                    new ReplicaNodes(committed.Index, [.. nodes], Array.IndexOf(nodes, options.Self.Id))
                     {
                         Learners =
                         [
@@ -81,5 +81,5 @@ internal sealed class VoterReplicas(
             ? handler.RespondAsync(channel, body, token)
             : throw new InvalidDataException("this node does not serve its replicas of leaderless tables yet");
 
-    private sealed record KnownHolders(ConfigurationAt Of, CopyHolders Current);
+    private sealed record CachedNodes(ConfigurationAt Of, ReplicaNodes Current);
 }

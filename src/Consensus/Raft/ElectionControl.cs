@@ -39,9 +39,9 @@ internal static class ElectionControl
     /// The election uses the same timeout, so the code that starts one calls <see cref="Restore"/> first.
     /// </remarks>
     /// <param name="node">The node.</param>
-    /// <param name="usual">The timeout to use afterwards.</param>
+    /// <param name="usualTimeout">The timeout to use afterwards.</param>
     /// <param name="token">Cancels the call before anything is done.</param>
-    public static async Task CampaignAsync(RaftCluster<PeerMember> node, TimeSpan usual, CancellationToken token)
+    public static async Task CampaignAsync(RaftCluster<PeerMember> node, TimeSpan usualTimeout, CancellationToken token)
     {
         if (!await node.EnableStandbyModeAsync(token).ConfigureAwait(false))
         {
@@ -56,13 +56,13 @@ internal static class ElectionControl
         }
         finally
         {
-            Restore(node, usual);
+            Restore(node, usualTimeout);
         }
     }
 
     /// <summary>Gives a node its usual timeout back.</summary>
-    public static void Restore(RaftCluster<PeerMember> node, TimeSpan usual) =>
-        Timeout(node) = (int)usual.TotalMilliseconds;
+    public static void Restore(RaftCluster<PeerMember> node, TimeSpan usualTimeout) =>
+        Timeout(node) = (int)usualTimeout.TotalMilliseconds;
 
     /// <summary>How long the library waits for a heartbeat before it lets this node stand by itself.</summary>
     public static TimeSpan TimeoutOf(RaftCluster<PeerMember> node) => TimeSpan.FromMilliseconds(Timeout(node));

@@ -67,7 +67,7 @@ internal sealed class KnownLeader
     }
 
     /// <summary>Waits while this node is elected and has committed nothing in its term yet.</summary>
-    public async ValueTask WaitWhileElectedAsync(CancellationToken cancellation)
+    public async ValueTask WaitForFirstCommitAsync(CancellationToken cancellation)
     {
         while (Leader is null && _raft.IsLeading)
         {

@@ -4,11 +4,11 @@ namespace RaftCluster.Node.Consensus.Raft;
 internal enum LearnerProgress : byte
 {
     /// <summary>It has all that was to be sent.</summary>
-    All,
+    CaughtUp,
 
     /// <summary>It lacks something that the next request will bring.</summary>
-    Part,
+    Behind,
 
     /// <summary>It can't receive entries now: it waits for a snapshot, or did not respond.</summary>
-    Waits,
+    Waiting,
 }

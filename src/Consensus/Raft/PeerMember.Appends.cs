@@ -14,7 +14,7 @@ internal sealed partial class PeerMember
     public Watermark Watermark { get; } = new();
 
     /// <summary>Whether its connections to this leader fail, as it reported last.</summary>
-    public bool CannotCall { get; private set; }
+    public bool CannotConnectToLeader { get; private set; }
 
     /// <summary>
     /// The duration of the member's last heartbeat; null while a request is in flight, or if the member did not
@@ -64,7 +64,7 @@ internal sealed partial class PeerMember
         }
 
         Recovery = reply.Recovery;
-        CannotCall = reply.CannotCall;
+        CannotConnectToLeader = reply.CannotConnectToLeader;
         if (reply.Term > request.Term)
         {
             // The library ignores a response that arrives after the majority's, so this member would never rejoin.
@@ -73,7 +73,7 @@ internal sealed partial class PeerMember
 
         if (reply.Free >= 0 && (_diskSpace is not { } known || known.Free != reply.Free || known.IsLow != reply.IsLow))
         {
-            Volatile.Write(ref _diskSpace, new PeerRoom(reply.Free, reply.IsLow));
+            Volatile.Write(ref _diskSpace, new PeerDiskSpace(reply.Free, reply.IsLow));
         }
 
         return reply;

@@ -30,7 +30,7 @@ internal sealed partial class PeerMember(
     private RaftNode? _node;
     private (long Term, long Index) _feeding;
     private long _contactAt;
-    private PeerRoom? _diskSpace;
+    private PeerDiskSpace? _diskSpace;
     private ClusterMemberStatus _status = link is not null
         ? ClusterMemberStatus.Unknown
         : ClusterMemberStatus.Available;
@@ -84,7 +84,7 @@ internal sealed partial class PeerMember(
     public long MatchIndex(long term) => _match.In(term);
 
     /// <summary>The free disk space that it reported last; null if it has reported none.</summary>
-    public PeerRoom? DiskSpace => Volatile.Read(ref _diskSpace);
+    public PeerDiskSpace? DiskSpace => Volatile.Read(ref _diskSpace);
 
     /// <summary>Its round-trip times; null for this node itself.</summary>
     public RoundTripWatch? RoundTrips { get; init; }
@@ -105,7 +105,7 @@ internal sealed partial class PeerMember(
         try
         {
             return isNeeded()
-                ? await CallAsync(link!.VoteAsync, request, request.Kind == VoteKind.Before, token)
+                ? await CallAsync(link!.VoteAsync, request, request.Kind == VoteKind.PreVote, token)
                     .ConfigureAwait(false)
                 : null;
         }
@@ -218,14 +218,14 @@ internal sealed partial class PeerMember(
         {
             if (log.TermAt(floor) is not { } floorTerm)
             {
-                return LearnerProgress.Part; // The log was compacted further between the two reads.
+                return LearnerProgress.Behind; // The log was compacted further between the two reads.
             }
 
             var behind = await ProbeOrSendSnapshotAsync(term, floor, floorTerm, isRound: false, token)
                 .ConfigureAwait(false);
             var hasFloor = behind.Value == HeartbeatResult.Replicated;
             _feeding = (term, hasFloor ? floor : floor - 1);
-            return hasFloor ? LearnerProgress.Part : LearnerProgress.Waits;
+            return hasFloor ? LearnerProgress.Behind : LearnerProgress.Waiting;
         }
 
         var last = Math.Max(previous, committed);
@@ -235,7 +235,7 @@ internal sealed partial class PeerMember(
         var isAccepted = sent.Value.Result is HeartbeatResult.Replicated or HeartbeatResult.ReplicatedWithLeaderTerm;
         // After a rejection, the next request starts further back in the log.
         _feeding = (term, isAccepted ? last : Math.Max(0, Math.Min(previous - 1, sent.Value.LastIndex)));
-        return isAccepted ? LearnerProgress.All : LearnerProgress.Part;
+        return isAccepted ? LearnerProgress.CaughtUp : LearnerProgress.Behind;
     }
 
     /// <summary>
@@ -272,7 +272,7 @@ internal sealed partial class PeerMember(
 #endif
         }
 
-        ThrowIfUncounted(reply, isRound, next: result == HeartbeatResult.Replicated ? index + 1 : _state.NextIndex);
+        ThrowIfTermUnknown(reply, isRound, next: result == HeartbeatResult.Replicated ? index + 1 : _state.NextIndex);
         return new Result<HeartbeatResult> { Term = reply.Term, Value = result };
     }
 
@@ -354,7 +354,7 @@ internal sealed partial class PeerMember(
                     continue;
                 }
 
-                ThrowIfUncounted(reply, isRound, next: Math.Max(1, Math.Min(previousIndex, reply.LastIndex + 1)));
+                ThrowIfTermUnknown(reply, isRound, next: Math.Max(1, Math.Min(previousIndex, reply.LastIndex + 1)));
                 return Reply(reply.Term, (HeartbeatResult)reply.Response, reply.LastIndex);
             }
 
@@ -368,7 +368,7 @@ internal sealed partial class PeerMember(
             Watermark.Raise(term, Math.Min(previousIndex, committed));
             if (previousIndex >= range.Last)
             {
-                ThrowIfUncounted(reply, isRound, next: previousIndex + 1);
+                ThrowIfTermUnknown(reply, isRound, next: previousIndex + 1);
 
                 // Decide from our own log, because the library's check remembers an earlier request's result.
                 var result =
@@ -391,7 +391,7 @@ internal sealed partial class PeerMember(
     /// but may have promised a later leader to reject them. The library counts any response as a confirmation of this
     /// leader, so this throws instead, after setting the index at which the next round starts.
     /// </summary>
-    private void ThrowIfUncounted(in AppendReply reply, bool isRound, long next)
+    private void ThrowIfTermUnknown(in AppendReply reply, bool isRound, long next)
     {
         if (isRound && reply.Recovery == RecoveryStage.TermUnknown)
         {

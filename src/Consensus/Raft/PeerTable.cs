@@ -64,10 +64,10 @@ internal sealed class PeerTable(Func<Member, PeerMember>? make = null) : IReadOn
     /// Finds the disk that limits commits: among the majority of voters with the most free space, the one with the
     /// least. Null when none of that majority has reported its space.
     /// </summary>
-    public (string Node, PeerRoom Room)? DiskSpaceOfMajority()
+    public (string Node, PeerDiskSpace Room)? DiskSpaceOfMajority()
     {
         var voters = Voters;
-        (string Node, PeerRoom Room)? found = null;
+        (string Node, PeerDiskSpace Room)? found = null;
         foreach (var voter in voters)
         {
             // Skip the fullest disks, as long as they are a minority: commits do not need them.
@@ -84,7 +84,7 @@ internal sealed class PeerTable(Func<Member, PeerMember>? make = null) : IReadOn
         return found;
 
         // This runs for each write, so it must not allocate.
-        int CountWithAtMost(PeerRoom space)
+        int CountWithAtMost(PeerDiskSpace space)
         {
             var count = 0;
             foreach (var other in voters)
@@ -95,7 +95,7 @@ internal sealed class PeerTable(Func<Member, PeerMember>? make = null) : IReadOn
             return count;
         }
 
-        static bool HasLess(PeerRoom one, PeerRoom other) =>
+        static bool HasLess(PeerDiskSpace one, PeerDiskSpace other) =>
             one.IsLow == other.IsLow ? one.Free < other.Free : one.IsLow;
     }
 

@@ -26,7 +26,7 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
     private CommitProgress _progress = null!;
     private ConfigurationStore _configurations = null!;
     private QuorumRules _quorum = null!;
-    private AsyncLocal<Asking?> _candidateRequest = null!;
+    private AsyncLocal<CandidateRequest?> _candidateRequest = null!;
     private byte[] _self = [];
     private TaskCompletionSource _nextTerm = null!;
     private long _leaderTerm;
@@ -46,7 +46,7 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
     {
         var shell = (PersistentLog)RuntimeHelpers.GetUninitializedObject(typeof(PersistentLog));
         shell._self = Encoding.UTF8.GetBytes(self);
-        shell._candidateRequest = new AsyncLocal<Asking?>();
+        shell._candidateRequest = new AsyncLocal<CandidateRequest?>();
         shell._configurations = configurations;
         shell._quorum = quorum;
         shell._termLock = new Lock();
@@ -67,7 +67,7 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
     /// The position before the first entry of the log. It is committed, because only committed entries are compacted or
     /// come in a snapshot.
     /// </summary>
-    public LogPlace Floor
+    public LogPosition Floor
     {
         get
         {
@@ -76,7 +76,7 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
                 var floor = _log.FirstIndex - 1;
                 if (_log.TermAt(floor) is { } term)
                 {
-                    return new LogPlace(floor, term);
+                    return new LogPosition(floor, term);
                 }
 
                 // The log was compacted further between the two reads.
@@ -91,8 +91,8 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
     /// <param name="candidate">Its name.</param>
     /// <param name="term">The term in which it campaigns.</param>
     /// <param name="last">The last entry of its log.</param>
-    public void SetCandidate(string candidate, long term, LogPlace last) =>
-        _candidateRequest.Value = new Asking(Encoding.UTF8.GetBytes(candidate), term, last);
+    public void SetCandidate(string candidate, long term, LogPosition last) =>
+        _candidateRequest.Value = new CandidateRequest(Encoding.UTF8.GetBytes(candidate), term, last);
 
     /// <summary>
     /// Called when the library considers an election won, but the votes are not a majority of the newest configuration.
@@ -367,7 +367,7 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
     /// Whether a candidate's log is at least as up to date as this node's, by Raft's rule: the later last term wins,
     /// then the length.
     /// </summary>
-    private bool IsCandidateUpToDate(LogPlace last)
+    private bool IsCandidateUpToDate(LogPosition last)
     {
         var lastIndex = _log.LastIndex;
         if (_log.TermAt(lastIndex) is not { } term)
@@ -386,5 +386,5 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
         }
     }
 
-    private sealed record Asking(byte[] Candidate, long Term, LogPlace Last);
+    private sealed record CandidateRequest(byte[] Candidate, long Term, LogPosition Last);
 }

@@ -225,7 +225,7 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
     {
         if (AuditTrail is PersistentLog log)
         {
-            log.SetCandidate(candidate, term, new LogPlace(lastIndex, lastTerm));
+            log.SetCandidate(candidate, term, new LogPosition(lastIndex, lastTerm));
         }
 
         return await VoteAsync(VoterId(candidate), term, lastIndex, lastTerm, 0, token).ConfigureAwait(false);

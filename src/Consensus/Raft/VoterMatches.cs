@@ -11,7 +11,7 @@ internal sealed class VoterMatches
     private readonly Func<ImmutableArray<PeerMember>> _others;
     private readonly Func<long> _currentTerm;
     private readonly Lock _change = new();
-    private Known _known = new(0, []);
+    private MatchState _state = new(0, []);
 
     /// <summary>Follows the match indexes of the current other voters.</summary>
     public VoterMatches(PeerTable peers, Func<long> currentTerm)
@@ -44,14 +44,14 @@ internal sealed class VoterMatches
         {
             while (true)
             {
-                var known = Refresh();
-                if (known.Term != term)
+                var state = Refresh();
+                if (state.Term != term)
                 {
                     return false;
                 }
 
-                await known.MinMatch.WaitAsync(index, cancellation).ConfigureAwait(false);
-                if (!known.IsReplaced)
+                await state.MinMatch.WaitAsync(index, cancellation).ConfigureAwait(false);
+                if (!state.IsReplaced)
                 {
                     return _currentTerm() == term;
                 }
@@ -66,40 +66,40 @@ internal sealed class VoterMatches
     /// <summary>Wakes the waiters of a term that has ended.</summary>
     public void CheckTerm() => Refresh();
 
-    private Known Refresh()
+    private MatchState Refresh()
     {
-        var known = Newest();
+        var state = CurrentState();
         var minMatch = long.MaxValue;
-        foreach (var voter in known.Others)
+        foreach (var voter in state.Others)
         {
-            minMatch = Math.Min(minMatch, voter.MatchIndex(known.Term));
+            minMatch = Math.Min(minMatch, voter.MatchIndex(state.Term));
         }
 
-        known.MinMatch.Advance(minMatch);
-        return known;
+        state.MinMatch.Advance(minMatch);
+        return state;
     }
 
     /// <summary>
     /// The state for the current term and voters. Replacing it wakes the old state's waiters, which then check again.
     /// </summary>
-    private Known Newest()
+    private MatchState CurrentState()
     {
         lock (_change)
         {
             var term = _currentTerm();
             var others = _others();
-            if (_known.Term < term || !_known.Others.AsSpan().SequenceEqual(others.AsSpan()))
+            if (_state.Term < term || !_state.Others.AsSpan().SequenceEqual(others.AsSpan()))
             {
-                var before = _known;
-                _known = new Known(Math.Max(term, before.Term), others);
+                var before = _state;
+                _state = new MatchState(Math.Max(term, before.Term), others);
                 before.End();
             }
 
-            return _known;
+            return _state;
         }
     }
 
-    private sealed class Known(long term, ImmutableArray<PeerMember> others)
+    private sealed class MatchState(long term, ImmutableArray<PeerMember> others)
     {
         private volatile bool _isReplaced;
 

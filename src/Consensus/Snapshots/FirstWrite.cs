@@ -20,7 +20,7 @@ internal sealed class FirstWrite
     private readonly IDisk _disk;
     private readonly string _path;
     private readonly IRaftLog _log;
-    private volatile Noted _recorded = new(0, 0, 0);
+    private volatile WriteRecord _recorded = new(0, 0, 0);
 
     /// <summary>Reads the file, and removes it if it does not belong to this log.</summary>
     /// <exception cref="DiskException">The disk failed.</exception>
@@ -79,7 +79,7 @@ internal sealed class FirstWrite
     /// </summary>
     /// <param name="other">What the other node knows.</param>
     /// <param name="applied">This node's applied position.</param>
-    public bool IsMissing(Lineage other, AppliedPosition applied)
+    public bool LacksWritesOf(Lineage other, AppliedPosition applied)
     {
         if (!other.HasWrites || LineageAt(applied).HasWrites)
         {
@@ -104,7 +104,7 @@ internal sealed class FirstWrite
     {
         lock (_gate)
         {
-            var recorded = new Noted(position.Index, position.Term, position.Time);
+            var recorded = new WriteRecord(position.Index, position.Term, position.Time);
             if (recorded != _recorded)
             {
                 Write(recorded);
@@ -122,12 +122,12 @@ internal sealed class FirstWrite
             if (time > 0 && _recorded.Time == 0)
             {
                 // No entry has term 0, so after a restart this record is kept only if the log starts after a snapshot.
-                Write(new Noted(Index: 1, Term: 0, time));
+                Write(new WriteRecord(Index: 1, Term: 0, time));
             }
         }
     }
 
-    private void Write(Noted recorded)
+    private void Write(WriteRecord recorded)
     {
         _recorded = recorded;
         Span<byte> bytes = stackalloc byte[Bytes];
@@ -145,14 +145,14 @@ internal sealed class FirstWrite
         }
     }
 
-    private static Noted? Decode(ReadOnlySpan<byte> bytes) =>
+    private static WriteRecord? Decode(ReadOnlySpan<byte> bytes) =>
         bytes.Length == Bytes && SmallFile.HasValidChecksum(bytes)
-            ? new Noted(
+            ? new WriteRecord(
                 BinaryPrimitives.ReadInt64LittleEndian(bytes),
                 BinaryPrimitives.ReadInt64LittleEndian(bytes[8..]),
                 BinaryPrimitives.ReadInt64LittleEndian(bytes[16..])
             )
             : null;
 
-    private sealed record Noted(long Index, long Term, long Time);
+    private sealed record WriteRecord(long Index, long Term, long Time);
 }

@@ -93,19 +93,19 @@ internal sealed partial class LogCompactor(
         var persisted = machine.Persisted;
         // Drop only entries that are in the flushed rows. Keep a tail for lagging followers, and all entries after a
         // snapshot that is being sent.
-        var keeping = log.FirstIndexRetaining(options.IsLow ? 0 : options.RetainedLogBytes);
-        var cut = Math.Min(persisted.Index + 1, Math.Min(keeping, (snapshots.Lowest ?? long.MaxValue - 1) + 1));
+        var firstRetained = log.FirstIndexRetaining(options.IsLow ? 0 : options.RetainedLogBytes);
+        var dropBefore = Math.Min(persisted.Index + 1, Math.Min(firstRetained, (snapshots.Lowest ?? long.MaxValue - 1) + 1));
         var before = log.FirstIndex;
-        if (cut > before)
+        if (dropBefore > before)
         {
-            configurations.BeforeCompaction(log, cut - 1);
-            log.DropBefore(cut);
+            configurations.BeforeCompaction(log, dropBefore - 1);
+            log.DropBefore(dropBefore);
         }
 
         _snapshotIndex = persisted.Index;
         _snapshotAt = time.GetTimestamp();
         options.Measures.SnapshotsTaken.Add();
-        Log.Taken(logger, persisted.Index, persisted.Revision, Math.Max(cut, before), log.LastIndex);
+        Log.Taken(logger, persisted.Index, persisted.Revision, Math.Max(dropBefore, before), log.LastIndex);
     }
 
     private static partial class Log

@@ -260,7 +260,7 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
                 rows = await opening.ConfigureAwait(false);
             }
 
-            await MatchAsync(folders, rows, log, stop, mayRebuild).ConfigureAwait(false);
+            await ReconcileAsync(folders, rows, log, stop, mayRebuild).ConfigureAwait(false);
             var data = Path.GetDirectoryName(folder)!;
             var commitMarker = new CommitMarker(LocalDisk.Instance, data);
             return new NodeStorage(folders, configurations, rows, votes, log)
@@ -344,7 +344,7 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
     /// <summary>
     /// Checks that the rows and the log belong together, and finishes a snapshot installation that a crash interrupted.
     /// </summary>
-    private static async Task MatchAsync(
+    private static async Task ReconcileAsync(
         StoreFolders folders,
         RowStore rows,
         SegmentedLog log,

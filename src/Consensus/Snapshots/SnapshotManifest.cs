@@ -92,7 +92,7 @@ internal sealed record SnapshotManifest(
         for (var at = 0; at < count; at++)
         {
             var file = new SnapshotFile(reader.Text(), reader.Int64());
-            if (file.Length < 0 || file.Length > remaining || !IsPlain(file.Name) || !names.Add(file.Name))
+            if (file.Length < 0 || file.Length > remaining || !IsSafeFileName(file.Name) || !names.Add(file.Name))
             {
                 throw new InvalidDataException($"a snapshot with a file '{file.Name}' of {file.Length} bytes");
             }
@@ -115,7 +115,7 @@ internal sealed record SnapshotManifest(
     }
 
     /// <summary>Whether a name stays in its folder and is not one that this program uses there itself.</summary>
-    public static bool IsPlain(string name) =>
+    public static bool IsSafeFileName(string name) =>
         name.Length is > 0 and <= MaximumName
         && name[0] != '.'
         && name.All(letter => char.IsAsciiLetterOrDigit(letter) || letter is '.' or '-' or '_')

@@ -7,7 +7,7 @@ namespace RaftCluster.Node.Consensus.Snapshots;
 /// <summary>Receives a leader's snapshot in chunks, and has it installed when it is complete.</summary>
 /// <param name="folders">Where it is kept.</param>
 /// <param name="currentTerm">This node's term: an older leader is rejected.</param>
-/// <param name="has">Whether this node has reached a position without the snapshot.</param>
+/// <param name="hasReached">Whether this node has reached a position without the snapshot.</param>
 /// <param name="install">Replaces the rows with the received snapshot.</param>
 /// <param name="stop">Ends the process when the disk fails.</param>
 /// <param name="measures">The metrics.</param>
@@ -15,7 +15,7 @@ namespace RaftCluster.Node.Consensus.Snapshots;
 internal sealed partial class SnapshotReceiver(
     StoreFolders folders,
     Func<long> currentTerm,
-    Func<LogPlace, bool> has,
+    Func<LogPosition, bool> hasReached,
     Func<IncomingSnapshot, Task<string?>> install,
     Action<int, string> stop,
     ConsensusMeasures measures,
@@ -23,11 +23,11 @@ internal sealed partial class SnapshotReceiver(
 ) : IAsyncDisposable
 {
     private readonly AsyncLock _mutex = new();
-    private int _tenths;
+    private int _loggedTenths;
     private bool _lacksSpace;
 
     /// <summary>Measures the free disk space; null when it is not monitored.</summary>
-    public Func<Room>? DiskSpace { private get; init; }
+    public Func<DiskSpace>? DiskSpace { private get; init; }
 
     /// <summary>The progress of the snapshot that is being received; null for none.</summary>
     public SnapshotProgress? Progress { get; private set; }
@@ -71,7 +71,7 @@ internal sealed partial class SnapshotReceiver(
         }
 
         var manifest = SnapshotManifest.Decode(body[8..]);
-        if (has(new LogPlace(manifest.Position.Index, manifest.Position.Term)))
+        if (hasReached(new LogPosition(manifest.Position.Index, manifest.Position.Term)))
         {
             return Reply(SnapshotResponse.Installed);
         }
@@ -85,7 +85,7 @@ internal sealed partial class SnapshotReceiver(
         }
 
         Log.Begun(logger, manifest.Position.Index, manifest.Bytes, incoming.Received);
-        _tenths = 0;
+        _loggedTenths = 0;
         UpdateProgress(incoming);
         return RequestNext(incoming);
     }
@@ -210,9 +210,9 @@ internal sealed partial class SnapshotReceiver(
         var total = incoming.Manifest.Bytes;
         Progress = new SnapshotProgress(incoming.Manifest.Position.Index, received, total);
         var tenths = total == 0 ? 10 : (int)(received * 10 / total);
-        if (tenths > _tenths)
+        if (tenths > _loggedTenths)
         {
-            _tenths = tenths;
+            _loggedTenths = tenths;
             Log.Progress(logger, incoming.Manifest.Position.Index, tenths * 10, received, total);
         }
     }
@@ -220,7 +220,7 @@ internal sealed partial class SnapshotReceiver(
     private SnapshotReply RequestNext(IncomingSnapshot incoming) =>
         incoming.IsComplete
             ? Reply(SnapshotResponse.Complete)
-            : new SnapshotReply(currentTerm(), SnapshotResponse.GoOn, incoming.File, incoming.Offset, "");
+            : new SnapshotReply(currentTerm(), SnapshotResponse.Continue, incoming.File, incoming.Offset, "");
 
     private SnapshotReply Reply(SnapshotResponse response) => new(currentTerm(), response, 0, 0, "");
 

@@ -86,9 +86,9 @@ internal sealed partial class SnapshotSender(
             // Drop the copy: it would pin the space of rows that are deleted meanwhile, and a later one may fit. Making
             // a copy reads all rows, so pause long enough to spend at most a tenth of the time on that.
             cache.Expire(_resumable!);
-            var rest = time.GetElapsedTime(startedAt) * 10;
+            var cooldown = time.GetElapsedTime(startedAt) * 10;
             _resumable = null;
-            _pause = rest > _maxPause ? rest : _maxPause;
+            _pause = cooldown > _maxPause ? cooldown : _maxPause;
             measures.SnapshotsInterrupted.Add();
             Log.Broken(logger, to.Id, full.Message);
         }
@@ -139,7 +139,7 @@ internal sealed partial class SnapshotSender(
         var reply = await CallAsync(Frame.SnapshotBegin(term, manifest.Encode()), term, _chunkLimit, token)
             .ConfigureAwait(false);
         Log.Begun(logger, to.Id, manifest.Position.Index, total, manifest.Files.Length, Sent(manifest, reply));
-        while (reply.Response == SnapshotResponse.GoOn)
+        while (reply.Response == SnapshotResponse.Continue)
         {
             reply = await SendFileAsync(copy, reply, term, token).ConfigureAwait(false);
         }
@@ -198,7 +198,7 @@ internal sealed partial class SnapshotSender(
         }
 
         using var file = File.OpenHandle(Path.Combine(copy.Folder, manifest.Files[number].Name));
-        while (requested.Response == SnapshotResponse.GoOn && requested.File == number)
+        while (requested.Response == SnapshotResponse.Continue && requested.File == number)
         {
             var length = (int)Math.Min(ChunkBytes, manifest.Files[number].Length - requested.Offset);
             await rate.TakeAsync(Math.Max(1, length), token).ConfigureAwait(false);
@@ -251,7 +251,7 @@ internal sealed partial class SnapshotSender(
     }
 
     private static long Sent(SnapshotManifest manifest, in SnapshotReply reply) =>
-        reply.Response == SnapshotResponse.GoOn ? manifest.BytesBefore(reply.File, reply.Offset) : manifest.Bytes;
+        reply.Response == SnapshotResponse.Continue ? manifest.BytesBefore(reply.File, reply.Offset) : manifest.Bytes;
 
     private sealed class SnapshotRejectedException(string message) : Exception(message)
     {

@@ -71,7 +71,7 @@ internal sealed class StoreFolders
         }
 
         // The previous run found damaged rows and stopped, so the rebuild starts now.
-        if (folders.Pointer.Phase == RebuildPhase.Noted)
+        if (folders.Pointer.Phase == RebuildPhase.DamageRecorded)
         {
             folders.BeginRebuild(folders.Pointer.Reason);
         }
@@ -87,7 +87,7 @@ internal sealed class StoreFolders
     }
 
     /// <summary>A folder for a copy to send, which does not exist yet.</summary>
-    public string NextCopy() => Path.Combine(_data, Next(CopyPrefix));
+    public string NextCopy() => Path.Combine(_data, NextFreeName(CopyPrefix));
 
     /// <summary>Removes a folder and all that is in it.</summary>
     public void Remove(string folder)
@@ -111,7 +111,7 @@ internal sealed class StoreFolders
         }
 
         DiscardIncoming();
-        var name = Next(StorePrefix);
+        var name = NextFreeName(StorePrefix);
         WriteIncoming(name, manifest);
         return Incoming = IncomingSnapshot.Open(_disk, Path.Combine(_data, name), manifest);
     }
@@ -158,7 +158,7 @@ internal sealed class StoreFolders
     /// </summary>
     public void RecordDamage(string reason)
     {
-        UpdatePointer(pointer => pointer with { Phase = RebuildPhase.Noted, Reason = reason });
+        UpdatePointer(pointer => pointer with { Phase = RebuildPhase.DamageRecorded, Reason = reason });
     }
 
     /// <summary>
@@ -178,7 +178,7 @@ internal sealed class StoreFolders
             _disk.SyncFolder(_data);
         }
 
-        UpdatePointer(_ => new StorePointer(Next(StorePrefix), 0, 0, RebuildPhase.Clearing, reason));
+        UpdatePointer(_ => new StorePointer(NextFreeName(StorePrefix), 0, 0, RebuildPhase.Clearing, reason));
     }
 
     /// <summary>
@@ -190,7 +190,7 @@ internal sealed class StoreFolders
     {
         Invariant.Holds(Pointer.Phase == RebuildPhase.Clearing, "a log is set aside only when it is damaged");
         var existing = Names(AsidePrefix).FirstOrDefault();
-        var folder = Path.Combine(_data, existing ?? Next(AsidePrefix));
+        var folder = Path.Combine(_data, existing ?? NextFreeName(AsidePrefix));
         var names = LogFolder.Segments(_disk, log);
         if (existing is not null || names.Count > 0)
         {
@@ -262,9 +262,9 @@ internal sealed class StoreFolders
     {
         lock (_stillRead)
         {
-            string?[] kept = [Pointer.Folder, Path.GetFileName(Incoming?.Folder), .. _stillRead];
+            string?[] retained = [Pointer.Folder, Path.GetFileName(Incoming?.Folder), .. _stillRead];
             var rows = !Pointer.IsRebuilding ? Names(StorePrefix).Append(StorePointer.First.Folder) : [];
-            foreach (var name in rows.Where(name => !kept.Contains(name)))
+            foreach (var name in rows.Where(name => !retained.Contains(name)))
             {
                 _disk.DeleteFolder(Path.Combine(_data, name));
             }
@@ -315,7 +315,7 @@ internal sealed class StoreFolders
     private List<string> Names(string prefix) =>
         [.. _disk.ListFolders(_data).Where(name => name.StartsWith(prefix, StringComparison.Ordinal))];
 
-    private string Next(string prefix)
+    private string NextFreeName(string prefix)
     {
         var taken = Names(prefix).Append(Pointer.Folder).ToHashSet(StringComparer.Ordinal);
         var number = 1;

@@ -21,7 +21,7 @@ internal enum RebuildPhase : byte
     /// <summary>
     /// Its rows turned out damaged while it ran, and it stopped: the next start begins to rebuild it.
     /// </summary>
-    Noted = 3,
+    DamageRecorded = 3,
 
     /// <summary>
     /// Its folder was empty, and there are other nodes. It is either new, or has lost its disk and all that it

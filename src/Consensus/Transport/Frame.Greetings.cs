@@ -68,9 +68,9 @@ internal static partial class Frame
         BinaryPrimitives.WriteInt64LittleEndian(rest, hello.Configuration);
         BinaryPrimitives.WriteUInt16LittleEndian(rest[8..], hello.Protocols.Lowest);
         BinaryPrimitives.WriteUInt16LittleEndian(rest[10..], checked((ushort)hello.StateVersion));
-        BinaryPrimitives.WriteInt64LittleEndian(rest[12..], hello.Lineage.Began);
-        BinaryPrimitives.WriteInt64LittleEndian(rest[20..], hello.Lineage.Reached);
-        BinaryPrimitives.WriteInt64LittleEndian(rest[28..], hello.Lineage.Unwritten);
+        BinaryPrimitives.WriteInt64LittleEndian(rest[12..], hello.Lineage.FirstWriteTime);
+        BinaryPrimitives.WriteInt64LittleEndian(rest[20..], hello.Lineage.LastWriteTime);
+        BinaryPrimitives.WriteInt64LittleEndian(rest[28..], hello.Lineage.EntriesBeforeFirstWrite);
         for (var at = 0; at < trailer.Length; at++)
         {
             BinaryPrimitives.WriteInt64LittleEndian(rest[(36 + (8 * at))..], trailer[at]);
@@ -123,9 +123,9 @@ internal static partial class Frame
                 welcome.Clock,
                 welcome.Protocol,
                 welcome.StateVersion,
-                welcome.Lineage.Began,
-                welcome.Lineage.Reached,
-                welcome.Lineage.Unwritten,
+                welcome.Lineage.FirstWriteTime,
+                welcome.Lineage.LastWriteTime,
+                welcome.Lineage.EntriesBeforeFirstWrite,
                 welcome.Time,
                 .. TrailerOf(welcome.Lineage, welcome.Testimony),
             ]

@@ -47,7 +47,7 @@ internal static partial class Frame
     public const ushort FirstWithProposals = 5;
 
     /// <summary>The first protocol whose nodes can read a configuration with DNS names.</summary>
-    public const ushort FirstWithNames = 6;
+    public const ushort FirstWithDnsNames = 6;
 
     /// <summary>
     /// The first protocol in which a leader respects a follower's stage of recovery from a lost disk.
@@ -118,14 +118,14 @@ internal static partial class Frame
             reply.IsLow ? 1 : 0,
             reply.Clock,
             (long)reply.Recovery,
-            reply.CannotCall ? 1 : 0,
+            reply.CannotConnectToLeader ? 1 : 0,
         ];
         // Trailing fields that have their default value are left out.
         return Numbers(
             FrameKind.AppendReply,
             reply switch
             {
-                { CannotCall: true } => numbers,
+                { CannotConnectToLeader: true } => numbers,
                 { Recovery: not RecoveryStage.Done } => numbers[..^1],
                 _ => numbers[..^2],
             }
@@ -148,7 +148,7 @@ internal static partial class Frame
                 IsLow = reader.Int64() != 0,
                 Clock = reader.Remaining > 0 ? reader.Int64() : 0,
                 Recovery = reader.Remaining > 0 ? (RecoveryStage)reader.Int64() : RecoveryStage.Done,
-                CannotCall = reader.Remaining > 0 && reader.Int64() != 0,
+                CannotConnectToLeader = reader.Remaining > 0 && reader.Int64() != 0,
             };
     }
 

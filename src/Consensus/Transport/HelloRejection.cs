@@ -3,10 +3,10 @@ namespace RaftCluster.Node.Consensus.Transport;
 /// <summary>The text of a rejected hello that both ends of a connection recognize.</summary>
 internal static class HelloRejection
 {
-    public const string NotNow = "is starting or stopping";
+    public const string StartingOrStopping = "is starting or stopping";
 
     /// <summary>
     /// Whether a rejection only says that the node is starting or stopping, which is not worth a warning.
     /// </summary>
-    public static bool IsTransient(string rejection) => rejection.EndsWith(NotNow, StringComparison.Ordinal);
+    public static bool IsTransient(string rejection) => rejection.EndsWith(StartingOrStopping, StringComparison.Ordinal);
 }

@@ -9,13 +9,13 @@ internal interface IPeerHandler
     /// <param name="leader">Who sent them.</param>
     /// <param name="request">The request.</param>
     /// <param name="entries">Its entries.</param>
-    /// <param name="knowsRecovery">Whether the leader respects <see cref="AppendReply.Recovery"/>.</param>
+    /// <param name="leaderSupportsRecovery">Whether the leader respects <see cref="AppendReply.Recovery"/>.</param>
     /// <param name="token">Cancelled when the leader waits no longer.</param>
     ValueTask<AppendReply> AppendAsync(
         string leader,
         AppendRequest request,
         LogEntry[] entries,
-        bool knowsRecovery,
+        bool leaderSupportsRecovery,
         CancellationToken token
     );
 

@@ -20,7 +20,7 @@ internal interface IPeerLink : IReplicaLink, IDisposable
     /// <summary>
     /// Whether the other node can read a configuration with DNS names; false before its first handshake.
     /// </summary>
-    bool KnowsNames { get; }
+    bool SupportsDnsNames { get; }
 
     /// <summary>Sends entries, or an empty heartbeat.</summary>
     /// <exception cref="PeerUnavailableException">
@@ -83,7 +83,7 @@ internal sealed class PeerUnavailableException(string message, Exception? cause 
     /// <summary>
     /// Whether its address refuses connections, which means that the machine is up and the node's process is not.
     /// </summary>
-    public bool IsRejected =>
+    public bool IsConnectionRefused =>
         InnerException
             is System.Net.Sockets.SocketException { SocketErrorCode: System.Net.Sockets.SocketError.ConnectionRefused };
 }
@@ -131,7 +131,7 @@ internal enum SnapshotResponse : byte
     Refused = 0,
 
     /// <summary>Continue at the given file and offset.</summary>
-    GoOn = 1,
+    Continue = 1,
 
     /// <summary>It has all of it, on the disk.</summary>
     Complete = 2,
@@ -184,7 +184,7 @@ internal readonly record struct AppendReply(
     public RecoveryStage Recovery { get; init; }
 
     /// <summary>Whether its own connections to this leader fail.</summary>
-    public bool CannotCall { get; init; }
+    public bool CannotConnectToLeader { get; init; }
 }
 
 /// <summary>The progress of a node that started with an empty folder, or lost its log.</summary>
@@ -214,7 +214,7 @@ internal enum VoteKind : byte
     Vote = 0,
 
     /// <summary>A pre-vote, which changes nothing on the voter.</summary>
-    Before = 1,
+    PreVote = 1,
 
     /// <summary>A vote that is granted despite recent leader contact, because that leader is handing over.</summary>
     HandedOver = 2,

@@ -5,28 +5,28 @@ namespace RaftCluster.Node.Consensus.Transport;
 /// exchange it in the handshake. Both times are those of committed entries, which never run backwards within one
 /// history.
 /// </summary>
-/// <param name="Began">The time of the history's first write; 0 if the node does not know it.</param>
-/// <param name="Reached">The time of the last write that the node knows to be committed; 0 for none.</param>
-/// <param name="Unwritten">
+/// <param name="FirstWriteTime">The time of the history's first write; 0 if the node does not know it.</param>
+/// <param name="LastWriteTime">The time of the last write that the node knows to be committed; 0 for none.</param>
+/// <param name="EntriesBeforeFirstWrite">
 /// How many committed entries precede the first write: exactly so many if the node knows that write, and at least so
 /// many if it knows no write. Otherwise 0.
 /// </param>
-internal readonly record struct Lineage(long Began, long Reached, long Unwritten = 0)
+internal readonly record struct Lineage(long FirstWriteTime, long LastWriteTime, long EntriesBeforeFirstWrite = 0)
 {
     /// <summary>The <see cref="IClusterStatus.HistoryId"/> once it is final on the node; 0 before.</summary>
     public ulong HistoryId { get; init; }
 
     /// <summary>Whether the node knows of a committed write.</summary>
-    public bool HasWrites => Earliest > 0;
+    public bool HasWrites => EarliestWriteTime > 0;
 
     /// <summary>The time of the earliest committed write that it knows; 0 for none.</summary>
-    public long Earliest => Began > 0 ? Began : Reached;
+    public long EarliestWriteTime => FirstWriteTime > 0 ? FirstWriteTime : LastWriteTime;
 
     /// <summary>Whether the two nodes certainly have different histories.</summary>
     public bool Contradicts(Lineage other) =>
         (HistoryId != 0 && other.HistoryId != 0 && HistoryId != other.HistoryId)
-        || Precedes(other)
-        || other.Precedes(this)
+        || HasWriteBeforeFirstOf(other)
+        || other.HasWriteBeforeFirstOf(this)
         || LacksFirstWriteOf(other)
         || other.LacksFirstWriteOf(this);
 
@@ -35,9 +35,9 @@ internal readonly record struct Lineage(long Began, long Reached, long Unwritten
         !Contradicts(other) && ((HasWrites && other.HasWrites) || (HistoryId != 0 && HistoryId == other.HistoryId));
 
     // Whether this node knows a committed write that is older than the other node's first write.
-    private bool Precedes(Lineage other) => HasWrites && Earliest < other.Began;
+    private bool HasWriteBeforeFirstOf(Lineage other) => HasWrites && EarliestWriteTime < other.FirstWriteTime;
 
     // Whether this node has committed, without any write, past the index at which the other node has its first write.
     private bool LacksFirstWriteOf(Lineage other) =>
-        !HasWrites && other is { Began: > 0, Unwritten: > 0 } && Unwritten > other.Unwritten;
+        !HasWrites && other is { FirstWriteTime: > 0, EntriesBeforeFirstWrite: > 0 } && EntriesBeforeFirstWrite > other.EntriesBeforeFirstWrite;
 }

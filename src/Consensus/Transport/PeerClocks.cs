@@ -10,8 +10,8 @@ namespace RaftCluster.Node.Consensus.Transport;
 /// <param name="logger">Receives the warnings.</param>
 internal sealed partial class PeerClocks(ClusterClock clock, TimeSpan limit, ILogger logger)
 {
-    private readonly ConcurrentDictionary<string, bool> _far = new(StringComparer.Ordinal);
-    private int _isFar;
+    private readonly ConcurrentDictionary<string, bool> _isPeerSkewed = new(StringComparer.Ordinal);
+    private int _isLocalSkewed;
 
     /// <summary>This machine's wall clock, in milliseconds since 1970.</summary>
     public long Now => clock.Wall.ToUnixTimeMilliseconds();
@@ -37,11 +37,11 @@ internal sealed partial class PeerClocks(ClusterClock clock, TimeSpan limit, ILo
         }
 
         var ahead = clock.Observe(peer, wall, requestedAt, TimeOf(confirmed));
-        var isFar = ahead.Duration() > limit;
-        if (!_far.TryGetValue(peer, out var wasFar) || wasFar != isFar)
+        var isPeerSkewed = ahead.Duration() > limit;
+        if (!_isPeerSkewed.TryGetValue(peer, out var wasPeerSkewed) || wasPeerSkewed != isPeerSkewed)
         {
-            _far[peer] = isFar;
-            if (isFar)
+            _isPeerSkewed[peer] = isPeerSkewed;
+            if (isPeerSkewed)
             {
                 Log.Skewed(logger, peer, (long)ahead.TotalMilliseconds, (long)limit.TotalMilliseconds);
             }
@@ -49,13 +49,13 @@ internal sealed partial class PeerClocks(ClusterClock clock, TimeSpan limit, ILo
 
         // Log when this machine's own clock starts or stops being too far from cluster time.
         var error = clock.Error;
-        var isOff = error.Duration() > limit ? 1 : 0;
-        if (Interlocked.Exchange(ref _isFar, isOff) == isOff)
+        var isLocalSkewed = error.Duration() > limit ? 1 : 0;
+        if (Interlocked.Exchange(ref _isLocalSkewed, isLocalSkewed) == isLocalSkewed)
         {
             return;
         }
 
-        if (isOff == 1)
+        if (isLocalSkewed == 1)
         {
             Log.Off(logger, (long)error.Duration().TotalMilliseconds, error > TimeSpan.Zero ? "ahead of" : "behind");
         }

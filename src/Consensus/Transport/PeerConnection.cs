@@ -271,7 +271,7 @@ internal sealed partial class PeerConnection(
             _lastRejection = null;
             var welcome = Frame.ReadWelcome(body.Span);
             connecting.Lineage = welcome.Lineage;
-            host.Found(connecting.Remote);
+            host.RecordSuccess(connecting.Remote);
             clocks.Observe(to.Id, welcome.Clock, sentAt, welcome.Time);
             identity.Testified?.Invoke(to.Id, welcome.Lineage, welcome.Testimony);
             onWelcome(welcome);
@@ -280,7 +280,7 @@ internal sealed partial class PeerConnection(
         catch
         {
             connecting?.Dispose();
-            host.Missed();
+            host.RecordFailure();
             throw;
         }
     }
@@ -291,10 +291,10 @@ internal sealed partial class PeerConnection(
     )
     {
         // Responses are small, so one read usually gets all of it.
-        var have = 0;
-        while (have < Frame.HeadLength)
+        var received = 0;
+        while (received < Frame.HeadLength)
         {
-            have += await ReceiveSomeAsync(from, _reply.AsMemory(have), token).ConfigureAwait(false);
+            received += await ReceiveSomeAsync(from, _reply.AsMemory(received), token).ConfigureAwait(false);
         }
 
         var length = BinaryPrimitives.ReadInt32LittleEndian(_reply) - 1;
@@ -309,12 +309,12 @@ internal sealed partial class PeerConnection(
             Array.Resize(ref _reply, frameLength);
         }
 
-        while (have < frameLength)
+        while (received < frameLength)
         {
-            have += await ReceiveSomeAsync(from, _reply.AsMemory(have), token).ConfigureAwait(false);
+            received += await ReceiveSomeAsync(from, _reply.AsMemory(received), token).ConfigureAwait(false);
         }
 
-        return have == frameLength
+        return received == frameLength
             ? ((FrameKind)_reply[4], _reply.AsMemory(Frame.HeadLength, length))
             : throw new InvalidDataException("more than one response to one request");
     }

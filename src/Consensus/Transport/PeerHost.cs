@@ -22,13 +22,13 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
     internal static readonly TimeSpan LookupTimeout = TimeSpan.FromMilliseconds(50);
 
     private readonly Lock _lookupLock = new();
-    private Task<Answer>? _lookup;
+    private Task<LookupResult>? _lookup;
     private long _lookupStartedAt;
     private volatile IPAddress[]? _known;
     private int _first;
     private volatile bool _prefersAlternative;
-    private volatile bool _isFound;
-    private volatile EndPoint? _reachedHere;
+    private volatile bool _isConfiguredAddressConfirmed;
+    private volatile EndPoint? _lastConnected;
 
     /// <summary>
     /// An alternative address of the node, given at startup. When all nodes have moved at once, the configured
@@ -43,17 +43,17 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
     /// The remote end of that connection. Channels connect in parallel, so the order of attempts does not show which
     /// address worked.
     /// </param>
-    public void Found(EndPoint at)
+    public void RecordSuccess(EndPoint at)
     {
-        var isHere = at.Equals(_reachedHere);
-        _prefersAlternative = !isHere;
-        _isFound |= isHere;
+        var isConfiguredAddress = at.Equals(_lastConnected);
+        _prefersAlternative = !isConfiguredAddress;
+        _isConfiguredAddressConfirmed |= isConfiguredAddress;
     }
 
     /// <summary>
     /// Records that no node, or the wrong one, responded. The next attempt starts with the other address.
     /// </summary>
-    public void Missed() => _prefersAlternative = Alternative is not null && !_isFound && !_prefersAlternative;
+    public void RecordFailure() => _prefersAlternative = Alternative is not null && !_isConfiguredAddressConfirmed && !_prefersAlternative;
 
     /// <summary>Connects.</summary>
     /// <param name="token">Cancels the attempt. The next one then starts with another address.</param>
@@ -63,7 +63,7 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
     /// </exception>
     public async ValueTask<Socket> ConnectAsync(CancellationToken token)
     {
-        if (Alternative is not { } other || _isFound)
+        if (Alternative is not { } other || _isConfiguredAddressConfirmed)
         {
             return await ConnectHereAsync(token).ConfigureAwait(false);
         }
@@ -97,7 +97,7 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
             {
                 await connecting.ConnectAsync(new IPEndPoint(to, address.Port), token).ConfigureAwait(false);
                 Volatile.Write(ref _first, position);
-                _reachedHere = connecting.RemoteEndPoint;
+                _lastConnected = connecting.RemoteEndPoint;
                 return connecting;
             }
             catch (Exception lost)
@@ -120,7 +120,7 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
 
     private async ValueTask<IPAddress[]> FindAsync(CancellationToken token)
     {
-        Task<Answer> lookup;
+        Task<LookupResult> lookup;
         lock (_lookupLock)
         {
             if (_lookup is null || (_lookup.IsCompleted && time.GetElapsedTime(_lookupStartedAt) >= CacheTime))
@@ -148,7 +148,7 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
         }
     }
 
-    private async Task<Answer> ResolveAsync()
+    private async Task<LookupResult> ResolveAsync()
     {
         try
         {
@@ -169,5 +169,5 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
     }
 
     /// <summary>The result of a DNS lookup: addresses, or the error.</summary>
-    private readonly record struct Answer(IPAddress[]? Addresses, SocketException? Error);
+    private readonly record struct LookupResult(IPAddress[]? Addresses, SocketException? Error);
 }

@@ -43,22 +43,22 @@ internal sealed class PeerLink : IPeerLink
 
         _limit = options.ElectionTimeout * 2;
         var connectLimit = _limit > _minConnectTimeout ? _limit : _minConnectTimeout;
-        _entries = To(PeerChannel.Entries, options.HeartbeatInterval);
-        _votes = To(PeerChannel.Votes, TimeSpan.Zero);
-        _queries = To(PeerChannel.Questions, TimeSpan.Zero);
-        _snapshots = To(PeerChannel.Snapshots, TimeSpan.Zero);
-        _orders = To(PeerChannel.Orders, TimeSpan.Zero);
-        _proposals = To(PeerChannel.Proposals, TimeSpan.Zero);
-        _replicaConnections = [.. _replicaChannels.Select(channel => To(channel, TimeSpan.Zero))];
+        _entries = CreateConnection(PeerChannel.Entries, options.HeartbeatInterval);
+        _votes = CreateConnection(PeerChannel.Votes, TimeSpan.Zero);
+        _queries = CreateConnection(PeerChannel.Questions, TimeSpan.Zero);
+        _snapshots = CreateConnection(PeerChannel.Snapshots, TimeSpan.Zero);
+        _orders = CreateConnection(PeerChannel.Orders, TimeSpan.Zero);
+        _proposals = CreateConnection(PeerChannel.Proposals, TimeSpan.Zero);
+        _replicaConnections = [.. _replicaChannels.Select(channel => CreateConnection(channel, TimeSpan.Zero))];
 
-        PeerConnection To(PeerChannel channel, TimeSpan reconnectDelay) =>
+        PeerConnection CreateConnection(PeerChannel channel, TimeSpan reconnectDelay) =>
             new(
                 to,
                 host,
                 channel,
                 identity,
                 clocks,
-                Welcomed,
+                OnWelcome,
                 options.Protection,
                 reconnectDelay,
                 connectLimit,
@@ -68,7 +68,7 @@ internal sealed class PeerLink : IPeerLink
 
     public int StateVersion => _stateVersion;
 
-    public bool KnowsNames => _protocol >= Frame.FirstWithNames;
+    public bool SupportsDnsNames => _protocol >= Frame.FirstWithDnsNames;
 
     public bool AcceptsProposals => _protocol >= Frame.FirstWithProposals;
 
@@ -181,7 +181,7 @@ internal sealed class PeerLink : IPeerLink
         _proposals.Dispose();
     }
 
-    private void Welcomed(Frame.WelcomeBody welcome)
+    private void OnWelcome(Frame.WelcomeBody welcome)
     {
         _stateVersion = welcome.StateVersion;
         _protocol = welcome.Protocol;

@@ -25,12 +25,12 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
     private readonly TimeSpan _slot = SlotOf(timeout);
     private Poll? _poll;
     private Clearance? _clearance;
-    private (TimeSpan At, TimeSpan? LastContactAt)? _gone;
-    private (long Term, TimeSpan At)? _led;
+    private (TimeSpan At, TimeSpan? LastContactAt)? _leaderGone;
+    private (long Term, TimeSpan At)? _lastLed;
     private TimeSpan? _lastContactAt;
     private TimeSpan _electingUntil;
     private TimeSpan _pausedUntil;
-    private TimeSpan _heldBackUntil;
+    private TimeSpan _delayedUntil;
     private int _failures;
     private bool _leads;
     private bool _knowsOfEntries;
@@ -90,18 +90,18 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
     }
 
     /// <summary>Decides on a candidate's request.</summary>
-    public Verdict Respond(in VoteRequest request, in NodeView view, TimeSpan now)
+    public VoteVerdict Respond(in VoteRequest request, in NodeView view, TimeSpan now)
     {
         // A node with an empty folder may have lost what it acknowledged, so it votes only to bootstrap a cluster.
         _knowsOfEntries |= request.LastIndex > 0;
         if (view.Disk == DiskState.Rebuilding || (view.Disk == DiskState.New && KnowsOfEntries(view)))
         {
-            return Verdict.Refuse;
+            return VoteVerdict.Refuse;
         }
 
         if (view.Floor?.Admits(request) == false)
         {
-            return Verdict.Refuse;
+            return VoteVerdict.Refuse;
         }
 
         // A hand-over wins despite leader contact, unless the successor's log is behind: then the leader has abandoned
@@ -109,35 +109,35 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
         var isUpToDate = (request.LastTerm, request.LastIndex).CompareTo((view.LastTerm, view.LastIndex)) >= 0;
         if (request.Kind == VoteKind.HandedOver && isUpToDate && request.Term - view.Term is 0 or 1)
         {
-            return Verdict.Vote;
+            return VoteVerdict.Vote;
         }
 
         // Reject while this node leads, or has recent contact with a leader that is not known to be gone.
         if (view.Leads || (!IsLeaderGone(view) && now - view.LastContactAt < timeout))
         {
-            return Verdict.Refuse;
+            return VoteVerdict.Refuse;
         }
 
-        if (request.Kind != VoteKind.Before)
+        if (request.Kind != VoteKind.PreVote)
         {
-            return Verdict.Vote;
+            return VoteVerdict.Vote;
         }
 
         // Ignore the term of a pre-vote: the only node whose log can win may be behind in its term.
         if (!isUpToDate)
         {
-            return Verdict.Refuse;
+            return VoteVerdict.Refuse;
         }
 
-        HoldBack(now);
-        return Verdict.Agree;
+        DelayCampaign(now);
+        return VoteVerdict.Agree;
     }
 
     /// <summary>
     /// Delays this node's own campaign after it has agreed to a candidate, because two candidates would split the
     /// votes.
     /// </summary>
-    public void HoldBack(TimeSpan now) => _heldBackUntil = now + (_slot * 2);
+    public void DelayCampaign(TimeSpan now) => _delayedUntil = now + (_slot * 2);
 
     /// <summary>
     /// Records that a leader's process has certainly ended, so there is no need to wait for the timeout.
@@ -146,12 +146,12 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
     {
         if (view.LastLeader == leader)
         {
-            _gone = (now, view.LastContactAt);
+            _leaderGone = (now, view.LastContactAt);
         }
     }
 
     /// <summary>Whether the last known leader's process has certainly ended.</summary>
-    public bool IsLeaderGone(in NodeView view) => _gone is { } gone && gone.LastContactAt == view.LastContactAt;
+    public bool IsLeaderGone(in NodeView view) => _leaderGone is { } gone && gone.LastContactAt == view.LastContactAt;
 
     /// <summary>Handles a leader's order to take over, which clears this node to campaign without a pre-vote.</summary>
     /// <returns>The reason to decline; null when it campaigns.</returns>
@@ -196,10 +196,10 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
     /// <summary>
     /// Since when the node has had no leader: its last leader contact, the end of its own leadership, or its start.
     /// </summary>
-    public TimeSpan SilentSince(in NodeView view) => Max(view.LastContactAt ?? default, _led?.At ?? default);
+    public TimeSpan SilentSince(in NodeView view) => Max(view.LastContactAt ?? default, _lastLed?.At ?? default);
 
     /// <summary>The last known leader, which may be this node; null for none.</summary>
-    public string? LastLeader(in NodeView view) => _led?.At >= (view.LastContactAt ?? default) ? self : view.LastLeader;
+    public string? LastLeader(in NodeView view) => _lastLed?.At >= (view.LastContactAt ?? default) ? self : view.LastLeader;
 
     // Tracks when this node last led, and resets the backoff when it leads or has heard from a leader.
     private void Observe(in NodeView view, TimeSpan now)
@@ -207,7 +207,7 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
         // A leader may be in a later term for a moment before it steps down, so the term of its election is kept.
         if (_leads || view.Leads)
         {
-            _led = (_leads ? _led!.Value.Term : view.Term, now);
+            _lastLed = (_leads ? _lastLed!.Value.Term : view.Term, now);
         }
 
         _leads = view.Leads;
@@ -221,7 +221,7 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
 
         if (view.Leads)
         {
-            _gone = null;
+            _leaderGone = null;
         }
     }
 
@@ -234,7 +234,7 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
             return view.LastContactAt + _slot ?? TimeSpan.Zero;
         }
 
-        var since = IsLeaderGone(view) ? _gone!.Value.At : SilentSince(view) + timeout;
+        var since = IsLeaderGone(view) ? _leaderGone!.Value.At : SilentSince(view) + timeout;
         return since + (_slot * RankOf(self, LastLeader(view), view.Voters));
     }
 
@@ -242,13 +242,13 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
     {
         // When a whole cluster starts, the first voter need not wait for the timeout. It holds a roll call: a pre-vote
         // in which all voters must agree.
-        var isRollCall = now < dueAt && view.Voters[0] == self && view.LastContactAt is null && _led is null;
+        var isRollCall = now < dueAt && view.Voters[0] == self && view.LastContactAt is null && _lastLed is null;
         if (now < dueAt && !(isRollCall && MayCampaign(view, now)))
         {
             return new Step.Wait(dueAt - now);
         }
 
-        var pausedUntil = Max(_pausedUntil, _heldBackUntil);
+        var pausedUntil = Max(_pausedUntil, _delayedUntil);
         if (now < pausedUntil)
         {
             return new Step.Wait(pausedUntil - now);
@@ -259,9 +259,9 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
             return new Step.Wait(timeout);
         }
 
-        var request = new VoteRequest(VoteKind.Before, view.Term, view.LastIndex, view.LastTerm);
+        var request = new VoteRequest(VoteKind.PreVote, view.Term, view.LastIndex, view.LastTerm);
         _poll = NewPoll(isRollCall ? PollKind.RollCall : PollKind.PreVote, request, view, now);
-        return new Step.Ask(_poll);
+        return new Step.SendPoll(_poll);
     }
 
     private Step ContinuePreVote(Poll poll, in NodeView view, TimeSpan now)
@@ -283,10 +283,10 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
         if (isWon.Value)
         {
             GrantClearance(VoteKind.Vote, view, now);
-            return new Step.Stand(poll);
+            return new Step.Campaign(poll);
         }
 
-        Lose(poll, view, now);
+        OnPollLost(poll, view, now);
         return Next(view, now);
     }
 
@@ -300,7 +300,7 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
 
         if (!isWon.Value)
         {
-            Lose(poll, view, now);
+            OnPollLost(poll, view, now);
             return new Step.Count(poll.Request.Term, []);
         }
 
@@ -313,7 +313,7 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
             {
                 Deadline = poll.Deadline,
             };
-            return new Step.Ask(_poll);
+            return new Step.SendPoll(_poll);
         }
 
         _poll = null;
@@ -328,7 +328,7 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
         _electingUntil = now + (timeout * 2);
     }
 
-    private void Lose(Poll poll, in NodeView view, TimeSpan now)
+    private void OnPollLost(Poll poll, in NodeView view, TimeSpan now)
     {
         _poll = null;
         _electingUntil = default;
@@ -388,7 +388,7 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
         }
 
         // A leader that was deposed by a failed election campaigns again, even in manual mode.
-        var isDeposed = view.Term > _led?.Term && LastLeader(view) == self;
+        var isDeposed = view.Term > _lastLed?.Term && LastLeader(view) == self;
         return mode == FailoverMode.Automatic || IsCampaignRequested || isDeposed;
     }
 

@@ -6,7 +6,7 @@ namespace RaftCluster.Node.Consensus.Voting;
 internal enum DiskState
 {
     /// <summary>The node has lost nothing.</summary>
-    Whole,
+    Intact,
 
     /// <summary>Its folder was empty, and it has not caught up: it is new, or it lost its disk.</summary>
     New,
@@ -29,7 +29,7 @@ internal sealed record VoteFloor(LogMark Committed, long ForgottenTerm)
     /// <summary>Whether a candidate meets this minimum.</summary>
     public bool Admits(in VoteRequest request) =>
         !new LogMark(request.LastTerm, request.LastIndex).IsBefore(Committed)
-        && (request.Kind == VoteKind.Before || ForgottenTerm == 0 || request.Term > ForgottenTerm);
+        && (request.Kind == VoteKind.PreVote || ForgottenTerm == 0 || request.Term > ForgottenTerm);
 }
 
 /// <summary>What <see cref="ElectionRules"/> see of their node at one moment.</summary>

@@ -12,12 +12,12 @@ internal abstract record Step
     public sealed record ForgetLeader : Step;
 
     /// <summary>Send the poll's request to the other voters, and add their responses to the poll.</summary>
-    public sealed record Ask(Poll Poll) : Step;
+    public sealed record SendPoll(Poll Poll) : Step;
 
     /// <summary>
     /// Have the library raise the term and vote for this node. A majority agreed to that in this poll.
     /// </summary>
-    public sealed record Stand(Poll ClearedBy) : Step;
+    public sealed record Campaign(Poll ClearedBy) : Step;
 
     /// <summary>
     /// The election of a term has ended. Pass these votes to the library; there are none if it was lost.
@@ -26,7 +26,7 @@ internal abstract record Step
 }
 
 /// <summary>What a voter does about a candidate's request.</summary>
-internal enum Verdict
+internal enum VoteVerdict
 {
     /// <summary>It says no, and keeps its term.</summary>
     Refuse,

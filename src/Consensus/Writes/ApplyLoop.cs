@@ -51,13 +51,13 @@ internal sealed class ApplyLoop(
     private enum Runner
     {
         /// <summary>All that was committed is applied.</summary>
-        Nobody,
+        None,
 
         /// <summary>The thread pool.</summary>
         Pool,
 
         /// <summary>The low-priority thread.</summary>
-        Quiet,
+        LowPriority,
     }
 
     /// <summary>
@@ -86,9 +86,9 @@ internal sealed class ApplyLoop(
         {
             // Decide under the lock: a new waiter is either seen now, or its Hurry finds the runner that is started
             // below.
-            var next = IsAwaited ? Runner.Pool : Runner.Quiet;
+            var next = IsAwaited ? Runner.Pool : Runner.LowPriority;
             _hasMore = true;
-            if (_runner == Runner.Nobody || (_runner == Runner.Quiet && next == Runner.Pool))
+            if (_runner == Runner.None || (_runner == Runner.LowPriority && next == Runner.Pool))
             {
                 StartRunner(next);
             }
@@ -102,7 +102,7 @@ internal sealed class ApplyLoop(
     {
         lock (_gate)
         {
-            if (_runner == Runner.Quiet)
+            if (_runner == Runner.LowPriority)
             {
                 _hasMore = true;
                 StartRunner(Runner.Pool);
@@ -143,7 +143,7 @@ internal sealed class ApplyLoop(
         }
         else if (!_closed)
         {
-            _lowPriorityThread ??= new LowPriorityThread("raft-apply", () => Run(Runner.Quiet));
+            _lowPriorityThread ??= new LowPriorityThread("raft-apply", () => Run(Runner.LowPriority));
             _lowPriorityThread.Wake();
         }
     }
@@ -183,7 +183,7 @@ internal sealed class ApplyLoop(
 
             if (!_hasMore)
             {
-                _runner = Runner.Nobody;
+                _runner = Runner.None;
                 return false;
             }
 

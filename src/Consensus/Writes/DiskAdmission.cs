@@ -17,8 +17,8 @@ namespace RaftCluster.Node.Consensus.Writes;
 internal sealed class DiskAdmission(
     string self,
     IStateMachine store,
-    Func<bool, Room> diskSpace,
-    Func<(string Node, PeerRoom Room)?> majority
+    Func<bool, DiskSpace> diskSpace,
+    Func<(string Node, PeerDiskSpace Room)?> majority
 )
 {
     /// <summary>A cost that always fits into the reserve of a disk that is not low.</summary>
@@ -90,7 +90,7 @@ internal sealed class DiskAdmission(
             var transaction = EntryReader.ReadStandalone(waiting[at].Transaction.Span);
             if (disk.IsLow && Growth.MayGrowUserTables(transaction))
             {
-                waiting[at].Rejection = new Proposal.NoRoom(disk.Node, disk.Free, MaxCost: null);
+                waiting[at].Rejection = new Proposal.NoSpace(disk.Node, disk.Free, MaxCost: null);
                 continue;
             }
 
@@ -107,7 +107,7 @@ internal sealed class DiskAdmission(
             }
             else if (accepted is null)
             {
-                waiting[at].Rejection = new Proposal.NoRoom(disk.Node, disk.Free, maxCost);
+                waiting[at].Rejection = new Proposal.NoSpace(disk.Node, disk.Free, maxCost);
             }
             else
             {
@@ -146,7 +146,7 @@ internal sealed class DiskAdmission(
     }
 
     /// <summary>The disk that an entry must fit on.</summary>
-    private readonly record struct Disk(string Node, long Free, Room Local, bool IsLow, long Unwritten)
+    private readonly record struct Disk(string Node, long Free, DiskSpace Local, bool IsLow, long Unwritten)
     {
         /// <summary>
         /// The limit for one transaction. A fraction of the remaining space is always allowed, so that a low disk can

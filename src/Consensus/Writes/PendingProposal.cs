@@ -16,7 +16,7 @@ internal sealed class PendingProposal(ReadOnlyMemory<byte> transaction, Durabili
     public long WorstCost { get; init; }
 
     /// <summary>Why it was left out of the next entry; null when it is not rejected.</summary>
-    public Proposal.NoRoom? Rejection { get; set; }
+    public Proposal.NoSpace? Rejection { get; set; }
 
     /// <summary>The batch it travels in; null while it waits.</summary>
     public Batch? Batch

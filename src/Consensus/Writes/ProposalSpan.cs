@@ -68,7 +68,7 @@ internal static class ProposalSpan
             Proposal.NotLeader => "not-leader",
             Proposal.Overloaded => "overloaded",
             Proposal.TooNew => "too-new",
-            Proposal.NoRoom => "no-room",
+            Proposal.NoSpace => "no-room",
             _ => "unknown",
         };
 }

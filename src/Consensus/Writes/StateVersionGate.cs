@@ -45,8 +45,8 @@ internal sealed class StateVersionGate(
     /// <summary>
     /// Changes the configuration. It is set later, because that needs the proposer, which needs this gate.
     /// </summary>
-    public Func<MemberChange, CancellationToken, ValueTask<MembershipAnswer>> Change { private get; set; } =
-        static (_, _) => new(new MembershipAnswer.NotLeader());
+    public Func<MemberChange, CancellationToken, ValueTask<MembershipResponse>> Change { private get; set; } =
+        static (_, _) => new(new MembershipResponse.NotLeader());
 
     /// <summary>
     /// Gives a new cluster its state version. If a member has not reported its own yet, the log records that the
@@ -78,11 +78,11 @@ internal sealed class StateVersionGate(
             var raise = new MemberChange.Raise(ClusterConfiguration.Undecided)
             {
                 MaximumIfNew = options.BegunWith,
-                PrecedesWrites = await IsUnwrittenAsync(cancellation).ConfigureAwait(false),
+                PrecedesWrites = await HasNoWritesAsync(cancellation).ConfigureAwait(false),
             };
             var response = await Change(raise, cancellation).ConfigureAwait(false);
-            _mayBeNew &= response is not MembershipAnswer.Done;
-            return response is MembershipAnswer.Done or MembershipAnswer.Refused;
+            _mayBeNew &= response is not MembershipResponse.Done;
+            return response is MembershipResponse.Done or MembershipResponse.Rejected;
         }
         catch (OperationCanceledException) when (cancellation.IsCancellationRequested)
         {
@@ -113,7 +113,7 @@ internal sealed class StateVersionGate(
                     return null;
                 }
 
-                MembershipAnswer response;
+                MembershipResponse response;
                 using (await _raising.AcquireAsync(cancellation).ConfigureAwait(false))
                 {
                     response = await RaiseAsync(version, cancellation).ConfigureAwait(false);
@@ -121,14 +121,14 @@ internal sealed class StateVersionGate(
 
                 switch (response)
                 {
-                    case MembershipAnswer.Done:
+                    case MembershipResponse.Done:
                         break;
-                    case MembershipAnswer.Refused { Reason: MembershipRejection.ChangeInProgress }:
+                    case MembershipResponse.Rejected { Reason: MembershipRejection.ChangeInProgress }:
                         // A change that is not in the log yet has no index to wait for, so also pause.
                         await progress.Applied.WaitAsync(newest.Index, cancellation).ConfigureAwait(false);
                         await Task.Delay(options.HeartbeatInterval / 4, time, cancellation).ConfigureAwait(false);
                         break;
-                    case MembershipAnswer.Refused:
+                    case MembershipResponse.Rejected:
                         return new Proposal.TooNew(version, allowed);
                     default:
                         return new Proposal.NotLeader();
@@ -141,7 +141,7 @@ internal sealed class StateVersionGate(
         }
     }
 
-    private ValueTask<MembershipAnswer> RaiseAsync(int version, CancellationToken cancellation) =>
+    private ValueTask<MembershipResponse> RaiseAsync(int version, CancellationToken cancellation) =>
         Change(new MemberChange.Raise(version) { MaximumIfNew = options.BegunWith }, cancellation);
 
     /// <summary>
@@ -171,7 +171,7 @@ internal sealed class StateVersionGate(
         return true;
     }
 
-    private async ValueTask<bool> IsUnwrittenAsync(CancellationToken cancellation)
+    private async ValueTask<bool> HasNoWritesAsync(CancellationToken cancellation)
     {
         if (_hasAllowedWrite || !leads())
         {

@@ -27,10 +27,10 @@ public static class RaftClusterBuilderExtensions
         ArgumentException.ThrowIfNullOrEmpty(name);
         ArgumentOutOfRangeException.ThrowIfLessThan(nodes, 1);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(nodes, 9);
-        if (port is { } stated)
+        if (port is { } specifiedPort)
         {
-            ArgumentOutOfRangeException.ThrowIfLessThan(stated, 1, nameof(port));
-            ArgumentOutOfRangeException.ThrowIfGreaterThan(stated, 65_536 - (2 * nodes), nameof(port));
+            ArgumentOutOfRangeException.ThrowIfLessThan(specifiedPort, 1, nameof(port));
+            ArgumentOutOfRangeException.ThrowIfGreaterThan(specifiedPort, 65_536 - (2 * nodes), nameof(port));
         }
         else if (dataFolder is not null)
         {
@@ -40,7 +40,7 @@ public static class RaftClusterBuilderExtensions
         var ports = port is { } first ? [.. Enumerable.Range(first, 2 * nodes)] : FreePorts.Find(2 * nodes);
         var addresses = Enumerable
             .Range(0, nodes)
-            .Select(i => new Place($"n{i + 1}", ports[i], ports[nodes + i]))
+            .Select(i => new NodeAddress($"n{i + 1}", ports[i], ports[nodes + i]))
             .ToList();
         var cluster = builder
             .AddResource(new RaftClusterResource(name, addresses.ConvertAll(address => address.Http)))
@@ -83,8 +83,8 @@ public static class RaftClusterBuilderExtensions
     /// <returns>The name of the node's resource.</returns>
     private static string AddNode(
         IResourceBuilder<RaftClusterResource> cluster,
-        Place address,
-        List<Place> all,
+        NodeAddress address,
+        List<NodeAddress> all,
         string? dataFolder
     )
     {
@@ -122,7 +122,7 @@ public static class RaftClusterBuilderExtensions
             .Resource.Name;
     }
 
-    private sealed record Place(string Id, int HttpPort, int PeerPort)
+    private sealed record NodeAddress(string Id, int HttpPort, int PeerPort)
     {
         internal string Http => $"http://127.0.0.1:{HttpPort}";
 

@@ -25,33 +25,33 @@ internal sealed class ChunkedValues(CacheTable table)
     /// </summary>
     private const string Finished = "finished";
 
-    private const int MaximumSeen = 10_000;
+    private const int MaxChunkedKeys = 10_000;
 
     /// <summary>The keys whose values were long when this process last read or wrote them.</summary>
-    private readonly ConcurrentDictionary<string, bool> _seen = new();
+    private readonly ConcurrentDictionary<string, bool> _chunkedKeys = new();
 
-    internal bool WasSeen(CacheKey key) => !_seen.IsEmpty && _seen.ContainsKey(key.Row);
+    internal bool IsKnownChunked(CacheKey key) => !_chunkedKeys.IsEmpty && _chunkedKeys.ContainsKey(key.Row);
 
     /// <returns>The entry that refers to the written chunks.</returns>
     internal async Task<CacheRow> WriteAsync(
         CacheKey key,
-        CacheRow whole,
+        CacheRow unchunked,
         long now,
         CancellationToken cancellationToken
     )
     {
-        var value = whole.Value;
-        var timeToLive = whole.Expiry.TimeToLive(now, ChunkGraceMs);
-        var parts = (value.Length + ChunkLength - 1) / ChunkLength;
-        var entry = whole with { Value = default, Id = Guid.NewGuid().ToString("N"), Parts = parts };
-        MarkSeen(key);
+        var value = unchunked.Value;
+        var timeToLive = unchunked.Expiry.TimeToLive(now, ChunkGraceMs);
+        var chunks = (value.Length + ChunkLength - 1) / ChunkLength;
+        var entry = unchunked with { Value = default, Id = Guid.NewGuid().ToString("N"), Parts = chunks };
+        MarkChunked(key);
         try
         {
             foreach (var row in Keys(key, entry))
             {
-                var part = value[..Math.Min(ChunkLength, value.Length)];
-                _ = await table.PutAsync(row, new CacheRow(part, null, null, null, 0), timeToLive, cancellationToken);
-                value = value[part.Length..];
+                var chunk = value[..Math.Min(ChunkLength, value.Length)];
+                _ = await table.PutAsync(row, new CacheRow(chunk, null, null, null, 0), timeToLive, cancellationToken);
+                value = value[chunk.Length..];
             }
         }
         catch (Exception failed)
@@ -67,16 +67,16 @@ internal sealed class ChunkedValues(CacheTable table)
     /// <returns>The value; null if a chunk is missing.</returns>
     internal async Task<byte[]?> ReadAsync(CacheKey key, CacheRow entry, CancellationToken cancellationToken)
     {
-        MarkSeen(key);
+        MarkChunked(key);
         using var value = new MemoryStream();
         foreach (var row in Keys(key, entry))
         {
-            if (CacheRow.Read(await table.GetAsync(row, cancellationToken)) is not { } part)
+            if (CacheRow.Read(await table.GetAsync(row, cancellationToken)) is not { } chunk)
             {
                 return null;
             }
 
-            value.Write(part.Value.Span);
+            value.Write(chunk.Value.Span);
         }
 
         return value.ToArray();
@@ -94,7 +94,7 @@ internal sealed class ChunkedValues(CacheTable table)
     /// Deletes the chunks that a write has made obsolete, and those that earlier writers left behind.
     /// </summary>
     /// <param name="key">The entry's key.</param>
-    /// <param name="own">The entry that was written.</param>
+    /// <param name="ownEntry">The entry that was written.</param>
     /// <param name="replaced">The entry that was there just before.</param>
     /// <param name="written">
     /// The revision of the write. In a table without a leader, that is a timestamp in microseconds.
@@ -102,46 +102,46 @@ internal sealed class ChunkedValues(CacheTable table)
     /// <param name="cancellationToken">Cancels the call.</param>
     internal async Task RemoveUnusedAsync(
         CacheKey key,
-        CacheRow own,
+        CacheRow ownEntry,
         CacheRow? replaced,
         long written,
         CancellationToken cancellationToken
     )
     {
-        if (own.Parts == 0)
+        if (ownEntry.Parts == 0)
         {
-            _ = _seen.TryRemove(key.Row, out _);
+            _ = _chunkedKeys.TryRemove(key.Row, out _);
         }
 
         try
         {
-            var parts = await table.ListKeysAsync(key.ChunkPrefix, cancellationToken).ToListAsync(cancellationToken);
-            if (own.Parts > 0 && parts.Exists(part => IdOf(part) != own.Id && IdOf(part) != replaced?.Id))
+            var chunks = await table.ListKeysAsync(key.ChunkPrefix, cancellationToken).ToListAsync(cancellationToken);
+            if (ownEntry.Parts > 0 && chunks.Exists(chunk => IdOf(chunk) != ownEntry.Id && IdOf(chunk) != replaced?.Id))
             {
                 // A concurrent writer may replace this entry without having seen it. Each writer marks itself finished
                 // and then lists again, so the last one sees them all.
                 var mark = new CacheRow(default, null, null, null, 0);
                 var timeToLive = TimeSpan.FromMicroseconds(AbandonedAfterMicroseconds);
-                _ = await table.PutAsync($"{key.ChunkPrefix}{own.Id}/{Finished}", mark, timeToLive, cancellationToken);
-                parts = await table.ListKeysAsync(key.ChunkPrefix, cancellationToken).ToListAsync(cancellationToken);
+                _ = await table.PutAsync($"{key.ChunkPrefix}{ownEntry.Id}/{Finished}", mark, timeToLive, cancellationToken);
+                chunks = await table.ListKeysAsync(key.ChunkPrefix, cancellationToken).ToListAsync(cancellationToken);
             }
 
             // Collect the values whose entry was written. If such a value is not the current one, it never will be
             // again, so its chunks can go.
-            var finished = parts
-                .Where(part => part.Key.EndsWith(Finished, StringComparison.Ordinal))
+            var finished = chunks
+                .Where(chunk => chunk.Key.EndsWith(Finished, StringComparison.Ordinal))
                 .Select(IdOf)
-                .Append(own.Id)
+                .Append(ownEntry.Id)
                 .Append(replaced?.Id)
                 .ToHashSet();
             var row = await table.GetAsync(key.Row, cancellationToken);
             // A table that reads from one replica may still show the entry from before.
-            var current = row is null || row.Revision < written ? own : CacheRow.Read(row);
-            foreach (var part in parts.Where(part => IdOf(part) != current?.Id))
+            var current = row is null || row.Revision < written ? ownEntry : CacheRow.Read(row);
+            foreach (var chunk in chunks.Where(chunk => IdOf(chunk) != current?.Id))
             {
-                if (finished.Contains(IdOf(part)) || part.Revision < written - AbandonedAfterMicroseconds)
+                if (finished.Contains(IdOf(chunk)) || chunk.Revision < written - AbandonedAfterMicroseconds)
                 {
-                    _ = await table.DeleteAsync(part.Key, cancellationToken);
+                    _ = await table.DeleteAsync(chunk.Key, cancellationToken);
                 }
             }
         }
@@ -150,7 +150,7 @@ internal sealed class ChunkedValues(CacheTable table)
             // The caller's write succeeded. Leftover chunks expire, or are deleted with the key's next large value.
         }
 
-        string? IdOf(Row part) => ChunkedValues.IdOf(key, part);
+        string? IdOf(Row chunk) => ChunkedValues.IdOf(key, chunk);
     }
 
     /// <summary>Deletes the chunks of a large value that a small one has replaced without reading it first.</summary>
@@ -162,20 +162,20 @@ internal sealed class ChunkedValues(CacheTable table)
     {
         try
         {
-            var parts = await table.ListKeysAsync(key.ChunkPrefix, cancellationToken).ToListAsync(cancellationToken);
-            if (parts.Count == 0)
+            var chunks = await table.ListKeysAsync(key.ChunkPrefix, cancellationToken).ToListAsync(cancellationToken);
+            if (chunks.Count == 0)
             {
                 return;
             }
 
             var row = await table.GetAsync(key.Row, cancellationToken);
             var current = row?.Revision > written ? CacheRow.Read(row)?.Id : null;
-            var older = parts
-                .GroupBy(part => IdOf(key, part))
-                .Where(value => value.Key != current && value.All(part => part.Revision < written));
-            foreach (var part in older.SelectMany(value => value))
+            var older = chunks
+                .GroupBy(chunk => IdOf(key, chunk))
+                .Where(value => value.Key != current && value.All(chunk => chunk.Revision < written));
+            foreach (var chunk in older.SelectMany(value => value))
             {
-                _ = await table.DeleteAsync(part.Key, cancellationToken);
+                _ = await table.DeleteAsync(chunk.Key, cancellationToken);
             }
         }
         catch (RaftClusterException)
@@ -187,7 +187,7 @@ internal sealed class ChunkedValues(CacheTable table)
 
     internal Task RemoveAllAsync(CacheKey key, CancellationToken cancellationToken)
     {
-        _ = _seen.TryRemove(key.Row, out _);
+        _ = _chunkedKeys.TryRemove(key.Row, out _);
         return RemoveAsync(key.ChunkPrefix, cancellationToken);
     }
 
@@ -195,9 +195,9 @@ internal sealed class ChunkedValues(CacheTable table)
     {
         try
         {
-            await foreach (var part in table.ListKeysAsync(prefix, cancellationToken))
+            await foreach (var chunk in table.ListKeysAsync(prefix, cancellationToken))
             {
-                _ = await table.DeleteAsync(part.Key, cancellationToken);
+                _ = await table.DeleteAsync(chunk.Key, cancellationToken);
             }
         }
         catch (RaftClusterException)
@@ -206,16 +206,16 @@ internal sealed class ChunkedValues(CacheTable table)
         }
     }
 
-    private void MarkSeen(CacheKey key)
+    private void MarkChunked(CacheKey key)
     {
-        if (_seen.TryAdd(key.Row, true) && _seen.Count > MaximumSeen)
+        if (_chunkedKeys.TryAdd(key.Row, true) && _chunkedKeys.Count > MaxChunkedKeys)
         {
-            _seen.Clear();
+            _chunkedKeys.Clear();
         }
     }
 
-    private static string IdOf(CacheKey key, Row part) => part.Key[key.ChunkPrefix.Length..].Split('/')[0];
+    private static string IdOf(CacheKey key, Row chunk) => chunk.Key[key.ChunkPrefix.Length..].Split('/')[0];
 
     private static IEnumerable<string> Keys(CacheKey key, CacheRow entry) =>
-        Enumerable.Range(0, entry.Parts).Select(part => $"{key.ChunkPrefix}{entry.Id}/{part}");
+        Enumerable.Range(0, entry.Parts).Select(chunk => $"{key.ChunkPrefix}{entry.Id}/{chunk}");
 }

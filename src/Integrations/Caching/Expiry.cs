@@ -52,5 +52,5 @@ internal readonly record struct Expiry(long? Until, long? Sliding)
     private static long Slack(long sliding) => Math.Min(sliding / 32, 1000);
 
     private static long? Milliseconds(TimeSpan? time) =>
-        time is { } stated ? (long)Math.Ceiling(stated.TotalMilliseconds) : null;
+        time is { } duration ? (long)Math.Ceiling(duration.TotalMilliseconds) : null;
 }

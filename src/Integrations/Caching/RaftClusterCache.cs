@@ -33,15 +33,15 @@ public sealed class RaftClusterCache : IBufferDistributedCache
     )
     {
         ArgumentNullException.ThrowIfNull(client);
-        var stated = options?.Value ?? new RaftClusterCacheOptions();
-        if (new CacheOptionsValidation().Validate(null, stated).Failures is { } errors)
+        var cacheOptions = options?.Value ?? new RaftClusterCacheOptions();
+        if (new CacheOptionsValidation().Validate(null, cacheOptions).Failures is { } errors)
         {
             throw new OptionsValidationException(Options.DefaultName, typeof(RaftClusterCacheOptions), errors);
         }
 
-        _table = new CacheTable(client, stated.Table, stated.Timeout);
+        _table = new CacheTable(client, cacheOptions.Table, cacheOptions.Timeout);
         _chunkedValues = new(_table);
-        _instance = stated.InstanceName;
+        _instance = cacheOptions.InstanceName;
         _time = timeProvider ?? TimeProvider.System;
     }
 
@@ -132,12 +132,12 @@ public sealed class RaftClusterCache : IBufferDistributedCache
         }
 
         // Most keys never have a long value, and their writes are one request.
-        var mayHaveParts = isLong || _chunkedValues.WasSeen(cacheKey);
-        var replaced = mayHaveParts
+        var mayHaveChunks = isLong || _chunkedValues.IsKnownChunked(cacheKey);
+        var replaced = mayHaveChunks
             ? CacheRow.Read(await _table.GetAsync(cacheKey.Row, token).ConfigureAwait(false))
             : null;
         var written = await _table.PutAsync(cacheKey.Row, entry, expiry.TimeToLive(Now), token).ConfigureAwait(false);
-        if (mayHaveParts)
+        if (mayHaveChunks)
         {
             await _chunkedValues
                 .RemoveUnusedAsync(cacheKey, entry, replaced, written?.Revision ?? 0, token)

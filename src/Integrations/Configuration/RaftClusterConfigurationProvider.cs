@@ -13,7 +13,7 @@ internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, 
 
     private readonly RaftClusterConfigurationSource _source;
     private readonly RaftClusterClient _client;
-    private readonly LocalReplica? _copy;
+    private readonly LocalCopy? _copy;
     private readonly Lock _gate = new();
     private CancellationTokenSource _following = new();
     private ConfigurationRows? _rows;
@@ -24,7 +24,7 @@ internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, 
     {
         _source = source;
         _client = new RaftClusterClient(source.Settings.ToOptions());
-        _copy = LocalReplica.Of(source, Report);
+        _copy = LocalCopy.Of(source, Report);
     }
 
     public override void Load()

@@ -15,14 +15,14 @@ public sealed record NodeCommand(string FileName, IReadOnlyList<string> Argument
     /// <exception cref="FileNotFoundException">There is no node.</exception>
     public static NodeCommand Find(string? path = null)
     {
-        var stated = path ?? Environment.GetEnvironmentVariable(Variable);
-        string[] candidates = string.IsNullOrEmpty(stated)
+        var specified = path ?? Environment.GetEnvironmentVariable(Variable);
+        string[] candidates = string.IsNullOrEmpty(specified)
             ?
             [
                 Path.Combine(AppContext.BaseDirectory, "raftcluster", Assembly),
                 Path.Combine(AppContext.BaseDirectory, Assembly),
             ]
-            : [Path.GetFullPath(stated)];
+            : [Path.GetFullPath(specified)];
         var found =
             candidates.FirstOrDefault(File.Exists)
             ?? throw new FileNotFoundException(

@@ -47,7 +47,7 @@ internal class CallerOptions
     public bool NeverForward { get; set; }
 
     /// <summary>The options for the replicas of a table without a leader; null if none are specified.</summary>
-    public ReplicaOptions? Copies { get; set; }
+    public ReplicaOptions? Replicas { get; set; }
 
     /// <summary>Which site should serve a row that has a home site; null if not specified.</summary>
     public SiteChoice? Site { get; set; }

@@ -75,7 +75,7 @@ internal static class DiskSpaceChecks
     public static long MaxMerge(NodeServices node) => node.Consensus.CostLimit / (EntryCost.PerMergedByte + 1);
 
     /// <summary>The error for a write that a disk had no space for when its log entry was built.</summary>
-    public static Problem RejectionOf(Proposal.NoRoom full)
+    public static Problem RejectionOf(Proposal.NoSpace full)
     {
         var left = $"the disk of {full.Node} has {ByteSize.Format(full.Free)} left";
         return Full(
@@ -106,7 +106,7 @@ internal static class DiskSpaceChecks
     /// <summary>
     /// The free space that a low disk needs. A disk stays low until it is a little above the threshold.
     /// </summary>
-    private static long NeededBy(Room low) =>
+    private static long NeededBy(DiskSpace low) =>
         low.Free < low.Reserve + low.Working
             ? low.Reserve + low.Working
             : Reserve.RecoveryThreshold(low.Reserve, low.Working);

@@ -80,7 +80,7 @@ internal sealed class NodeSession(NodeServices node)
     }
 
     /// <summary>
-    /// Gets a lease's remaining time from the leader, and responds with <see cref="Result.LeaseKept"/>. The caller
+    /// Gets a lease's remaining time from the leader, and responds with <see cref="Result.LeaseTime"/>. The caller
     /// checks the token.
     /// </summary>
     /// <param name="request">The request.</param>
@@ -92,10 +92,10 @@ internal sealed class NodeSession(NodeServices node)
             async (_, limit) =>
                 await (renews ? LeaseRequests.RenewAsync(node, id, limit) : node.Leases.GetAsync(id, limit)) switch
                 {
-                    LeaseAnswer.NotLeader => null,
-                    LeaseAnswer.Alive alive => new Result.LeaseKept(id, alive.Ttl, alive.Remaining),
-                    LeaseAnswer.NoRoom full => LeaseRequests.Reject(full),
-                    _ => new Result.Refused(LeaseChecks.Absent(id)),
+                    LeaseResponse.NotLeader => null,
+                    LeaseResponse.Alive alive => new Result.LeaseTime(id, alive.Ttl, alive.Remaining),
+                    LeaseResponse.NoSpace full => LeaseRequests.Reject(full),
+                    _ => new Result.Rejected(LeaseChecks.Absent(id)),
                 }
         );
 }

@@ -46,29 +46,29 @@ internal static class Proposals
         var options = request.Options;
         // Each round examines the write against the local rows, and proposes it. It is repeated if the rows were stale,
         // if the cluster needs an older entry format, or if a table's definition changed before the entry was applied.
-        var isCurrent = false;
+        var hasCaughtUp = false;
         while (true)
         {
             // A write may touch shared rows, which needs the site's name. A new leader may learn only while it catches
             // up that its cluster is a site.
-            if (node.Sites is { IsNamed: false } sites)
+            if (node.Sites is { HasIdentity: false } sites)
             {
                 deferred = false;
-                if (!await sites.WaitForNameAsync(deadline.Token))
+                if (!await sites.WaitForIdentityAsync(deadline.Token))
                 {
                     return new Decision(new Proposal.NotLeader(), null);
                 }
             }
 
             // Deferred items of a batch must keep their order, so they are examined without waiting.
-            var (plan, full, isLarge) =
+            var (plan, capacityProblem, isLarge) =
                 change.RemovesMany && !deferred
                     ? await ExamineRemovalAsync(request, change, deadline)
                     : Examine(request, change, deferred);
-            if (full is null && plan.Rejection is { } rejection)
+            if (capacityProblem is null && plan.Rejection is { } rejection)
             {
                 // The rejection may come from stale rows. Catch up once, and prepare again.
-                if (isCurrent)
+                if (hasCaughtUp)
                 {
                     return new Decision(null, rejection);
                 }
@@ -78,7 +78,7 @@ internal static class Proposals
                     return final;
                 }
 
-                isCurrent = true;
+                hasCaughtUp = true;
                 deferred = false;
                 continue;
             }
@@ -86,14 +86,14 @@ internal static class Proposals
             var transaction = plan.Transaction;
             if (!change.FreesHistory)
             {
-                full ??= DiskSpaceChecks.Reject(node, transaction.Span);
+                capacityProblem ??= DiskSpaceChecks.Reject(node, transaction.Span);
             }
 
-            if (full is not null)
+            if (capacityProblem is not null)
             {
                 // A retry still gets the outcome that is stored under its key.
                 var earlier = key is null ? null : await CatchUpAsync(request, key, deadline);
-                return earlier ?? new Decision(null, full);
+                return earlier ?? new Decision(null, capacityProblem);
             }
 
             var proposal = isLarge
@@ -106,7 +106,7 @@ internal static class Proposals
             }
 
             if (
-                proposal is Proposal.NoRoom
+                proposal is Proposal.NoSpace
                 && key is not null
                 && await CatchUpAsync(request, key, deadline) is { } stored
             )
@@ -130,7 +130,7 @@ internal static class Proposals
                 );
             }
 
-            isCurrent = true;
+            hasCaughtUp = true;
             deferred = false;
         }
     }
@@ -188,10 +188,10 @@ internal static class Proposals
             : new Decision(new Proposal.NotLeader(), null);
     }
 
-    private static ValueTask<Examined> ExamineRemovalAsync(RequestContext request, Change change, Deadline deadline) =>
+    private static ValueTask<ExaminedWrite> ExamineRemovalAsync(RequestContext request, Change change, Deadline deadline) =>
         WriteWorkLimits.ExamineRemovalAsync(request, () => Examine(request, change, deferred: false), deadline);
 
-    private static Examined Examine(RequestContext request, Change change, bool deferred)
+    private static ExaminedWrite Examine(RequestContext request, Change change, bool deferred)
     {
         var node = request.Node;
         var memory = request.Node.WriteMemoryLimits;
@@ -200,17 +200,17 @@ internal static class Proposals
             : change.Prepare(request);
         if (plan.Rejection is not null)
         {
-            return new Examined(plan, null, IsLarge: false);
+            return new ExaminedWrite(plan, null, IsLarge: false);
         }
 
         var transaction = plan.Transaction.Span;
-        var full = change.FreesHistory
+        var capacityProblem = change.FreesHistory
             ? null
             : memory.Reject(request, transaction, mayRemove: change.RemovesMany || change.PutsOnLease);
-        return new Examined(
+        return new ExaminedWrite(
             plan,
-            full,
-            full is null && !deferred && change.RemovesMany && memory.IsLarge(node.Store, transaction)
+            capacityProblem,
+            capacityProblem is null && !deferred && change.RemovesMany && memory.IsLarge(node.Store, transaction)
         );
     }
 

@@ -42,26 +42,26 @@ internal static class ReadAdmission
         using var ending = deadline.ExpireWith(node.Health.Ending);
         using var span = NodeTrace.Begin(Spans.ReadGate);
         var started = node.Time.GetTimestamp();
-        var passage = await node.Gate.OpenAsync(options.ReadFreshness, deadline.Token);
+        var gateResult = await node.Gate.OpenAsync(options.ReadFreshness, deadline.Token);
         // After a linearizable wait, a missing revision does not exist yet. Otherwise it may still be on its way to
         // this node.
         if (
-            passage == ReadGateResult.Open
+            gateResult == ReadGateResult.Open
             && read.Revision is { } revision
             && options.Consistency != ReadConsistency.Linearizable
         )
         {
-            passage = await node.Gate.WaitForRevisionAsync(revision, deadline.Token);
+            gateResult = await node.Gate.WaitForRevisionAsync(revision, deadline.Token);
         }
 
         if (span is { IsAllDataRequested: true })
         {
             _ = span.SetTag(SpanAttributes.Consistency, NameOf(options.Consistency))
-                .SetTag(SpanAttributes.Result, NameOf(passage));
+                .SetTag(SpanAttributes.Result, NameOf(gateResult));
         }
 
-        node.Diagnosis.Metrics.Reads.RecordGateCheck(options.Consistency, passage, node.Time.GetElapsedTime(started));
-        return passage;
+        node.Diagnosis.Metrics.Reads.RecordGateCheck(options.Consistency, gateResult, node.Time.GetElapsedTime(started));
+        return gateResult;
     }
 
     /// <summary>Admits a read for which the gate has opened.</summary>
@@ -76,12 +76,12 @@ internal static class ReadAdmission
     }
 
     /// <summary>The error for a read whose gate did not open in time.</summary>
-    public static Problem Rejection(ReadGateResult passage, CallerOptions options) =>
-        passage == ReadGateResult.NoLeader && options.FallsBackToLeader
+    public static Problem Rejection(ReadGateResult gateResult, CallerOptions options) =>
+        gateResult == ReadGateResult.NoLeader && options.FallsBackToLeader
             ? new Problem(ProblemCode.NoLeader, "no leader could be confirmed in time") { Retryable = true }
             : new Problem(
                 ProblemCode.NotCaughtUp,
-                passage switch
+                gateResult switch
                 {
                     ReadGateResult.NoLeader =>
                         "no leader could be confirmed in time, so it is unknown how fresh this replica is",
@@ -103,13 +103,13 @@ internal static class ReadAdmission
             _ => throw new InvariantException($"no text for {consistency}"),
         };
 
-    private static string NameOf(ReadGateResult passage) =>
-        passage switch
+    private static string NameOf(ReadGateResult gateResult) =>
+        gateResult switch
         {
             ReadGateResult.Open => "open",
             ReadGateResult.NotCaughtUp => "not-caught-up",
             ReadGateResult.NoLeader => "no-leader",
-            _ => throw new InvariantException($"no word for {passage}"),
+            _ => throw new InvariantException($"no word for {gateResult}"),
         };
 
     private static Problem FutureRevision(RowsQuery read) =>

@@ -134,7 +134,7 @@ internal static class Rejections
         };
 
     /// <summary>The error for invalid input. Its field is the path in the body.</summary>
-    public static Problem OfInput(Fault fault)
+    public static Problem OfInput(ValidationError fault)
     {
         var field = fault.Path.Length == 0 ? "body" : fault.Path;
         return new Problem(
@@ -196,7 +196,7 @@ internal static class Rejections
             {
                 Retryable = true,
             },
-            Proposal.NoRoom full => DiskSpaceChecks.RejectionOf(full),
+            Proposal.NoSpace full => DiskSpaceChecks.RejectionOf(full),
             Proposal.Unknown unknown => new Problem(
                 ProblemCode.CommitTimeout,
                 $"the write may or may not be applied: {unknown.Why}"

@@ -140,7 +140,7 @@ internal abstract class RequestContext
     }
 
     /// <summary>Sends an error to the caller.</summary>
-    public virtual ValueTask RejectAsync(Problem problem) => RespondAsync(new Result.Refused(problem));
+    public virtual ValueTask RejectAsync(Problem problem) => RespondAsync(new Result.Rejected(problem));
 
     /// <summary>
     /// Forwards the request unchanged to another node, and relays that node's response to the caller.
@@ -156,7 +156,7 @@ internal abstract class RequestContext
     public Deadline StartDeadline() => Deadline.Start(Wait, Node.Time);
 
     /// <summary>Captures the time and the state version that a write through the log is built with.</summary>
-    public Moment CaptureMoment() =>
+    public DefaultsContext CaptureMoment() =>
         new(Node.Consensus.Clock.GetUtcNow()) { StateVersion = Node.Consensus.StateVersion };
 
     private async ValueTask<bool> DelayAsync(TimeSpan debt)

@@ -17,7 +17,7 @@ namespace RaftCluster.Node.Api;
 internal abstract record Result
 {
     /// <summary>The request failed. The problem says whether a change was applied.</summary>
-    public sealed record Refused(Problem Problem) : Result;
+    public sealed record Rejected(Problem Problem) : Result;
 
     /// <summary>The write is on the leader's disk, and no more is promised.</summary>
     public sealed record Accepted(long Index, long Term) : Result;
@@ -72,7 +72,7 @@ internal abstract record Result
     /// <summary>
     /// A token was created. <paramref name="Token"/> is null unless this request generated its secret.
     /// </summary>
-    public sealed record TokenMade(long Revision, long Version, string Name, TokenRow Row, string? Token) : Result;
+    public sealed record TokenCreated(long Revision, long Version, string Name, TokenRow Row, string? Token) : Result;
 
     /// <summary>The items of a batch were decided, each by itself.</summary>
     public sealed record Batched(long Revision, BatchItem[] Items, Decision[] Decisions) : Result;
@@ -110,7 +110,7 @@ internal abstract record Result
     ) : Result;
 
     /// <summary>A lease's TTL and remaining time, as after a renewal.</summary>
-    public sealed record LeaseKept(long Id, TimeSpan Ttl, TimeSpan Remaining) : Result;
+    public sealed record LeaseTime(long Id, TimeSpan Ttl, TimeSpan Remaining) : Result;
 
     /// <summary>A lease, and the first of the rows and locks on it.</summary>
     public sealed record LeaseFound(
@@ -131,7 +131,7 @@ internal abstract record Result
     /// <summary>
     /// The leader after an operator's request, and whether this node is drained if the request was about that.
     /// </summary>
-    public sealed record Led(Member? Leader, long Term, bool? IsDrained = null) : Result;
+    public sealed record LeaderReported(Member? Leader, long Term, bool? IsDrained = null) : Result;
 
     /// <summary>A backup is ready to be written out.</summary>
     public sealed record BackupReady(PreparedBackup Backup) : Result;
@@ -142,7 +142,7 @@ internal abstract record Result
     /// <summary>The linked sites, those that only tables name, and the numbers of open and lost conflicts.</summary>
     public sealed record SitesListed(
         long Revision,
-        OwnSite? Own,
+        OwnSite? Local,
         List<SiteStatus> Linked,
         List<string> Unlinked,
         long Open,
@@ -151,40 +151,40 @@ internal abstract record Result
     ) : Result;
 
     /// <summary>The versions of a row. Only that of a shared table has a revision.</summary>
-    public sealed record VersionsFound(Table Table, ShownConflict Row, long? RowRevision = null) : Result;
+    public sealed record VersionsFound(Table Table, ConflictView Row, long? RowRevision = null) : Result;
 
     /// <summary>A page of conflicts, and the first key of the next.</summary>
-    public sealed record ConflictsListed(Table Table, IReadOnlyList<ShownConflict> Items, byte[]? Next) : Result;
+    public sealed record ConflictsListed(Table Table, IReadOnlyList<ConflictView> Items, byte[]? Next) : Result;
 
     /// <summary>A row was found on the replicas.</summary>
-    public sealed record CopyFound(Table Table, RowOutcome.Found Outcome) : Result;
+    public sealed record ReplicaRowFound(Table Table, RowOutcome.Found Outcome) : Result;
 
     /// <summary>
     /// A row was written to the replicas. <paramref name="Key"/> is null unless it was generated for the row.
     /// </summary>
-    public sealed record CopyWritten(string Table, string? Key, RowOutcome.Written Outcome) : Result;
+    public sealed record ReplicaRowWritten(string Table, string? Key, RowOutcome.Written Outcome) : Result;
 
     /// <summary>A row was removed from the replicas.</summary>
-    public sealed record CopyRemoved(RowOutcome.Removed Outcome) : Result;
+    public sealed record ReplicaRowRemoved(RowOutcome.Removed Outcome) : Result;
 
     /// <summary>The first page of a range, read from the replicas.</summary>
-    public sealed record CopyRange(Table Table, RangeQuery Query, ReplicaScan Scan) : Result;
+    public sealed record ReplicaRange(Table Table, RangeQuery Query, ReplicaScan Scan) : Result;
 
     /// <summary>The state of each node's replica of a table, and the hints that wait for each node.</summary>
-    public sealed record CopiesListed(
+    public sealed record ReplicasListed(
         string Table,
         IReadOnlyDictionary<string, int> Waiting,
-        (string Node, CopyState? State)[] Items
+        (string Node, ReplicaStatistics? State)[] Items
     ) : Result;
 
     /// <summary>This node's replica was compared with each of the others.</summary>
-    public sealed record CopiesCompared(string Table, (string Node, Compared Result)[] Items) : Result;
+    public sealed record ReplicasCompared(string Table, (string Node, ComparisonResult Result)[] Items) : Result;
 
     /// <summary>The placement of a table, and whether to list each partition.</summary>
     public sealed record PlacementFound(PlacementReport Report, bool ShowsLayout) : Result;
 
     /// <summary>The members that store a row of a placed table, and those that would stand in for them.</summary>
-    public sealed record HoldersFound(int Partition, Layout Layout, string[] StandIns) : Result;
+    public sealed record HoldersFound(int Partition, PartitionLayout Layout, string[] StandIns) : Result;
 
     /// <summary>Rows of a backup were stored on their replicas.</summary>
     public sealed record RowsLoaded(int Count) : Result;
@@ -193,7 +193,7 @@ internal abstract record Result
     public sealed record MovesPaused(bool IsPaused) : Result;
 
     /// <summary>Another node's response was already relayed to the caller.</summary>
-    public sealed record AnsweredElsewhere : Result;
+    public sealed record RespondedElsewhere : Result;
 
     /// <summary>The caller forbids forwarding, and must send the request to the leader itself.</summary>
     public sealed record Redirect(Member Leader) : Result;
@@ -202,7 +202,7 @@ internal abstract record Result
     public sealed record Pending(Task<Result> Final) : Result;
 
     /// <summary>There is no response yet: the handler must run the request again.</summary>
-    public sealed record Again : Result;
+    public sealed record Retry : Result;
 
     /// <summary>This node leads no longer, and the node that forwarded the request must find the leader.</summary>
     public sealed record NotLeader : Result;

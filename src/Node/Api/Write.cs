@@ -96,20 +96,20 @@ internal abstract class Write : Change, IAuthorizable
     {
         if (IsInDoubt(request) && decision.Proposal is not (Proposal.Done or Proposal.Accepted))
         {
-            return new Result.Refused(Forwarding.TimedOut(request));
+            return new Result.Rejected(Forwarding.TimedOut(request));
         }
 
         if (decision.Rejection is { } rejection)
         {
             // The rejection is based on rows that were confirmed to be up to date.
             request.IsFresh = rejection.Code != ProblemCode.NoLeader;
-            return new Result.Refused(rejection);
+            return new Result.Rejected(rejection);
         }
 
         request.IsFresh = decision.Proposal is Proposal.Done;
         if (Rejections.OfProposal(decision.Proposal!, request.Options.IsRetryable) is { } problem)
         {
-            return new Result.Refused(problem);
+            return new Result.Rejected(problem);
         }
 
         if (decision.Proposal is Proposal.Accepted accepted)
@@ -125,7 +125,7 @@ internal abstract class Write : Change, IAuthorizable
         }
 
         return Rejections.Of(outcome, this, request.Options, request.Caller) is { } failed
-            ? new Result.Refused(failed)
+            ? new Result.Rejected(failed)
             : Conclude(request, outcome);
     }
 

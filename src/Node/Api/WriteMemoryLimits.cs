@@ -18,7 +18,7 @@ internal sealed class WriteMemoryLimits
 #pragma warning restore CA1001
 {
     // A removal is large when it needs more than the budget divided by this number. So a full batch of small ones fits.
-    private const int SmallRemovals = BatchWrite.MaximumItems;
+    private const int SmallRemovalsPerBudget = BatchWrite.MaximumItems;
 
     // The memory that the leader needs to track one lease.
     private const int BytesPerLease = 128;
@@ -127,17 +127,17 @@ internal sealed class WriteMemoryLimits
     /// <summary>
     /// Combines <see cref="Reject"/> and <see cref="IsLarge"/> for a write that may remove many rows.
     /// </summary>
-    public Examined ExamineRemoval(RequestContext request, Plan plan)
+    public ExaminedWrite ExamineRemoval(RequestContext request, Plan plan)
     {
-        var full = Reject(request, plan.Transaction.Span, mayRemove: true);
-        return new Examined(plan, full, full is null && IsLarge(request.Node.Store, plan.Transaction.Span));
+        var problem = Reject(request, plan.Transaction.Span, mayRemove: true);
+        return new ExaminedWrite(plan, problem, problem is null && IsLarge(request.Node.Store, plan.Transaction.Span));
     }
 
     /// <summary>
     /// Whether a write removes so many keys that it must not share a log entry with other large removals.
     /// </summary>
     public bool IsLarge(IStateMachine store, ReadOnlySpan<byte> transaction) =>
-        Growth.RemovesMoreThan(transaction, store, MaxKeyBytes / SmallRemovals);
+        Growth.RemovesMoreThan(transaction, store, MaxKeyBytes / SmallRemovalsPerBudget);
 
     /// <summary>Proposes large removals one at a time, because all keys of one entry are in memory together.</summary>
     /// <param name="node">This node, which leads.</param>
@@ -187,7 +187,7 @@ internal sealed class WriteMemoryLimits
     private Problem? RejectTtl(RequestContext request, ReadOnlySpan<byte> transaction)
     {
         // The cheap checks come first, because every write passes here.
-        if (Growth.IsPlain(transaction) || RejectLease(request) is not { } full)
+        if (Growth.IsPlain(transaction) || RejectLease(request) is not { } problem)
         {
             return null;
         }
@@ -196,7 +196,7 @@ internal sealed class WriteMemoryLimits
         // only if no other rows are on it, so it has a higher limit of its own.
         using var rows = request.Node.Store.Read();
         var mayRenew = rows.SizeOf(SystemTables.Leases).Rows <= MaxLeases + (MaxLeases / 4);
-        return Growth.PutsWithTtl(transaction).All(put => mayRenew && HasLease(put)) ? null : full;
+        return Growth.PutsWithTtl(transaction).All(put => mayRenew && HasLease(put)) ? null : problem;
 
         bool HasLease(Operation.Put put) =>
             !put.KeyIsRevision && rows.Get(put.Table, put.Key.Span, rows.Position.Revision) is { Lease: > 0 };

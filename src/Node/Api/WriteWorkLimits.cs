@@ -84,16 +84,16 @@ internal static class WriteWorkLimits
     /// Examines a write that may remove many rows, scheduled among the long reads. Applying it will scan the same keys
     /// again, so they are recorded as the request's work.
     /// </summary>
-    public static async ValueTask<Examined> ExamineRemovalAsync(
+    public static async ValueTask<ExaminedWrite> ExamineRemovalAsync(
         RequestContext request,
-        Func<Examined> examine,
+        Func<ExaminedWrite> examine,
         Deadline deadline
     )
     {
         var pace = request.BeginRead(checksWrite: true);
         await pace.YieldAsync(CancellationToken.None);
         var before = ScannedKeys.All;
-        var examined = deadline.IsExpired ? new Examined(default, Busy, IsLarge: false) : examine();
+        var examined = deadline.IsExpired ? new ExaminedWrite(default, Busy, IsLarge: false) : examine();
         request.Work = Math.Max(request.Work, (ScannedKeys.All - before) * BytesPerRow);
         await pace.EndAsync();
         return examined;

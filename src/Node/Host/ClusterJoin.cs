@@ -40,9 +40,9 @@ internal static partial class ClusterJoin
             {
                 case MembersReply.Done { Members: var members }:
                     return StoreMembership(options, folder, members);
-                case MembersReply.Refused rejected:
+                case MembersReply.Rejected rejected:
                     return new StartFault(ExitCode.JoinRejected, $"{options.Node} can't join: {rejected.Reason}");
-                case MembersReply.NotNow { Reason: var why } when why != waiting.Reason:
+                case MembersReply.Retryable { Reason: var why } when why != waiting.Reason:
                     await waiting.SetReasonAsync(why);
                     LogNotNow(log, options.Node, why);
                     break;
@@ -77,7 +77,7 @@ internal static partial class ClusterJoin
                     return
                         await client.ListAsync(url, expiry.Token, "300ms")
                             is MembersReply.Done
-                                or MembersReply.Refused { ByNode: true }
+                                or MembersReply.Rejected { ByNode: true }
                         ? url
                         : null;
                 }

@@ -51,7 +51,7 @@ internal sealed class JoinStatusServer(NodeOptions options, TimeProvider time) :
                 options.Security.Certificates?.ForClients
             );
         }
-        catch (Exception taken) when (taken is IOException or SocketException or ArgumentException)
+        catch (Exception bindError) when (bindError is IOException or SocketException or ArgumentException)
         {
             // Keep waiting without the server.
         }

@@ -162,7 +162,7 @@ internal sealed partial class NodeHost
                 IsDiskLow = () => DiskSpaceChecks.IsLow(api),
             };
             api.Sites = new SiteService(site, options, logging.CreateLogger("RaftCluster.Node.Sites"));
-            leases.WaitForSiteId = api.Sites.WaitForNameAsync;
+            leases.WaitForSiteId = api.Sites.WaitForIdentityAsync;
             foreach (var feature in api.Features)
             {
                 feature.Start();

@@ -164,7 +164,7 @@ internal sealed partial class NodeHost(
             var history = new History(options.ClusterId, folder.Identity.Epoch);
             using var backups = new BackupSource(options, history, consensus, store, consensus, consensus.Clock)
             {
-                GatherCopies = leaderless.StartBackupAsync,
+                GatherLeaderlessRows = leaderless.StartBackupAsync,
             };
             await using var api = await StartApiAsync(
                 options,
@@ -194,7 +194,7 @@ internal sealed partial class NodeHost(
                 store,
                 consensus.Clock,
                 logging.CreateLogger("RaftCluster.Node.Retention"),
-                room: space.PollNow,
+                diskSpace: space.PollNow,
                 budget: space.Budget
             );
             await using var backupScheduler = backupStore is not null

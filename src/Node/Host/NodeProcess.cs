@@ -137,12 +137,12 @@ internal static partial class NodeProcess
         {
             // A new folder with --join. An initial member joins only if the cluster exists already; otherwise it helps
             // to start it.
-            var through = options.Members.IsEmpty ? options.Join : await ClusterJoin.FindAsync(options, stop.Token);
-            return through is not null
+            var joinUrl = options.Members.IsEmpty ? options.Join : await ClusterJoin.FindAsync(options, stop.Token);
+            return joinUrl is not null
                 ? await ClusterJoin.RunAsync(
                     options with
                     {
-                        Join = through,
+                        Join = joinUrl,
                         Members = [],
                     },
                     folder,

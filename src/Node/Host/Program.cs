@@ -48,12 +48,12 @@ FailStop.OnBrokenInvariants();
 
 switch (OptionReader.Read(args, Environment.GetEnvironmentVariables()))
 {
-    case OptionsRead.Asked asked:
+    case OptionsResult.Information asked:
         Console.Out.WriteLine(asked.Text);
         return ExitCode.Ok;
-    case OptionsRead.Sound sound:
+    case OptionsResult.Valid sound:
         return await NodeProcess.RunAsync(sound.Options, TimeProvider.System);
-    case OptionsRead.Faulty faulty:
+    case OptionsResult.Invalid faulty:
         foreach (var fault in faulty.Errors)
         {
             Console.Error.WriteLine($"raftcluster-node: {fault}");

@@ -37,9 +37,9 @@ internal static partial class StartChecks
         }
 
         if (
-            options.SpecifiedMembers is { } stated
-            && !stated.SequenceEqual(options.Members.Select(member => member.Id))
-            && !stated.SequenceEqual(newest.Members.Select(member => member.Id))
+            options.SpecifiedMembers is { } specified
+            && !specified.SequenceEqual(options.Members.Select(member => member.Id))
+            && !specified.SequenceEqual(newest.Members.Select(member => member.Id))
         )
         {
             // After a recovery the other members were dropped on purpose, so the list is an error. Otherwise it is
@@ -48,7 +48,7 @@ internal static partial class StartChecks
             {
                 return new StartFault(
                     ExitCode.DataFolder,
-                    $"data folder {folder.Path} has a node of a cluster whose members are {newest}, not {string.Join(", ", stated)}: "
+                    $"data folder {folder.Path} has a node of a cluster whose members are {newest}, not {string.Join(", ", specified)}: "
                         + "leave --members out, and change the members with 'raftctl member'"
                 );
             }
@@ -56,7 +56,7 @@ internal static partial class StartChecks
             // With --join, all nodes get the same options: the initial members, and the address to join through.
             if (options.Join is null)
             {
-                LogOtherMembers(log, options.Node, string.Join(", ", stated), newest.ToString());
+                LogOtherMembers(log, options.Node, string.Join(", ", specified), newest.ToString());
             }
         }
 

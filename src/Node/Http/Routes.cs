@@ -97,7 +97,7 @@ internal static class Routes
         CheckScope = EarlyRejection.CheckRow,
     };
 
-    private static readonly Route _tableCopies = new(
+    private static readonly Route _tableReplicas = new(
         "/v1/tables/{table}/copies",
         Get(TableReplicas.GetAsync, ReplicaSpec.Get),
         Post(Audited.As("table.compare", TableReplicas.PostAsync), ReplicaSpec.Compare)
@@ -322,7 +322,7 @@ internal static class Routes
             _table,
             _tableRows,
             _tableRow,
-            _tableCopies,
+            _tableReplicas,
             _tablePlacement,
             _tableHolders,
             .. _fixed,
@@ -454,7 +454,7 @@ internal static class Routes
         var rest = path.AsSpan(end);
         if (rest is "/copies" or "/placement")
         {
-            return rest is "/copies" ? _tableCopies : _tablePlacement;
+            return rest is "/copies" ? _tableReplicas : _tablePlacement;
         }
 
         if (rest.StartsWith("/holders/", StringComparison.Ordinal))

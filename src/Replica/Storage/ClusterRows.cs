@@ -30,7 +30,7 @@ internal sealed class ClusterRows(SqliteFile file, List<Scope> scopes)
     /// </summary>
     private const string InScope = "tbl = $1 AND key >= $2 AND key < $2 || x'FF'";
 
-    private const string LastOfStep =
+    private const string LastKeyOfBatch =
         "SELECT max(key) FROM (SELECT key FROM staged WHERE scope = $1 ORDER BY key LIMIT 256)";
 
     // Replaced as a whole, so that any thread may read it.
@@ -137,8 +137,8 @@ internal sealed class ClusterRows(SqliteFile file, List<Scope> scopes)
                 continue;
             }
 
-            var shown = shape.Normalize(value, () => Find(scope.Table, key), out var isMismatch);
-            file.Run("INSERT OR REPLACE INTO rows VALUES ($1, $2, $3, $4)", scope.Table, key, shown, revision);
+            var normalized = shape.Normalize(value, () => Find(scope.Table, key), out var isMismatch);
+            file.Run("INSERT OR REPLACE INTO rows VALUES ($1, $2, $3, $4)", scope.Table, key, normalized, revision);
             anyMismatch |= isMismatch;
         }
 
@@ -214,7 +214,7 @@ internal sealed class ClusterRows(SqliteFile file, List<Scope> scopes)
 
         // Move the staged rows in batches. Each batch reuses the pages that the previous one freed, so the file does
         // not grow to twice its size.
-        while (file.Value(LastOfStep, scope.Name) is string last)
+        while (file.Value(LastKeyOfBatch, scope.Name) is string last)
         {
             file.Run(
                 """

@@ -19,7 +19,7 @@ internal sealed class DeviceStore : IAsyncDisposable
         Device = new DeviceState(file);
         Rows = new ClusterRows(file, scopes);
         Edits = new LocalEdits(file, Rows);
-        Shown = new VisibleRows(file, Rows);
+        Visible = new VisibleRows(file, Rows);
         Outbox = new Outbox(file, Edits);
         Uploads = new SentUploads(file, Device, Outbox, Edits);
     }
@@ -32,7 +32,7 @@ internal sealed class DeviceStore : IAsyncDisposable
 
     public LocalEdits Edits { get; }
 
-    public VisibleRows Shown { get; }
+    public VisibleRows Visible { get; }
 
     public Outbox Outbox { get; }
 
@@ -50,7 +50,7 @@ internal sealed class DeviceStore : IAsyncDisposable
             {
                 store.Device.Initialize();
                 store.Rows.DropUnlistedScopes();
-                store.Edits.DropReached();
+                store.Edits.DropDownloaded();
                 return true;
             });
             store.Reload();
@@ -152,7 +152,7 @@ internal sealed class DeviceStore : IAsyncDisposable
         try
         {
             var result = _file.InTransaction(write);
-            Outbox.Publish();
+            Outbox.PublishCount();
             committed?.Invoke();
             return (result, [.. _file.Touched]);
         }
@@ -169,6 +169,6 @@ internal sealed class DeviceStore : IAsyncDisposable
         Device.Load();
         Rows.Load();
         Outbox.Count();
-        Outbox.Publish();
+        Outbox.PublishCount();
     }
 }

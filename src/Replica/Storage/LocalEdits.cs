@@ -2,7 +2,7 @@ namespace RaftCluster.Replica.Storage;
 
 /// <summary>
 /// The device's local edits to rows, stored until they are rejected or come back through the feed. All edits of a row
-/// are also combined into one <see cref="Top"/> (in the SQLite table <c>tops</c>), so a read costs the same however
+/// are also combined into one <see cref="RowOverlay"/> (in the SQLite table <c>tops</c>), so a read costs the same however
 /// many there are.
 /// </summary>
 internal sealed class LocalEdits(SqliteFile file, ClusterRows rows)
@@ -10,7 +10,7 @@ internal sealed class LocalEdits(SqliteFile file, ClusterRows rows)
     public void Add(long write, ReplicaChange change)
     {
         var row = new ReplicaKey(change.Table, change.Key);
-        var edit = Top.Of(change);
+        var edit = RowOverlay.Of(change);
         file.Run(
             "INSERT INTO edits VALUES ($1, $2, $3, NULL, $4, $5)",
             row.Table,
@@ -20,7 +20,7 @@ internal sealed class LocalEdits(SqliteFile file, ClusterRows rows)
             edit.Value
         );
         var below = file.Query("SELECT changed, value FROM tops WHERE tbl = $1 AND key = $2", row.Table, row.Key)
-            .Select(static top => new Top(top[0] as string, top[1] as byte[]))
+            .Select(static overlay => new RowOverlay(overlay[0] as string, overlay[1] as byte[]))
             .FirstOrDefault();
         Store(row, write, below?.Then(edit) ?? edit);
     }
@@ -34,12 +34,12 @@ internal sealed class LocalEdits(SqliteFile file, ClusterRows rows)
             last,
             revision
         );
-        DropReached();
+        DropDownloaded();
     }
 
     /// <summary>Removes the edits of the given writes.</summary>
     public void Drop(IEnumerable<long> writes) =>
-        Fold([
+        RebuildOverlays([
             .. writes.SelectMany(write =>
                 file.Query("DELETE FROM edits WHERE write = $1 RETURNING tbl, key", write)
                     .Select(static row => new ReplicaKey(row.GetString(0), row.GetString(1)))
@@ -47,7 +47,7 @@ internal sealed class LocalEdits(SqliteFile file, ClusterRows rows)
         ]);
 
     /// <summary>Drops the edits that the downloaded rows now include.</summary>
-    public void DropReached()
+    public void DropDownloaded()
     {
         var reached = file.Query("SELECT tbl, key, write, revision FROM edits WHERE revision IS NOT NULL")
             .Select(static row =>
@@ -60,7 +60,7 @@ internal sealed class LocalEdits(SqliteFile file, ClusterRows rows)
             file.Run("DELETE FROM edits WHERE tbl = $1 AND key = $2 AND write = $3", row.Table, row.Key, write);
         }
 
-        Fold([.. reached.Select(static edit => edit.Row)]);
+        RebuildOverlays([.. reached.Select(static edit => edit.Row)]);
     }
 
     /// <summary>
@@ -69,11 +69,11 @@ internal sealed class LocalEdits(SqliteFile file, ClusterRows rows)
     /// </summary>
     public void ForgetRevisions() => file.Run("UPDATE edits SET revision = 0 WHERE revision IS NOT NULL");
 
-    private void Fold(HashSet<ReplicaKey> changed)
+    private void RebuildOverlays(HashSet<ReplicaKey> changed)
     {
         foreach (var row in changed)
         {
-            Top? top = null;
+            RowOverlay? overlay = null;
             long newest = 0;
             foreach (
                 var edit in file.Query(
@@ -83,19 +83,19 @@ internal sealed class LocalEdits(SqliteFile file, ClusterRows rows)
                 )
             )
             {
-                var next = new Top(edit[0] as string, edit[1] as byte[]);
-                top = top?.Then(next) ?? next;
+                var next = new RowOverlay(edit[0] as string, edit[1] as byte[]);
+                overlay = overlay?.Then(next) ?? next;
                 newest = edit.GetInt64(2);
             }
 
-            Store(row, newest, top);
+            Store(row, newest, overlay);
         }
     }
 
-    private void Store(ReplicaKey row, long write, Top? top)
+    private void Store(ReplicaKey row, long write, RowOverlay? overlay)
     {
         file.Touched.Add(row);
-        if (top is null)
+        if (overlay is null)
         {
             file.Run("DELETE FROM tops WHERE tbl = $1 AND key = $2", row.Table, row.Key);
         }
@@ -106,8 +106,8 @@ internal sealed class LocalEdits(SqliteFile file, ClusterRows rows)
                 row.Table,
                 row.Key,
                 write,
-                top.Changed,
-                top.Value
+                overlay.Changed,
+                overlay.Value
             );
         }
     }

@@ -21,7 +21,7 @@ internal sealed class Outbox(SqliteFile file, LocalEdits edits)
 
     public const int MaxWriteLength = MaxUploadLength - (2 * Envelope);
 
-    private int _counted;
+    private int _uncommittedPending;
     private volatile int _pending;
 
     /// <summary>How many writes are pending, as of the last commit. Any thread may read it.</summary>
@@ -30,9 +30,9 @@ internal sealed class Outbox(SqliteFile file, LocalEdits edits)
     /// <summary>The sequence number of the newest stored write; 0 if there is none.</summary>
     public long Newest => file.Value("SELECT max(seq) FROM writes") as long? ?? 0;
 
-    public void Count() => _counted = (int)(long)file.Value("SELECT count(*) FROM writes WHERE state = 0")!;
+    public void Count() => _uncommittedPending = (int)(long)file.Value("SELECT count(*) FROM writes WHERE state = 0")!;
 
-    public void Publish() => _pending = _counted;
+    public void PublishCount() => _pending = _uncommittedPending;
 
     public bool HasPendingUpTo(long write) =>
         file.Value("SELECT 1 FROM writes WHERE state = 0 AND seq <= $1", write) is not null;
@@ -48,7 +48,7 @@ internal sealed class Outbox(SqliteFile file, LocalEdits edits)
                 rows
             )!;
         changes.ForEach(change => edits.Add(write, change));
-        _counted++;
+        _uncommittedPending++;
     }
 
     /// <summary>The pending writes that are in no upload, oldest first.</summary>
@@ -63,7 +63,7 @@ internal sealed class Outbox(SqliteFile file, LocalEdits edits)
             ));
 
     /// <summary>Marks writes as rejected, and removes their edits from the rows.</summary>
-    public void Reject(List<(long Write, Refusal Why)> writes)
+    public void Reject(List<(long Write, Rejection Why)> writes)
     {
         foreach (var (write, why) in writes)
         {
@@ -74,13 +74,13 @@ internal sealed class Outbox(SqliteFile file, LocalEdits edits)
         Count();
     }
 
-    public List<(long Write, Refusal Why, List<ReplicaChange> Changes)> Rejected() =>
+    public List<(long Write, Rejection Why, List<ReplicaChange> Changes)> Rejected() =>
         [
             .. file.Query("SELECT seq, refusal, rows FROM writes WHERE state = 2 ORDER BY seq")
                 .Select(static row =>
                 {
                     using var why = RowJson.Parse((byte[])row[1]);
-                    return (row.GetInt64(0), Refusal.Read(why.RootElement), ReplicaChange.FromJson((byte[])row[2]));
+                    return (row.GetInt64(0), Rejection.Read(why.RootElement), ReplicaChange.FromJson((byte[])row[2]));
                 }),
         ];
 

@@ -38,7 +38,7 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
     public void RecordResponse(
         OpenUpload upload,
         long revision,
-        Dictionary<string, Refusal> rejected,
+        Dictionary<string, Rejection> rejected,
         DateTimeOffset now
     )
     {
@@ -63,7 +63,7 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
 
     /// <summary>Withdraws an upload that no node can read. If it has only one write, that write is rejected.</summary>
     /// <returns>How many writes it had.</returns>
-    public int Unpack(OpenUpload upload, Refusal why)
+    public int Unpack(OpenUpload upload, Rejection why)
     {
         var writes = WritesOf(upload);
         file.Run(
@@ -118,20 +118,20 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
                     last.Hash
                 )
                 is 1L;
-            var certain = isFromThisFile ? last.Number : 0;
+            var lastConfirmed = isFromThisFile ? last.Number : 0;
             const string Lost = "FROM uploads WHERE device = $1 AND number > $2 AND answered IS NOT NULL";
             var lost = file.Query(
                     $"SELECT seq FROM writes WHERE state = 1 AND upload IN (SELECT seq {Lost})",
                     id,
-                    certain
+                    lastConfirmed
                 )
                 .Select(static row => row.GetInt64(0));
 
             // If the cluster's last upload is not this file's, the writes may still be applied: the cluster may be
             // another site, which received them by replication.
             RejectOutOfStep(lost, mayBeApplied: !isFromThisFile);
-            file.Run($"DELETE {Lost}", id, certain);
-            if (id == device.Id && (certain != last.Number || certain < device.Number))
+            file.Run($"DELETE {Lost}", id, lastConfirmed);
+            if (id == device.Id && (lastConfirmed != last.Number || lastConfirmed < device.Number))
             {
                 Abandon(mayBeApplied: !isFromThisFile);
             }
@@ -204,5 +204,5 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
         ];
 
     private void RejectOutOfStep(IEnumerable<long> writes, bool mayBeApplied) =>
-        outbox.Reject([.. writes.Select(write => (write, mayBeApplied ? Refusal.Uncertain : Refusal.Undone))]);
+        outbox.Reject([.. writes.Select(write => (write, mayBeApplied ? Rejection.Uncertain : Rejection.Undone))]);
 }

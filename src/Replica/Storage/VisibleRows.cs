@@ -1,7 +1,7 @@
 namespace RaftCluster.Replica.Storage;
 
 /// <summary>A row as the app reads it.</summary>
-internal sealed record ShownRow(string Key, byte[] Value, bool IsPending);
+internal sealed record VisibleRow(string Key, byte[] Value, bool IsPending);
 
 /// <summary>Reads the cluster's rows with the device's own edits on top.</summary>
 internal sealed class VisibleRows(SqliteFile file, ClusterRows rows)
@@ -11,7 +11,7 @@ internal sealed class VisibleRows(SqliteFile file, ClusterRows rows)
     /// <summary>What a row takes in memory beside its value.</summary>
     private const int RowBytes = 128;
 
-    private const string Between = """
+    private const string RowsWithOverlays = """
         SELECT k.key, r.value, t.write, t.changed, t.value, e.revision
         FROM (SELECT key FROM rows WHERE tbl = $1 AND key BETWEEN $2 AND $2 || $3
             UNION SELECT key FROM tops WHERE tbl = $1 AND key BETWEEN $2 AND $2 || $3) k
@@ -26,16 +26,16 @@ internal sealed class VisibleRows(SqliteFile file, ClusterRows rows)
 
     private long _lists;
 
-    public ShownRow? Find(string table, string key) => Read(table, key, "").FirstOrDefault();
+    public VisibleRow? Find(string table, string key) => Read(table, key, "").FirstOrDefault();
 
     /// <summary>
     /// Reads the first page of a listing, and copies the rest to a temporary table so that all rows are from one
     /// moment.
     /// </summary>
     /// <returns>The page, and the id of the remaining rows if there are any.</returns>
-    public (List<ShownRow> Page, long? List) BeginList(string table, string prefix)
+    public (List<VisibleRow> Page, long? List) BeginList(string table, string prefix)
     {
-        var page = new List<ShownRow>();
+        var page = new List<VisibleRow>();
         var bytes = 0L;
         var rest = (long?)null;
         foreach (var row in Read(table, prefix, _afterAllKeys))
@@ -61,13 +61,13 @@ internal sealed class VisibleRows(SqliteFile file, ClusterRows rows)
     }
 
     /// <summary>Takes the next page of a list; an empty one at its end.</summary>
-    public List<ShownRow> TakePage(long list)
+    public List<VisibleRow> TakePage(long list)
     {
-        var page = new List<ShownRow>();
+        var page = new List<VisibleRow>();
         var bytes = 0L;
         foreach (var row in file.Query("SELECT key, value, is_pending FROM listed WHERE list = $1 ORDER BY key", list))
         {
-            page.Add(new ShownRow(row.GetString(0), (byte[])row[1], row.GetBoolean(2)));
+            page.Add(new VisibleRow(row.GetString(0), (byte[])row[1], row.GetBoolean(2)));
             bytes += RowBytes + page[^1].Value.Length;
             if (bytes >= PageBytes)
             {
@@ -81,10 +81,10 @@ internal sealed class VisibleRows(SqliteFile file, ClusterRows rows)
 
     public void EndList(long list) => file.Run("DELETE FROM listed WHERE list = $1", list);
 
-    private IEnumerable<ShownRow> Read(string table, string start, object ending)
+    private IEnumerable<VisibleRow> Read(string table, string start, object ending)
     {
         var shape = rows.ShapeOf(table);
-        foreach (var row in file.Query(Between, table, start, ending))
+        foreach (var row in file.Query(RowsWithOverlays, table, start, ending))
         {
             var key = row.GetString(0);
             var stored = row[1] as byte[];
@@ -92,11 +92,11 @@ internal sealed class VisibleRows(SqliteFile file, ClusterRows rows)
             // has a revision (column 5).
             if (row.IsDBNull(2))
             {
-                yield return new ShownRow(key, stored!, IsPending: false);
+                yield return new VisibleRow(key, stored!, IsPending: false);
             }
-            else if (new Top(row[3] as string, row[4] as byte[]).ApplyTo(stored) is { } value)
+            else if (new RowOverlay(row[3] as string, row[4] as byte[]).ApplyTo(stored) is { } value)
             {
-                yield return new ShownRow(key, shape?.WithDefaults(value) ?? value, IsPending: row.IsDBNull(5));
+                yield return new VisibleRow(key, shape?.WithDefaults(value) ?? value, IsPending: row.IsDBNull(5));
             }
         }
     }

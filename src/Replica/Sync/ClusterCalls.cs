@@ -81,7 +81,7 @@ internal sealed class ClusterCalls(RaftClusterClient client)
     }
 
     /// <returns>The upload's revision, and its rejected writes by their ids.</returns>
-    public async Task<(long Revision, Dictionary<string, Refusal> Refused)> UploadAsync(
+    public async Task<(long Revision, Dictionary<string, Rejection> Refused)> UploadAsync(
         byte[] body,
         string history,
         CancellationToken cancellation
@@ -93,7 +93,7 @@ internal sealed class ClusterCalls(RaftClusterClient client)
                     json.GetProperty("revision").GetInt64(),
                     json.GetProperty("refused")
                         .EnumerateArray()
-                        .ToDictionary(static one => one.GetProperty("id").GetString()!, Refusal.Read)
+                        .ToDictionary(static one => one.GetProperty("id").GetString()!, Rejection.Read)
                 )
         );
 
@@ -113,7 +113,7 @@ internal sealed class ClusterCalls(RaftClusterClient client)
             await PostAsync(Encoding.ASCII.GetBytes(body), history, cancellation);
         }
         catch (RaftClusterException rejected)
-            when (rejected.Problem is { Code: Refusal.OutOfStepCode, Number: { } last })
+            when (rejected.Problem is { Code: Rejection.OutOfStepCode, Number: { } last })
         {
             return new LastUpload(last, rejected.Problem.Hash);
         }
@@ -132,13 +132,13 @@ internal sealed class ClusterCalls(RaftClusterClient client)
             OutlastsTimeout = true,
         };
 
-    private static string HistoryOf(Attempt.Answered response) =>
+    private static string HistoryOf(Attempt.Responded response) =>
         response.Headers.Session ?? throw Requests.Malformed("Raft-Session");
 
     /// <summary>
     /// Parses a response. A captive portal's login page also has status 200, and must not be accepted.
     /// </summary>
-    private static T Read<T>(Attempt.Answered response, Func<JsonElement, T> read)
+    private static T Read<T>(Attempt.Responded response, Func<JsonElement, T> read)
     {
         if (response.Status != HttpStatusCode.OK)
         {
@@ -191,7 +191,7 @@ internal sealed class ClusterCalls(RaftClusterClient client)
                 }),
         ];
 
-    private Task<Attempt.Answered> PostAsync(byte[] body, string? history, CancellationToken cancellation) =>
+    private Task<Attempt.Responded> PostAsync(byte[] body, string? history, CancellationToken cancellation) =>
         client.SendForReplicaAsync(
             new Call(HttpMethod.Post, "/v1/uploads")
             {

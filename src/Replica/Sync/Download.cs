@@ -163,7 +163,7 @@ internal sealed class Download(DeviceStore store, ClusterCalls cluster, Scope sc
                 () =>
                 {
                     isMismatch = store.Rows.ApplyChanges(scope, from, changes, next);
-                    store.Edits.DropReached();
+                    store.Edits.DropDownloaded();
                 },
                 cancellation
             );

@@ -36,7 +36,7 @@ internal sealed class Listing(
     private readonly LinkedList<RangeQuery> _ranges = [];
 
     private bool _hasStarted;
-    private bool _compares;
+    private bool _listsKeysFirst;
 
     /// <summary>The continuation token of the first range; null at its start.</summary>
     private string? _after;
@@ -91,7 +91,7 @@ internal sealed class Listing(
             () =>
             {
                 store.Rows.EndListing(scope, revision, columns);
-                store.Edits.DropReached();
+                store.Edits.DropDownloaded();
             },
             cancellation
         );
@@ -103,7 +103,7 @@ internal sealed class Listing(
     /// </summary>
     private async Task BeginAsync(CancellationToken cancellation)
     {
-        _compares = await store.WriteAsync(
+        _listsKeysFirst = await store.WriteAsync(
             () =>
             {
                 store.Rows.ClearListing(scope);
@@ -113,7 +113,7 @@ internal sealed class Listing(
         );
         if (columns != TableShape.Absent)
         {
-            _ranges.AddLast(EntireScope with { KeysOnly = _compares });
+            _ranges.AddLast(EntireScope with { KeysOnly = _listsKeysFirst });
         }
 
         _hasStarted = true;
@@ -183,7 +183,7 @@ internal sealed class Listing(
             () =>
             {
                 store.Rows.Stage(scope, rows);
-                if (!_compares && next is not null)
+                if (!_listsKeysFirst && next is not null)
                 {
                     store.Rows.SaveProgress(scope, new ListingProgress(history, revision, columns, next));
                 }
@@ -194,13 +194,13 @@ internal sealed class Listing(
         );
         for (var at = 0; at < isUnchanged.Count; at++)
         {
-            Compare(rows[at].Key, isUnchanged[at]);
+            QueueIfChanged(rows[at].Key, isUnchanged[at]);
         }
 
         _after = next;
     }
 
-    private void Compare(string key, bool isUnchanged)
+    private void QueueIfChanged(string key, bool isUnchanged)
     {
         if (isUnchanged)
         {

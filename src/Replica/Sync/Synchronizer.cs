@@ -40,7 +40,7 @@ internal sealed class Synchronizer : IAsyncDisposable
     // For each download, the start time of its last successful catch-up.
     private readonly DateTimeOffset?[] _caughtUp;
 
-    public Synchronizer(DeviceStore store, RaftClusterClient client, bool runsByItself)
+    public Synchronizer(DeviceStore store, RaftClusterClient client, bool autoSync)
     {
         var cluster = new ClusterCalls(client);
         _store = store;
@@ -49,7 +49,7 @@ internal sealed class Synchronizer : IAsyncDisposable
         _downloads = [.. store.Scopes.Select(scope => new Download(store, cluster, scope))];
         _errors = new Exception?[_downloads.Length + 1];
         _caughtUp = new DateTimeOffset?[_downloads.Length];
-        _running = !runsByItself
+        _running = !autoSync
             ? Task.CompletedTask
             : Task.WhenAll([
                 Task.Run(() => RepeatAsync(UploadAndWaitAsync)),

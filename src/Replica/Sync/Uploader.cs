@@ -50,7 +50,7 @@ internal sealed class Uploader(DeviceStore store, ClusterCalls cluster, TimeProv
 
                 try
                 {
-                    await (isChecked ? SendAsync(history, cancellation) : CheckAsync(history, cancellation));
+                    await (isChecked ? SendAsync(history, cancellation) : ReconcileAsync(history, cancellation));
                 }
                 catch (RaftClusterException failed)
                     when (ClusterCalls.IsOfOtherHistory(RejectionIn(failed)) && histories++ < MaxHistories)
@@ -76,7 +76,7 @@ internal sealed class Uploader(DeviceStore store, ClusterCalls cluster, TimeProv
         problem.Status == 413
         || (problem.Code == "malformed" && problem.Field?.StartsWith("writes", StringComparison.Ordinal) == true);
 
-    private async Task CheckAsync(string history, CancellationToken cancellation)
+    private async Task ReconcileAsync(string history, CancellationToken cancellation)
     {
         var known = new Dictionary<string, LastUpload>();
         foreach (var id in await store.ReadAsync(store.Uploads.DeviceIds, cancellation))
@@ -104,19 +104,19 @@ internal sealed class Uploader(DeviceStore store, ClusterCalls cluster, TimeProv
             return;
         }
 
-        Action conclude;
+        Action recordOutcome;
         try
         {
             var (revision, rejected) = await cluster.UploadAsync(upload.Body, history, cancellation);
-            conclude = () => store.Uploads.RecordResponse(upload, revision, rejected, time.GetUtcNow());
+            recordOutcome = () => store.Uploads.RecordResponse(upload, revision, rejected, time.GetUtcNow());
             _maxWrites = Math.Min(Outbox.MaxRows, _maxWrites + 1 + (_maxWrites / 2));
             _size.Grow();
         }
-        catch (RaftClusterException failed) when (failed.Code == Refusal.OutOfStepCode)
+        catch (RaftClusterException failed) when (failed.Code == Rejection.OutOfStepCode)
         {
             // The cluster expects another upload number. Either this upload's cancellation was applied and its response
             // lost, or the device is really out of step.
-            conclude = upload.WasCancelled(new LastUpload(failed.Problem!.Number ?? 0, failed.Problem.Hash))
+            recordOutcome = upload.WasCancelled(new LastUpload(failed.Problem!.Number ?? 0, failed.Problem.Hash))
                 ? () => store.Uploads.RecordCancelled(upload, time.GetUtcNow())
                 : () => store.Uploads.Abandon(mayBeApplied: true);
         }
@@ -124,8 +124,8 @@ internal sealed class Uploader(DeviceStore store, ClusterCalls cluster, TimeProv
         {
             // Halve the number of writes per upload until the one unreadable write is found, so that the others get
             // through.
-            var why = new Refusal(problem.Code ?? "too-large", problem.Detail, null, []);
-            conclude = () => _maxWrites = Math.Max(1, store.Uploads.Unpack(upload, why) / 2);
+            var why = new Rejection(problem.Code ?? "too-large", problem.Detail, null, []);
+            recordOutcome = () => _maxWrites = Math.Max(1, store.Uploads.Unpack(upload, why) / 2);
         }
         catch (Exception failure) when (TransferSize.IsBrokenTransfer(failure))
         {
@@ -133,7 +133,7 @@ internal sealed class Uploader(DeviceStore store, ClusterCalls cluster, TimeProv
             throw;
         }
 
-        await store.WriteIfInHistoryAsync(history, conclude, cancellation);
+        await store.WriteIfInHistoryAsync(history, recordOutcome, cancellation);
     }
 
     /// <summary>
@@ -149,7 +149,7 @@ internal sealed class Uploader(DeviceStore store, ClusterCalls cluster, TimeProv
         {
             _ = await cluster.UploadAsync(upload.Cancellation, history, cancellation);
         }
-        catch (RaftClusterException failed) when (failed.Code == Refusal.OutOfStepCode)
+        catch (RaftClusterException failed) when (failed.Code == Rejection.OutOfStepCode)
         {
             return false;
         }

@@ -6,7 +6,7 @@ namespace RaftCluster.StateMachine.Copies;
 /// <summary>
 /// Handles the expiry of merged rows (those that are merged column by column) in tables without a leader. Such a row
 /// has a <see cref="Branch"/> for each concurrent write, which expires by itself. A branch's head is its metadata with
-/// the expiry: a <see cref="CopyValue"/> without the value. A row in the older form has no branches, and one head.
+/// the expiry: a <see cref="ReplicaValue"/> without the value. A row in the older form has no branches, and one head.
 /// </summary>
 public static class MergedRowExpiry
 {
@@ -42,13 +42,13 @@ public static class MergedRowExpiry
     }
 
     /// <summary>Changes the heads of a row's branches.</summary>
-    public static MergedRow MapHeads(MergedRow row, Func<Stamp, CopyValue, CopyValue> change) =>
+    public static MergedRow MapHeads(MergedRow row, Func<Stamp, ReplicaValue, ReplicaValue> change) =>
         row.WithHeads((stamp, head) => change(stamp, HeadOf(head)).Encode());
 
     /// <summary>When the expiry of a row was last set, by a write or by a change of the expiry.</summary>
     public static long ExpirySetAt(MergedRow row) =>
         row.Branches.Max(static branch =>
-            HeadOf(branch.Head).ExpiryChangedAt is > 0 and var moved ? moved : branch.Stamp.Time
+            HeadOf(branch.Head).ExpiryChangedAt is > 0 and var changed ? changed : branch.Stamp.Time
         );
 
     /// <summary>
@@ -61,32 +61,32 @@ public static class MergedRowExpiry
     public static MergedRow PreserveExpiryChanges(MergedRow merged, MergedRow one, MergedRow other)
     {
         // The branches whose expiry was changed after their write, and that the merge has dropped.
-        var replaced = one
+        var lostChanges = one
             .Branches.Concat(other.Branches)
             .Where(branch =>
                 HeadOf(branch.Head).ExpiryChangedAt > branch.Stamp.Time && !merged.Writes.Contains(branch.Stamp)
             )
             .OrderBy(static branch => branch.Stamp)
             .ToList();
-        return replaced.Count == 0 || !merged.IsBranched ? merged : MapHeads(merged, Inherit);
+        return lostChanges.Count == 0 || !merged.IsBranched ? merged : MapHeads(merged, Inherit);
 
         // A surviving branch takes the expiry of a dropped one that it was built on, if it had only inherited its own,
         // the change is later, and both are of the same incarnation of the row.
-        CopyValue Inherit(Stamp stamp, CopyValue head)
+        ReplicaValue Inherit(Stamp stamp, ReplicaValue head)
         {
             var seen = merged.Branches.First(branch => branch.Stamp == stamp).Seen;
-            foreach (var branch in replaced.Where(branch => seen.Has(branch.Stamp)))
+            foreach (var branch in lostChanges.Where(branch => seen.Has(branch.Stamp)))
             {
-                var moved = HeadOf(branch.Head);
+                var changed = HeadOf(branch.Head);
                 if (
                     head.ExpiryChangedAt > 0
-                    && moved.ExpiryChangedAt > head.ExpiryChangedAt
-                    && moved.Created == head.Created
+                    && changed.ExpiryChangedAt > head.ExpiryChangedAt
+                    && changed.Created == head.Created
                 )
                 {
-                    head = head.WithExpiry(moved.ExpiryOf(branch.Stamp.Time), stamp.Time) with
+                    head = head.WithExpiry(changed.ExpiryOf(branch.Stamp.Time), stamp.Time) with
                     {
-                        ExpiryChangedAt = moved.ExpiryChangedAt,
+                        ExpiryChangedAt = changed.ExpiryChangedAt,
                     };
                 }
             }
@@ -97,6 +97,6 @@ public static class MergedRowExpiry
 
     private static long? ExpiryOf(in Stamp stamp, ReadOnlyMemory<byte> head) => HeadOf(head).ExpiryOf(stamp.Time);
 
-    private static CopyValue HeadOf(ReadOnlyMemory<byte> head) =>
-        head.IsEmpty ? new CopyValue(0, 1, 0, default) : CopyValue.Read(head);
+    private static ReplicaValue HeadOf(ReadOnlyMemory<byte> head) =>
+        head.IsEmpty ? new ReplicaValue(0, 1, 0, default) : ReplicaValue.Read(head);
 }

@@ -1,7 +1,7 @@
 namespace RaftCluster.StateMachine.Copies;
 
 /// <summary>The kinds of changes to a replica's store.</summary>
-public enum ReplicaChange : byte
+public enum ReplicaChangeKind : byte
 {
     /// <summary>Stores a row's record.</summary>
     Put = 1,
@@ -39,7 +39,7 @@ public sealed class ReplicaEntry
     /// <param name="kind">The kind of change.</param>
     /// <param name="key">Its key; for a table, the prefix of all its keys.</param>
     /// <param name="value">The record or the metadata; empty for the other kinds.</param>
-    public void Add(ReplicaChange kind, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value = default)
+    public void Add(ReplicaChangeKind kind, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value = default)
     {
         Count++;
         _writer.U8((byte)kind);
@@ -63,18 +63,18 @@ public sealed class ReplicaEntry
         reader.Require(reader.U8("format") == Format, "format is unknown: a newer version wrote it, or it is damaged");
         while (!reader.AtEnd)
         {
-            var kind = (ReplicaChange)reader.U8("kind");
-            reader.Require(kind is >= ReplicaChange.Put and <= ReplicaChange.Note, "kind is unknown");
+            var kind = (ReplicaChangeKind)reader.U8("kind");
+            reader.Require(kind is >= ReplicaChangeKind.Put and <= ReplicaChangeKind.Note, "kind is unknown");
             var key = reader.Slice(reader.U16("key length"), "key");
             each(kind, key, HasValue(kind) ? reader.Slice(reader.U32("length"), "value") : default);
         }
     }
 
-    private static bool HasValue(ReplicaChange kind) => kind is ReplicaChange.Put or ReplicaChange.Note;
+    private static bool HasValue(ReplicaChangeKind kind) => kind is ReplicaChangeKind.Put or ReplicaChangeKind.Note;
 }
 
 /// <summary>Receives one change of a <see cref="ReplicaEntry"/>.</summary>
 /// <param name="kind">The kind of change.</param>
 /// <param name="key">Its key.</param>
 /// <param name="value">The record or the metadata; empty for the other kinds.</param>
-public delegate void ReplicaChangeReader(ReplicaChange kind, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value);
+public delegate void ReplicaChangeReader(ReplicaChangeKind kind, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value);

@@ -15,7 +15,7 @@ namespace RaftCluster.StateMachine.Copies;
 ///   several (2) = count:u16, (origin:u64, number:i64) × count, count:u16, (length:u32, version) × count
 ///   merged (3)  = the row's columns (to the end, see <see cref="MergedRowCodec"/>)
 ///   branches (4) = the same, with branches
-/// version = flags:u8 (1 deleted), time:i64, origin:u64, content (to the end, see <see cref="CopyValue"/>)
+/// version = flags:u8 (1 deleted), time:i64, origin:u64, content (to the end, see <see cref="ReplicaValue"/>)
 /// </code>
 /// Tables whose rule is <see cref="ConflictRule.Newest"/> have the first kind, those with
 /// <see cref="ConflictRule.Merge"/> the third or fourth, and the others the second.
@@ -292,7 +292,7 @@ public static class ReplicaRecord
             : (long)HashOf(record);
 
     private static bool IsReadable(RowVersion version) =>
-        version.IsDelete || CopyValue.IsReadable(version.Content.Span);
+        version.IsDelete || ReplicaValue.IsReadable(version.Content.Span);
 
     /// <summary>
     /// The version of a valid record of the first kind; null for any other record. It checks the bytes first, so that

@@ -19,10 +19,10 @@ public static class StorageKeys
     public const int MaxPartitions = 1 << NumberBits;
 
     /// <summary>A placed table must be created below this revision, so that the ids of its partitions fit.</summary>
-    public const long PlacedTableIdLimit = (Placed >> NumberBits) - 1;
+    public const long PlacedTableIdLimit = (PlacedBit >> NumberBits) - 1;
 
     private const int NumberBits = 10;
-    private const long Placed = 1L << 62;
+    private const long PlacedBit = 1L << 62;
 
     /// <summary>A row's storage key.</summary>
     public static byte[] Of(long partition, ReadOnlySpan<byte> key)
@@ -37,7 +37,7 @@ public static class StorageKeys
     public static long TableOf(ReadOnlySpan<byte> storageKey) => TableOf(PartitionOf(storageKey));
 
     /// <summary>The table id of a partition.</summary>
-    public static long TableOf(long partition) => IsPlaced(partition) ? (partition - Placed) >> NumberBits : partition;
+    public static long TableOf(long partition) => IsPlaced(partition) ? (partition - PlacedBit) >> NumberBits : partition;
 
     /// <summary>The partition id in a storage key.</summary>
     public static long PartitionOf(ReadOnlySpan<byte> storageKey) => BinaryPrimitives.ReadInt64BigEndian(storageKey);
@@ -45,7 +45,7 @@ public static class StorageKeys
     /// <summary>The id of a placed table's partition.</summary>
     /// <param name="table">The table's id: the revision that created it.</param>
     /// <param name="number">The partition's number, from 0 on.</param>
-    public static long Partition(long table, int number) => Placed + (table << NumberBits) + number;
+    public static long Partition(long table, int number) => PlacedBit + (table << NumberBits) + number;
 
     /// <summary>The number of a partition in its placed table.</summary>
     public static int NumberOf(long partition) => (int)(partition & (MaxPartitions - 1));
@@ -62,5 +62,5 @@ public static class StorageKeys
     public static byte[] MetadataKeyOf(long partition) => [0, .. Of(partition, [])];
 
     /// <summary>Whether a partition is one of a placed table.</summary>
-    public static bool IsPlaced(long partition) => partition >= Placed;
+    public static bool IsPlaced(long partition) => partition >= PlacedBit;
 }

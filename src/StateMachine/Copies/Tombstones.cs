@@ -24,7 +24,7 @@ public static class Tombstones
             return false;
         }
 
-        var content = CopyValue.Read(version.Content);
+        var content = ReplicaValue.Read(version.Content);
         var hasExpired = content.ExpiryOf(version.Stamp.Time) <= now;
         return !hasExpired && !content.Value.Span.SequenceEqual(_noValue);
     }
@@ -35,7 +35,7 @@ public static class Tombstones
             ? expired
             : expired with
             {
-                Content = (CopyValue.Read(expired.Content) with { Value = _noValue }).Encode(),
+                Content = (ReplicaValue.Read(expired.Content) with { Value = _noValue }).Encode(),
             };
 
     /// <summary>

@@ -54,7 +54,7 @@ internal sealed partial class EntryApplication
 
         DropLostVersions(overlay, clearing.Table);
         var size = _rows.SizeOf(clearing.Table, range, clearing.Known, position.Revision);
-        Commit(ref position, overlay, size.Rows > 0 ? new Cleared(table, range, size) : null);
+        Commit(ref position, overlay, size.Rows > 0 ? new RangeRemoval(table, range, size) : null);
         return first with
         {
             Revision = position.Revision,
@@ -63,5 +63,5 @@ internal sealed partial class EntryApplication
     }
 
     /// <summary>A range of rows that is removed at once.</summary>
-    private readonly record struct Cleared(byte[] Table, KeyRange Range, TableSize Size);
+    private readonly record struct RangeRemoval(byte[] Table, KeyRange Range, TableSize Size);
 }

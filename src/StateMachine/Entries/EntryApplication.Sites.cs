@@ -65,14 +65,14 @@ internal sealed partial class EntryApplication
         }
 
         // 3. Run the remaining operations, which store the link's position.
-        var rest =
+        var remaining =
             TransactionEvaluation.Run(Transaction.Of(transaction.Then.AsSpan()[1..]), overlay, _guards, [], _shared)
             as Outcome.Transacted;
         Commit(ref position, overlay, isStamped: true);
         return new Outcome.Transacted(
             position.Revision,
             true,
-            [new OperationResult.Merged(position.Revision > before), .. rest?.Results ?? []]
+            [new OperationResult.Merged(position.Revision > before), .. remaining?.Results ?? []]
         );
     }
 
@@ -87,7 +87,7 @@ internal sealed partial class EntryApplication
                 _ = RowMerge.Run(overlay, change.Table, record, _shared, sender);
                 break;
             case (SiteChangeKind.Lost, { } table):
-                new RowLosses(overlay, _shared, table, record.Key).Keep(
+                new RowLosses(overlay, _shared, table, record.Key).Store(
                     record.Versions.Newest!,
                     ConflictRecord.WinnersOf(record),
                     copiedFrom: sender
@@ -95,13 +95,13 @@ internal sealed partial class EntryApplication
                 break;
             case (SiteChangeKind.CopiedLost, { } table):
                 // No source is recorded. Otherwise the sites could pass a dropped version around forever.
-                new RowLosses(overlay, _shared, table, record.Key).Keep(
+                new RowLosses(overlay, _shared, table, record.Key).Store(
                     record.Versions.Newest!,
                     ConflictRecord.WinnersOf(record)
                 );
                 break;
             case (SiteChangeKind.JustLost, { } table):
-                new RowLosses(overlay, _shared, table, record.Key).KeepFromRemote(record, sender);
+                new RowLosses(overlay, _shared, table, record.Key).StoreFromRemote(record, sender);
                 break;
             case (SiteChangeKind.Replaced, { } table):
                 new RowLosses(overlay, _shared, table, record.Key).Drop(record.Versions.Newest!.Stamp);
@@ -110,7 +110,7 @@ internal sealed partial class EntryApplication
                 table.Forget(overlay, record.Versions.Seen);
                 break;
             case (SiteChangeKind.Forget, { } table):
-                new RowMerge(overlay, _shared, table, record.Key).Forget(record.Versions);
+                new RowMerge(overlay, _shared, table, record.Key).ForgetTombstone(record.Versions);
                 break;
         }
     }
@@ -148,7 +148,7 @@ internal sealed partial class EntryApplication
     /// The table's version records, which must be removed because they would mislead if the table is shared again; null
     /// if there are none.
     /// </returns>
-    private Cleared? EndSharing(in AppliedPosition position, Overlay overlay)
+    private RangeRemoval? EndSharing(in AppliedPosition position, Overlay overlay)
     {
         if (
             overlay.Changes.FirstOrDefault(static row => row.Id.Table.AsSpan().SequenceEqual("$tables"u8))
@@ -161,23 +161,23 @@ internal sealed partial class EntryApplication
         }
 
         var keys = KeyRange.Prefix(SharedRows.KeyOf(table, []));
-        foreach (var open in overlay.Scan(SystemTables.Conflicts, keys, withValues: false).ToList())
+        foreach (var conflict in overlay.Scan(SystemTables.Conflicts, keys, withValues: false).ToList())
         {
             if (
-                overlay.Find(SystemTables.Versions, open.Key.Span) is { } stored
+                overlay.Find(SystemTables.Versions, conflict.Key.Span) is { } stored
                 && SharedRecord.Read(stored.Value) is var record
             )
             {
-                overlay.Delete(SystemTables.Conflicts, open.Key.Span);
+                overlay.Delete(SystemTables.Conflicts, conflict.Key.Span);
                 foreach (var version in record.Versions.Versions.Skip(1))
                 {
-                    _ = SharedRows.KeepLost(overlay, table, record.Key, version);
+                    _ = SharedRows.TryStoreLost(overlay, table, record.Key, version);
                 }
             }
         }
 
         var size = _rows.SizeOf(SystemTables.Versions, keys, default, position.Revision);
-        return size.Rows > 0 ? new Cleared(Encoding.UTF8.GetBytes(SystemTables.Versions), keys, size) : null;
+        return size.Rows > 0 ? new RangeRemoval(Encoding.UTF8.GetBytes(SystemTables.Versions), keys, size) : null;
     }
 
     /// <summary>

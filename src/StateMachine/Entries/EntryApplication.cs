@@ -207,23 +207,23 @@ internal sealed partial class EntryApplication
     private Outcome RunCommand(ref AppliedPosition position, in TransactionView command, ReadOnlySpan<Fence> fences)
     {
         var isRange = command.Kind == CommandKind.DeleteRange;
-        string? missing = null;
+        string? missingFence = null;
         if (_guards.Any)
         {
-            missing = isRange
+            missingFence = isRange
                 ? _guards.FindMissingFence(command.Table, command.Start, command.End, fences)
                 : _guards.FindMissingFence(command.Table, command.Key, fences);
         }
 
-        if (missing is not null)
+        if (missingFence is not null)
         {
-            return TransactionEvaluation.Fenced(new Overlay(_rows, position), position.Revision, missing);
+            return TransactionEvaluation.Fenced(new Overlay(_rows, position), position.Revision, missingFence);
         }
 
         var current = isRange ? RowMetadata.None : _rows.Find(command.Table, command.Key);
         if (!command.When.Accepts(current.Revision))
         {
-            return new Outcome.Refused(position.Revision, current.Revision);
+            return new Outcome.Rejected(position.Revision, current.Revision);
         }
 
         if (_direct.CanApply(command, current))
@@ -285,14 +285,14 @@ internal sealed partial class EntryApplication
     /// <param name="overlay">The transaction's changes.</param>
     /// <param name="cleared">A range to remove in the same revision; null for none.</param>
     /// <param name="isStamped">Whether the changes came from another site, and so already have version stamps.</param>
-    private void Commit(ref AppliedPosition position, Overlay overlay, Cleared? cleared = null, bool isStamped = false)
+    private void Commit(ref AppliedPosition position, Overlay overlay, RangeRemoval? cleared = null, bool isStamped = false)
     {
         // 1. Add the changes that follow from the transaction's own: ended leases, and the version records of shared
         // tables.
         if (_shared is { Any: true, UsesRulesV2: true } && !isStamped)
         {
             // This comes first: once an unused lease is gone, a client's delete of its last row looks like an expiry.
-            RowExpiry.EndAll(overlay, _shared);
+            RowExpiry.ExpireAll(overlay, _shared);
         }
 
         TransactionEvaluation.EndUnusedLeases(overlay);

@@ -42,7 +42,7 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
     // The bytes written to each row so far, by the hash of its name. A hash collision only raises the estimate.
     private readonly Dictionary<ulong, long> _writtenBytesByRow = [];
     private readonly Dictionary<string, bool> _isCountedInFull = new(StringComparer.Ordinal);
-    private readonly bool _hasRecords = rows.SizeOf(SystemTables.Versions).Rows > 0;
+    private readonly bool _hasVersionRecords = rows.SizeOf(SystemTables.Versions).Rows > 0;
     private long _maxValueWithGeneratedKey;
     private long _slack = slack;
 
@@ -200,20 +200,20 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
     private void Replace(string table, ReadOnlySpan<byte> key, int writtenBytes)
     {
         var row = IsCountedInFull(table) ? 0 : LengthOfRow(table, key);
-        Bytes += PerChange + row + (2 * LengthOfRecord(table, key)) + Grow(table, key, writtenBytes);
+        Bytes += PerChange + row + (2 * LengthOfVersionRecord(table, key)) + Grow(table, key, writtenBytes);
     }
 
     /// <summary>Counts a row that is written again in full, while the old version moves into the history.</summary>
     private void Rewrite(string table, ReadOnlySpan<byte> key, int writtenBytes) =>
         Bytes +=
-            PerChange + (2 * (LengthOfRow(table, key) + LengthOfRecord(table, key) + Grow(table, key, writtenBytes)));
+            PerChange + (2 * (LengthOfRow(table, key) + LengthOfVersionRecord(table, key) + Grow(table, key, writtenBytes)));
 
     /// <summary>
     /// Counts a renewed expiry. A merged record always passes through the entry's temporary files, which doubles the
     /// cost of a rewrite.
     /// </summary>
     private void Renew(RowName row) =>
-        Bytes += 4 * (LengthOfRecord(row.Table, row.Key.Span) + Grow(row.Table, row.Key.Span, writtenBytes: 0));
+        Bytes += 4 * (LengthOfVersionRecord(row.Table, row.Key.Span) + Grow(row.Table, row.Key.Span, writtenBytes: 0));
 
     /// <summary>
     /// Counts changes from another site. For staged changes, the link has already counted the rows that they replace.
@@ -248,11 +248,11 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
 
     private void RemoveRange(string table, KeyRange range)
     {
-        if (_hasRecords || !IsCountedInFull(table))
+        if (_hasVersionRecords || !IsCountedInFull(table))
         {
             CountEach(
                 rows.Range(table, range, rows.Position.Revision),
-                row => Bytes += PerChange + row.Key.Length + row.Value.Length + LengthOfRecord(table, row.Key.Span)
+                row => Bytes += PerChange + row.Key.Length + row.Value.Length + LengthOfVersionRecord(table, row.Key.Span)
             );
         }
     }
@@ -304,8 +304,8 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
     /// The length of a shared row's version record, which holds a second copy of a merged row, or the conflicting
     /// versions.
     /// </summary>
-    private long LengthOfRecord(string table, ReadOnlySpan<byte> key) =>
-        _hasRecords && !SystemTables.IsSystem(table)
+    private long LengthOfVersionRecord(string table, ReadOnlySpan<byte> key) =>
+        _hasVersionRecords && !SystemTables.IsSystem(table)
             ? LengthOfRow(SystemTables.Versions, SharedRows.KeyOf(table, key))
             : 0;
 }

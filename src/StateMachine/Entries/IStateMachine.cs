@@ -135,7 +135,7 @@ public interface IStateMachine : IDisposable
     long MemoryOfGuards => 0;
 
     /// <summary>The store's statistics, for metrics. Safe from any thread.</summary>
-    StoreFigures Statistics => StoreFigures.None;
+    StoreStatistics Statistics => StoreStatistics.None;
 
     /// <summary>
     /// Sets the disk space that temporary work, such as rewriting files, may use. Work that does not fit is postponed.

@@ -14,7 +14,7 @@ public static class Notes
     public const byte FirstWithIdOffset = 6;
 
     private const string Table = "$notes";
-    private const string KeyValue = "kv";
+    private const string KvTable = "kv";
 
     /// <summary>The transaction that records that etcd clients use this cluster.</summary>
     public static Transaction RecordEtcdClients { get; } =
@@ -65,8 +65,8 @@ public static class Notes
             BinaryPrimitives.ReadInt64LittleEndian(note.AsSpan(sizeof(long)))
         );
         var quotas = new Quotas();
-        quotas.Update(KeyValue, definition.Value.Span);
-        return quotas.Find(KeyValue)?.FindViolation(KeyValue, rows.SizeOf(KeyValue), change) is not null;
+        quotas.Update(KvTable, definition.Value.Span);
+        return quotas.Find(KvTable)?.FindViolation(KvTable, rows.SizeOf(KvTable), change) is not null;
     }
 
     /// <summary>Writes a note if the transaction is one of those that set a note.</summary>
@@ -97,7 +97,7 @@ public static class Notes
     /// <summary>Records a change that the quota of <c>kv</c> rejected.</summary>
     internal static void RecordRejection(IRowChanges rows, string table, TableSize change)
     {
-        if (table == KeyValue)
+        if (table == KvTable)
         {
             Span<byte> note = stackalloc byte[2 * sizeof(long)];
             BinaryPrimitives.WriteInt64LittleEndian(note, change.Rows);

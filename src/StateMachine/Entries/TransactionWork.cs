@@ -158,9 +158,9 @@ public sealed class TransactionWork(IRowReader rows)
     {
         // A read must skip the rows that its transaction has removed, whatever its limit is.
         var keys = new KeyRange(range.Start, range.End);
-        var hasLimit = !IsDeletedBefore(range.Table, keys);
+        var hasLimit = !OverlapsEarlierDelete(range.Table, keys);
         yield return true;
-        if (hasLimit && range.CountOnly && IsCountedAtOnce(range.Table, keys))
+        if (hasLimit && range.CountOnly && TryCountFromIndex(range.Table, keys))
         {
             yield break;
         }
@@ -181,12 +181,12 @@ public sealed class TransactionWork(IRowReader rows)
     private IEnumerable<bool> Delete(Operation.DeleteRange delete)
     {
         var keys = new KeyRange(delete.Start, delete.End);
-        var isRepeated = IsDeletedBefore(delete.Table, keys);
+        var isRepeated = OverlapsEarlierDelete(delete.Table, keys);
         _deletes.Add(delete);
         return isRepeated ? ScanAll(delete.Table, keys) : ScanToRemove(delete.Table, keys);
     }
 
-    private bool IsCountedAtOnce(string table, KeyRange keys)
+    private bool TryCountFromIndex(string table, KeyRange keys)
     {
         var before = rows.SkippedTombstones;
         var count = rows.CountFromIndex(table, keys, rows.Position.Revision);
@@ -206,7 +206,7 @@ public sealed class TransactionWork(IRowReader rows)
         }
     }
 
-    private bool IsDeletedBefore(string table, KeyRange keys) =>
+    private bool OverlapsEarlierDelete(string table, KeyRange keys) =>
         _deletes.Exists(earlier =>
             earlier.Table == table && IsBefore(keys.Start, earlier.End) && IsBefore(earlier.Start, keys.End)
         );
@@ -247,9 +247,9 @@ public sealed class TransactionWork(IRowReader rows)
             // The caller may switch threads between two steps, so tombstones are measured for each step.
             var before = rows.SkippedTombstones;
             var hasRow = iterator.MoveNext();
-            var passed = rows.SkippedTombstones - before;
-            CountTombstones(passed, tombstones);
-            tombstones += passed;
+            var skipped = rows.SkippedTombstones - before;
+            CountTombstones(skipped, tombstones);
+            tombstones += skipped;
             if (!hasRow)
             {
                 yield break;
@@ -276,12 +276,12 @@ public sealed class TransactionWork(IRowReader rows)
     /// Counts the tombstones skipped in one step, given those skipped earlier in the same scan. Only the scan with the
     /// most tombstones is exempt from <see cref="Limited"/>.
     /// </summary>
-    private void CountTombstones(long passed, long earlier)
+    private void CountTombstones(long skipped, long earlier)
     {
-        var free = Math.Max(0, earlier + passed - _maxTombstones);
-        _maxTombstones += free;
-        Count(free, isLimited: false);
-        Count(passed - free, isLimited: true);
+        var exempt = Math.Max(0, earlier + skipped - _maxTombstones);
+        _maxTombstones += exempt;
+        Count(exempt, isLimited: false);
+        Count(skipped - exempt, isLimited: true);
     }
 
     private void Count(long work, bool isLimited)

@@ -22,14 +22,14 @@ internal interface IOutcomeRecords
     void Store(byte[] key, long time, byte[] record);
 
     /// <summary>Forgets a record.</summary>
-    void Forget(in KeptRecord record);
+    void Forget(in OutcomeRecordInfo record);
 
     /// <summary>The oldest record, with ties broken by the lowest key; null if there is none.</summary>
-    KeptRecord? Oldest();
+    OutcomeRecordInfo? Oldest();
 }
 
 /// <summary>Identifies a stored outcome record.</summary>
 /// <param name="Time">When it was stored, in microseconds since 1970 (UTC).</param>
 /// <param name="Key">Its key.</param>
 /// <param name="Length">Its length.</param>
-internal readonly record struct KeptRecord(long Time, byte[] Key, int Length);
+internal readonly record struct OutcomeRecordInfo(long Time, byte[] Key, int Length);

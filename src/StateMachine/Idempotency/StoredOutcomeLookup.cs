@@ -19,7 +19,7 @@ public static class StoredOutcomeLookup
             return null;
         }
 
-        var stored = KeptOutcome.Read(record);
+        var stored = StoredOutcome.Read(record);
         var ageMs = (rows.Position.Time - stored.Time) / 1000;
         return ageMs <= options.KeepForMs ? (stored.RequestHash, stored.Outcome) : null;
     }

@@ -37,7 +37,7 @@ internal sealed class StoredOutcomes(IOutcomeRecords records)
     /// <summary>Returns the stored outcome of a request; null if there is none or it has expired.</summary>
     /// <param name="options">The request's key and the retention time.</param>
     /// <param name="now">The entry's time, in microseconds since 1970 (UTC).</param>
-    public KeptOutcome? Find(IdempotencyOptions options, long now) =>
+    public StoredOutcome? Find(IdempotencyOptions options, long now) =>
         Read(options) is { } stored && !IsExpired(stored.Time, options, now) ? stored : null;
 
     /// <summary>
@@ -51,13 +51,13 @@ internal sealed class StoredOutcomes(IOutcomeRecords records)
             key = Encoding.UTF8.GetBytes(options.Key);
             if (records.Find(key) is { } expired)
             {
-                records.Forget(new KeptRecord(KeptOutcome.Read(expired).Time, key, expired.Length));
+                records.Forget(new OutcomeRecordInfo(StoredOutcome.Read(expired).Time, key, expired.Length));
             }
         }
 
         _missing = (null, []);
 
-        records.Store(key, now, new KeptOutcome(now, options.RequestHash, outcome).ToRecord());
+        records.Store(key, now, new StoredOutcome(now, options.RequestHash, outcome).ToRecord());
         _lastOptions = options;
         _storedInEntry++;
     }
@@ -100,11 +100,11 @@ internal sealed class StoredOutcomes(IOutcomeRecords records)
         (now - since) / 1000 > options.KeepForMs;
 #endif
 
-    private KeptOutcome? Read(IdempotencyOptions options)
+    private StoredOutcome? Read(IdempotencyOptions options)
     {
         var key = Encoding.UTF8.GetBytes(options.Key);
         var record = records.Find(key);
         _missing = record is null ? (options.Key, key) : (null, []);
-        return record is null ? null : KeptOutcome.Read(record);
+        return record is null ? null : StoredOutcome.Read(record);
     }
 }

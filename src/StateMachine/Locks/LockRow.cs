@@ -39,7 +39,7 @@ public sealed record LockRow(
     private const int MinCachedLength = 4096;
 
     // Shared by all threads, because other threads read the row that one has just written.
-    private static volatile Remembered? _last;
+    private static volatile CachedRow? _last;
 
     /// <summary>A lock without holder, waiters or guards.</summary>
     public static LockRow Free { get; } = new([], 0, null, []);
@@ -56,7 +56,7 @@ public sealed record LockRow(
         var last = _last;
         if (last is null || !value.SequenceEqual(last.Value))
         {
-            last = new Remembered(value.ToArray(), Parse(value));
+            last = new CachedRow(value.ToArray(), Parse(value));
             _last = last;
         }
 
@@ -132,13 +132,13 @@ public sealed record LockRow(
         var value = json.ToArray();
         if (value.Length >= MinCachedLength)
         {
-            _last = new Remembered(value, this);
+            _last = new CachedRow(value, this);
         }
 
         return value;
     }
 
-    private sealed record Remembered(byte[] Value, LockRow Row);
+    private sealed record CachedRow(byte[] Value, LockRow Row);
 
     private static ImmutableArray<Guard> GuardsOf(JsonElement of) =>
         of.TryGetProperty("guard", out var guards)

@@ -41,14 +41,14 @@ public abstract partial record Operation
             var table = reader.ReadTable();
             var key = reader.ReadKey();
             var contentType = reader.Utf8Slice(reader.U8("content type length"), "content type");
-            var longest = reader.U32("longest value");
-            reader.Require(longest <= Transaction.MaximumComputedValueLength, "longest value is beyond its limit");
+            var maxLength = reader.U32("longest value");
+            reader.Require(maxLength <= Transaction.MaximumComputedValueLength, "longest value is beyond its limit");
             return new Append(
                 table,
                 key,
                 reader.LongBytes("value"),
                 contentType.IsEmpty ? null : Encoding.UTF8.GetString(contentType),
-                (int)longest
+                (int)maxLength
             );
         }
 

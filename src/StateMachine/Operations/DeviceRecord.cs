@@ -13,7 +13,7 @@ namespace RaftCluster.StateMachine;
 internal sealed record DeviceRecord(
     long Number,
     Hash128 Hash,
-    ImmutableArray<UploadRefusal> Rejected,
+    ImmutableArray<UploadRejection> Rejected,
     string? Token = null
 )
 {
@@ -29,9 +29,9 @@ internal sealed record DeviceRecord(
     public static DeviceRecord None { get; } = new(0, default, []);
 
     /// <summary>Sorts rejections by write, and trims them to a size that can be stored permanently.</summary>
-    public static ImmutableArray<UploadRefusal> Trim(IEnumerable<UploadRefusal> rejections)
+    public static ImmutableArray<UploadRejection> Trim(IEnumerable<UploadRejection> rejections)
     {
-        var trimmed = ImmutableArray.CreateBuilder<UploadRefusal>();
+        var trimmed = ImmutableArray.CreateBuilder<UploadRejection>();
         var remainingBytes = MaxTextBytes;
         foreach (var rejection in rejections.OrderBy(static rejection => rejection.Write))
         {
@@ -56,7 +56,7 @@ internal sealed record DeviceRecord(
             [
                 .. json.GetProperty("refused")
                     .EnumerateArray()
-                    .Select(static one => new UploadRefusal(
+                    .Select(static one => new UploadRejection(
                         one.GetProperty("write").GetInt32(),
                         one.GetProperty("row").GetInt32(),
                         (RejectionKind)one.GetProperty("kind").GetByte(),

@@ -23,7 +23,7 @@ public abstract partial record Operation
         public ImmutableArray<long> Created { get; init; } = [];
 
         internal override OperationKind Kind =>
-            Created.Length > 0 ? OperationKind.EndMadeLeases : OperationKind.EndLeases;
+            Created.Length > 0 ? OperationKind.EndLeasesByCreation : OperationKind.EndLeases;
 
         internal override string Label => "end-leases";
 

@@ -101,7 +101,7 @@ public abstract partial record Operation
             }
 
             return HasGrownTooLarge(context, row)
-                ? context.Fail(FailureKind.ResultTooLarge, $"the patch {MergedItems.Excess(MaxItems)}")
+                ? context.Fail(FailureKind.ResultTooLarge, $"the patch {MergedItems.TooManyMessage(MaxItems)}")
                 : new OperationResult.Patched(Found: true, version);
         }
 

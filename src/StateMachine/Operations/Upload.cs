@@ -23,7 +23,7 @@ public abstract partial record Operation
         int MaxRowLength,
         ImmutableArray<UploadTable> Tables,
         ImmutableArray<UploadedWrite> Writes,
-        ImmutableArray<UploadRefusal> Rejected
+        ImmutableArray<UploadRejection> Rejected
     ) : Operation(SystemTables.Devices)
     {
         /// <summary>
@@ -144,7 +144,7 @@ public abstract partial record Operation
         }
 
         /// <summary>Applies one write atomically. Returns its rejection, or null if it was applied.</summary>
-        private UploadRefusal? Apply(in OperationContext context, int writeIndex)
+        private UploadRejection? Apply(in OperationContext context, int writeIndex)
         {
             var write = Writes[writeIndex];
             var remainingBytes = MaxBytesPerWrite;
@@ -155,22 +155,22 @@ public abstract partial record Operation
                 var table = Tables[write.Rows[at].Table];
                 if (FindKeyRejection(context, table.Name, row.Key.Span) is var (kind, reason))
                 {
-                    return new UploadRefusal(writeIndex, at, kind, reason, []);
+                    return new UploadRejection(writeIndex, at, kind, reason, []);
                 }
 
                 var stored = context.Rows.Find(table.Name, row.Key.Span);
                 var merge = new ThreeWayMerge(table.Columns, row.Base, row.Value, row.Generated);
-                switch (merge.Into(stored?.Value ?? default, write.Wins))
+                switch (merge.MergeInto(stored?.Value ?? default, write.Wins))
                 {
                     case MergeResult.Conflict conflict:
 #if CHAOS
                         Store(context.Rows, Mutant.Is(UploadMutants.HalfWrite) ? changes : []);
 #endif
-                        return new UploadRefusal(writeIndex, at, RejectionKind.Conflict, "", conflict.Columns);
+                        return new UploadRejection(writeIndex, at, RejectionKind.Conflict, "", conflict.Columns);
                     case MergeResult.Unfit unfit:
-                        return new UploadRefusal(writeIndex, at, RejectionKind.Malformed, unfit.Detail, []);
+                        return new UploadRejection(writeIndex, at, RejectionKind.Malformed, unfit.Detail, []);
                     case MergeResult.Changed when stored is null && table.MakesKeys:
-                        return new UploadRefusal(
+                        return new UploadRejection(
                             writeIndex,
                             at,
                             RejectionKind.Malformed,
@@ -178,7 +178,7 @@ public abstract partial record Operation
                             []
                         );
                     case MergeResult.Changed { Value.Length: var length } when length > MaxRowLength:
-                        return new UploadRefusal(
+                        return new UploadRejection(
                             writeIndex,
                             at,
                             RejectionKind.TooLarge,
@@ -186,7 +186,7 @@ public abstract partial record Operation
                             []
                         );
                     case MergeResult.Changed { Value.Length: var length } when length > remainingBytes:
-                        return new UploadRefusal(
+                        return new UploadRejection(
                             writeIndex,
                             at,
                             RejectionKind.TooLarge,
@@ -247,7 +247,7 @@ public abstract partial record OperationResult
         long Number,
         Hash128 Hash,
         long FirstRevision,
-        ImmutableArray<UploadRefusal> Rejected
+        ImmutableArray<UploadRejection> Rejected
     ) : OperationResult
     {
         internal static Uploaded Read(scoped ref SpanReader reader) =>

@@ -54,17 +54,17 @@ internal static class UploadCodec
             sender = sender is null ? null : sender with { Limit = quota };
         }
 
-        var longest = (int)reader.U32("longest row");
+        var maxRowLength = (int)reader.U32("longest row");
         var tables = ReadList(ref reader, ReadTable);
         var writes = ReadList(ref reader, ReadWrite);
         reader.Require(
             writes.All(write => write.Rows.All(row => row.Table < tables.Length)),
             "a row's table is not listed"
         );
-        return new Operation.Upload(sender, longest, tables, writes, ReadRejections(ref reader));
+        return new Operation.Upload(sender, maxRowLength, tables, writes, ReadRejections(ref reader));
     }
 
-    public static void WriteRejections(ByteWriter writer, ImmutableArray<UploadRefusal> rejections) =>
+    public static void WriteRejections(ByteWriter writer, ImmutableArray<UploadRejection> rejections) =>
         WriteList(
             writer,
             rejections,
@@ -78,16 +78,16 @@ internal static class UploadCodec
             }
         );
 
-    public static ImmutableArray<UploadRefusal> ReadRejections(scoped ref SpanReader reader) =>
+    public static ImmutableArray<UploadRejection> ReadRejections(scoped ref SpanReader reader) =>
         ReadList(ref reader, ReadRejection);
 
-    private static UploadRefusal ReadRejection(scoped ref SpanReader reader)
+    private static UploadRejection ReadRejection(scoped ref SpanReader reader)
     {
         var write = reader.U16("write");
         var row = reader.U16("row");
         var kind = (RejectionKind)reader.U8("refusal");
         reader.Require(Enum.IsDefined(kind), "refusal is unknown");
-        return new UploadRefusal(write, row, kind, ReadText(ref reader), ReadList(ref reader, ReadText));
+        return new UploadRejection(write, row, kind, ReadText(ref reader), ReadList(ref reader, ReadText));
     }
 
     private static void WriteTable(ByteWriter writer, UploadTable table)

@@ -37,7 +37,7 @@ public enum RejectionKind : byte
 /// <param name="Kind">Why.</param>
 /// <param name="Detail">A message for people; empty if the kind is enough.</param>
 /// <param name="Columns">The columns that are in conflict.</param>
-public sealed record UploadRefusal(
+public sealed record UploadRejection(
     int Write,
     int Row,
     RejectionKind Kind,

@@ -49,7 +49,7 @@ internal static class ColumnConflicts
 
                     break;
                 // A map: each member is a plain value of its own. Sums and sets merge without a loss.
-                case (MergedColumn.Many { IsMap: true } mine, MergedColumn.Many theirs):
+                case (MergedColumn.Collection { IsMap: true } mine, MergedColumn.Collection theirs):
                     foreach (var (member, writes) in mine.Items)
                     {
                         if (
@@ -78,7 +78,7 @@ internal static class ColumnConflicts
             column switch
             {
                 MergedColumn.Latest latest => latest.Stamp == write,
-                MergedColumn.Many { IsMap: true } map => map.Items.Values.Any(writes => writes.ContainsKey(write)),
+                MergedColumn.Collection { IsMap: true } map => map.Items.Values.Any(writes => writes.ContainsKey(write)),
                 _ => false,
             }
         );

@@ -23,7 +23,7 @@ public sealed class ConflictCounts
     public IReadOnlyDictionary<string, long> Lost => _lost;
 
     /// <summary>How many versions came into conflict since the store was opened.</summary>
-    public long Found(ConflictRule rule) => Interlocked.Read(ref _found[(int)rule]);
+    public long FoundSinceOpen(ConflictRule rule) => Interlocked.Read(ref _found[(int)rule]);
 
     /// <summary>Counts versions that came into conflict.</summary>
     internal void Add(ConflictRule rule, int versions) => Interlocked.Add(ref _found[(int)rule], versions);
@@ -40,7 +40,7 @@ public sealed class ConflictCounts
             return;
         }
 
-        if (SharedRows.IsLost(key))
+        if (SharedRows.IsLostVersionKey(key))
         {
             var table = Encoding.UTF8.GetString(key[..key.IndexOf((byte)0)]);
             if (_lost.AddOrUpdate(table, static (_, by) => by, static (_, count, by) => count + by, change) <= 0)

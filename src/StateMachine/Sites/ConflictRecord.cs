@@ -19,16 +19,16 @@ namespace RaftCluster.StateMachine.Sites;
 public static class ConflictRecord
 {
     /// <summary>Encodes the marker of a row with concurrent versions.</summary>
-    public static byte[] Open(ReadOnlyMemory<byte> key) => Write(key, "open", lost: null, noted: 0);
+    public static byte[] Open(ReadOnlyMemory<byte> key) => Write(key, "open", lost: null, lostAt: 0);
 
     /// <summary>Encodes a version that lost.</summary>
     public static byte[] Lost(
         ReadOnlyMemory<byte> key,
         RowVersion lost,
-        long noted,
+        long lostAt,
         VersionVector? winners = null,
         ulong copiedFrom = 0
-    ) => Write(key, "lost", lost, noted, winners, copiedFrom);
+    ) => Write(key, "lost", lost, lostAt, winners, copiedFrom);
 
     /// <summary>The writes that a lost version lost to: all other writes that its record has seen.</summary>
     /// <remarks>
@@ -46,7 +46,7 @@ public static class ConflictRecord
     /// Adds further winners to those of a stored version, keeping the earliest of each origin; null if they add
     /// nothing.
     /// </summary>
-    public static VersionVector? MoreWinners(SharedRecord stored, VersionVector further)
+    public static VersionVector? AddWinners(SharedRecord stored, VersionVector further)
     {
         var known = WinnersOf(stored);
         var all = VersionVector.Of(
@@ -90,7 +90,7 @@ public static class ConflictRecord
         ReadOnlyMemory<byte> key,
         string state,
         RowVersion? lost,
-        long noted,
+        long lostAt,
         VersionVector? winners = null,
         ulong from = 0
     )
@@ -101,7 +101,7 @@ public static class ConflictRecord
         json.Member("state", state);
         if (lost is not null)
         {
-            json.Member("noted", noted);
+            json.Member("noted", lostAt);
             json.Member("time", lost.Stamp.Time);
             json.Member("site", lost.Stamp.Origin.ToString("x16", NumberFormatInfo.InvariantInfo));
             if (winners is { Origins.IsEmpty: false })

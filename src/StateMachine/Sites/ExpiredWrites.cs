@@ -24,7 +24,7 @@ internal static class ExpiredWrites
     /// The expired writes that a record lists: those that have a deadline, but are no longer in the row.
     /// </summary>
     public static IEnumerable<Stamp> Of(SharedRecord record) =>
-        CanList(record.Versions) ? record.Expiries.Timed().Where(stamp => !Has(record.Versions, stamp)) : [];
+        CanList(record.Versions) ? record.Expiries.StampsWithDeadline().Where(stamp => !IsInRow(record.Versions, stamp)) : [];
 
     /// <summary>
     /// Returns the row of <paramref name="record"/>, plus those of its expired writes for which
@@ -76,38 +76,38 @@ internal static class ExpiredWrites
             return expiries;
         }
 
-        var expired = Ended(one)
-            .Union(Ended(other))
-            .Where(stamp => !Has(merged, stamp) && !HasRemoved(one, stamp) && !HasRemoved(other, stamp));
-        return List(expiries, expired, one.Expiries.With(other.Expiries));
+        var expired = ExpiredWithTombstone(one)
+            .Union(ExpiredWithTombstone(other))
+            .Where(stamp => !IsInRow(merged, stamp) && !IsRemovedForGood(one, stamp) && !IsRemovedForGood(other, stamp));
+        return AddToList(expiries, expired, one.Expiries.With(other.Expiries));
     }
 
     /// <summary>Carries the listed writes over a local write. A delete or a new row has none.</summary>
     public static Expiries AfterWrite(Expiries expiries, RowVersions written, SharedRecord before) =>
         written.Newest is { IsDelete: false } && before.Versions.Newest is { IsDelete: false }
-            ? List(expiries, Of(before), before.Expiries)
+            ? AddToList(expiries, Of(before), before.Expiries)
             : expiries;
 
     /// <summary>Lists the writes of a row that have just expired.</summary>
-    public static Expiries AfterEnd(Expiries expiries, SharedRecord before) =>
-        CanList(before.Versions) ? List(expiries, before.Expiries.Timed(), before.Expiries) : expiries;
+    public static Expiries AfterExpiry(Expiries expiries, SharedRecord before) =>
+        CanList(before.Versions) ? AddToList(expiries, before.Expiries.StampsWithDeadline(), before.Expiries) : expiries;
 
     // A merged row in the older form, without branches, can't restore a single write.
     private static bool CanList(RowVersions row) => row.Merged is null or { IsBranched: true };
 
-    private static bool Has(RowVersions row, Stamp write) =>
+    private static bool IsInRow(RowVersions row, Stamp write) =>
         row.Merged?.Writes.Contains(write) ?? row.Versions.Any(version => version.Stamp == write);
 
     /// <summary>The listed writes, plus an expired version that remains as the row's tombstone.</summary>
-    private static IEnumerable<Stamp> Ended(SharedRecord record) =>
+    private static IEnumerable<Stamp> ExpiredWithTombstone(SharedRecord record) =>
         record.Versions is { Merged: null, Versions: [{ IsDelete: true } last] }
         && record.Expiries.Of(last.Stamp).IsTimed
             ? Of(record).Append(last.Stamp)
             : Of(record);
 
-    private static bool HasRemoved(SharedRecord record, Stamp write) =>
+    private static bool IsRemovedForGood(SharedRecord record, Stamp write) =>
         record.Versions.Seen.Has(write) && record.Expiries.Of(write).IsNever;
 
-    private static Expiries List(Expiries expiries, IEnumerable<Stamp> writes, Expiries deadlines) =>
+    private static Expiries AddToList(Expiries expiries, IEnumerable<Stamp> writes, Expiries deadlines) =>
         writes.Order().TakeLast(MaximumListed).Aggregate(expiries, (all, one) => all.With(one, deadlines.Of(one)));
 }

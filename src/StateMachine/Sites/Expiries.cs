@@ -54,17 +54,17 @@ public sealed class Expiries
     }
 
     /// <summary>Whether a version is the tombstone of an expiry, rather than a client's delete.</summary>
-    public bool HasEnded(RowVersion version) => version.IsDelete && !Of(version.Stamp).IsNever;
+    public bool IsExpiredVersion(RowVersion version) => version.IsDelete && !Of(version.Stamp).IsNever;
 
     /// <summary>
     /// Returns the newest live version, if all versions are on one lease, and its deadline is later than those of the
     /// expired versions: a keep-alive has outlived their expiry. Otherwise null.
     /// </summary>
-    public RowVersion? KeptAlive(RowVersions row)
+    public RowVersion? FindKeptAlive(RowVersions row)
     {
         var live = row.Versions.FirstOrDefault(static version => !version.IsDelete);
-        var kept = live is null ? default : Of(live.Stamp);
-        if (kept.IsNever)
+        var liveExpiry = live is null ? default : Of(live.Stamp);
+        if (liveExpiry.IsNever)
         {
             return null;
         }
@@ -72,7 +72,7 @@ public sealed class Expiries
         var isKeptAlive = row.Versions.All(version =>
         {
             var other = Of(version.Stamp);
-            return other.SharedId == kept.SharedId && (!version.IsDelete || other.Deadline < kept.Deadline);
+            return other.SharedId == liveExpiry.SharedId && (!version.IsDelete || other.Deadline < liveExpiry.Deadline);
         });
         return isKeptAlive ? live : null;
     }
@@ -129,7 +129,7 @@ public sealed class Expiries
     /// A live version gets the latest deadline of its lease: a patch stays on the lease of the version that it
     /// replaces, so a concurrent keep-alive of that version counts.
     /// </remarks>
-    public Expiries For(RowVersions row)
+    public Expiries RetainOnly(RowVersions row)
     {
         if (IsEmpty)
         {
@@ -154,7 +154,7 @@ public sealed class Expiries
     public bool IsSame(Expiries other) => ReferenceEquals(this, other) || _all.SequenceEqual(other._all);
 
     /// <summary>The versions that have a deadline, the earliest stamp first.</summary>
-    internal IEnumerable<Stamp> Timed() => _all.Where(static one => one.Value.IsTimed).Select(static one => one.Key);
+    internal IEnumerable<Stamp> StampsWithDeadline() => _all.Where(static one => one.Value.IsTimed).Select(static one => one.Key);
 
     internal static Expiries Read(scoped ref SpanReader reader)
     {

@@ -38,7 +38,7 @@ public readonly record struct Expiry(long Deadline, long TtlMs, long SharedId)
     public ulong LeaseSite => (ulong)(Deadline - FirstClientLeaseDeadline);
 
     /// <summary>When the lease was last renewed.</summary>
-    internal long Renewed => Deadline - (1000 * TtlMs);
+    internal long RenewedAt => Deadline - (1000 * TtlMs);
 
     /// <summary>The expiry of the versions on a lease that a client of a site has created.</summary>
     internal static Expiry OfClientLease(string site, long ttlMs, long sharedId) =>

@@ -125,7 +125,7 @@ public static class ExpiryLeases
     /// The leases in a view whose deadlines are replicated with shared rows. Their keep-alives are in the log, so a new
     /// leader knows when they end.
     /// </summary>
-    public static IEnumerable<(long Id, long Created, long Deadline)> Replicated(IRowReader view)
+    public static IEnumerable<(long Id, long Created, long Deadline)> WithReplicatedDeadline(IRowReader view)
     {
         if (!SharedRows.UsesRulesV2(view))
         {
@@ -141,7 +141,7 @@ public static class ExpiryLeases
         foreach (var (id, created, lease) in shared.Any ? LeaseRecord.All(view) : [])
         {
             var expiry = ExpiryOf(id, lease);
-            if (expiry.IsTimed && view.RowsOfLease(id).Any(row => Carries(view, shared, row, expiry.Deadline)))
+            if (expiry.IsTimed && view.RowsOfLease(id).Any(row => HasDeadlineInRecord(view, shared, row, expiry.Deadline)))
             {
                 yield return (id, created, expiry.Deadline);
             }
@@ -166,10 +166,10 @@ public static class ExpiryLeases
         }
 
         // Derive a local id from the shared one, and probe upward past the ids of other leases and of full ones.
-        var first = expiry.IsOnClientLease
+        var firstCandidate = expiry.IsOnClientLease
             ? FirstProxyId + (expiry.SharedId % (FirstId / 4))
             : FirstId + (expiry.SharedId % (FirstId / 2));
-        for (var id = first; ; id++)
+        for (var id = firstCandidate; ; id++)
         {
             if (!rows.GetMetadata(SystemTables.Leases, LeaseRecord.KeyOf(id)).Exists)
             {
@@ -188,19 +188,19 @@ public static class ExpiryLeases
     /// <returns>False if the expiry belongs to another lease.</returns>
     internal static bool TryRenew(Overlay rows, long id, Expiry expiry)
     {
-        var known = Find(rows, id) is { } lease ? ExpiryOf(id, lease) : default;
-        if (known.SharedId != expiry.SharedId)
+        var current = Find(rows, id) is { } lease ? ExpiryOf(id, lease) : default;
+        if (current.SharedId != expiry.SharedId)
         {
             return false;
         }
 
-        if (known.Deadline != expiry.Deadline)
+        if (current.Deadline != expiry.Deadline)
         {
             // At the end of the transaction, the records of this lease's rows get its deadline.
             (rows.RenewedLeases ??= []).Add(id);
         }
 
-        if (known.Deadline < expiry.Deadline)
+        if (current.Deadline < expiry.Deadline)
         {
             // The lease's row is recreated, so that an expiry which the leader has proposed for the old deadline misses
             // it.
@@ -230,7 +230,7 @@ public static class ExpiryLeases
         LeaseRules.Create(
             rows,
             id,
-            new LeaseRecord(expiry.TtlMs, Implicit: true, expiry.Renewed) { SharedId = expiry.SharedId }
+            new LeaseRecord(expiry.TtlMs, Implicit: true, expiry.RenewedAt) { SharedId = expiry.SharedId }
         );
 
     /// <summary>
@@ -255,7 +255,7 @@ public static class ExpiryLeases
     /// Whether a row's record has this deadline. A row from before the sharing may have been kept alive outside the
     /// log.
     /// </summary>
-    private static bool Carries(IRowReader view, SharedTables shared, RowName row, long deadline)
+    private static bool HasDeadlineInRecord(IRowReader view, SharedTables shared, RowName row, long deadline)
     {
         if (shared.Find(row.Table) is null)
         {

@@ -11,7 +11,7 @@ namespace RaftCluster.StateMachine.Sites;
 /// </summary>
 internal static class LocalWrites
 {
-    private const int MaxCached = 8;
+    private const int MaxCachedRows = 8;
 
     /// <summary>
     /// Why a transaction must fail: a row's home is another site, or a row has a conflict that the writer must resolve.
@@ -104,7 +104,7 @@ internal static class LocalWrites
             // Versions may contain complete rows, so only a few are cached, and the rest are read again.
             var before = VersionsBefore(rows, table, row, record);
             written ??= [];
-            written.Add((table, row, recordKey, written.Count < MaxCached ? before : null));
+            written.Add((table, row, recordKey, written.Count < MaxCachedRows ? before : null));
             time = Math.Max(time, SharedRows.LatestIn(before.Seen) + 1);
         }
 
@@ -122,7 +122,7 @@ internal static class LocalWrites
 #if CHAOS
             stamp = Mutant.Is(SiteMutants.TimeWithoutStep) ? Stamp.At(rows.Time, stamp.Origin) : stamp;
 #endif
-            var versions = Write(rows, shared, table, row, before, stamp);
+            var versions = NewVersions(rows, shared, table, row, before, stamp);
             var expiry = shared.UsesRulesV2
                 ? ExpiryLeases.ExpiryOfWrite(rows, shared, row.Metadata.Lease, recordKey)
                 : default;
@@ -161,7 +161,7 @@ internal static class LocalWrites
             : RowVersions.Of(table.Forgotten(rows), []);
     }
 
-    private static RowVersions Write(
+    private static RowVersions NewVersions(
         Overlay rows,
         SharedTables shared,
         SharedTable table,

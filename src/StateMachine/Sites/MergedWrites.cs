@@ -31,7 +31,7 @@ internal static class MergedWrites
         ReadOnlyMemory<byte>? value
     )
     {
-        var row = SharedRows.InColumns(before, table.Columns!);
+        var row = SharedRows.ToMergedRow(before, table.Columns!);
         // Under the first version of the merge rules, a write must produce the same bytes as it always has.
         if (!shared.UsesRulesV2 && !row.IsBranched)
         {

@@ -13,20 +13,20 @@ namespace RaftCluster.StateMachine.Sites;
 internal static class RowExpiry
 {
     /// <summary>Expires the versions whose leases ended in this transaction. All other versions stay.</summary>
-    public static void EndAll(Overlay rows, SharedTables shared)
+    public static void ExpireAll(Overlay rows, SharedTables shared)
     {
         var removed = rows.Changes.Where(row => ExpiryLeases.WasRemovedByLease(rows, row)).ToList();
         // Older concurrent versions go first, or they would briefly become the row.
         foreach (var row in removed.Where(static row => row.Id.Table.AsSpan().SequenceEqual("$conflicts"u8)))
         {
-            EndOlderVersion(rows, shared, row.Id.Key);
+            ExpireOlderVersion(rows, shared, row.Id.Key);
         }
 
         foreach (var row in removed)
         {
             if (shared.Find(row.Id.Table) is { } table)
             {
-                EndNewest(rows, shared, table, row);
+                ExpireNewest(rows, shared, table, row);
             }
         }
     }
@@ -96,12 +96,12 @@ internal static class RowExpiry
             {
                 if (name == SystemTables.Conflicts)
                 {
-                    RenewRecord(rows, shared, key.ToArray(), expiry);
+                    TryRenewRecord(rows, shared, key.ToArray(), expiry);
                 }
                 else if (
                     shared.Find(name) is { } table
                     && SharedRows.KeyOf(name, key.Span) is var recordKey
-                    && !RenewRecord(rows, shared, recordKey, expiry)
+                    && !TryRenewRecord(rows, shared, recordKey, expiry)
                 )
                 {
                     // The record has no expiry yet: the row is older than the sharing, or its lease was kept alive
@@ -120,7 +120,7 @@ internal static class RowExpiry
     }
 
     /// <returns>False when there is no record that has expiries.</returns>
-    private static bool RenewRecord(Overlay rows, SharedTables shared, byte[] recordKey, Expiry expiry)
+    private static bool TryRenewRecord(Overlay rows, SharedTables shared, byte[] recordKey, Expiry expiry)
     {
         if (
             rows.Find(SystemTables.Versions, recordKey) is not { } stored
@@ -156,7 +156,7 @@ internal static class RowExpiry
     }
 
     // Expires the version that readers saw. If an older concurrent version is left, it becomes the row.
-    private static void EndNewest(Overlay rows, SharedTables shared, SharedTable table, OverlayRow row)
+    private static void ExpireNewest(Overlay rows, SharedTables shared, SharedTable table, OverlayRow row)
     {
         var key = row.Id.Key;
         var recordKey = SharedRows.KeyOf(table.Name, row.Id.Key);
@@ -191,8 +191,8 @@ internal static class RowExpiry
             expiries = expiries.With(versions.Newest.Stamp, Expiry.Final);
         }
 
-        var remaining = expiries.For(versions);
-        remaining = shared.UsesRulesV3 ? ExpiredWrites.AfterEnd(remaining, before) : remaining;
+        var remaining = expiries.RetainOnly(versions);
+        remaining = shared.UsesRulesV3 ? ExpiredWrites.AfterExpiry(remaining, before) : remaining;
         SharedRows.Store(rows, recordKey, new SharedRecord(key, versions) { Expiries = remaining }, before.Versions);
         if (versions.Newest is { IsDelete: false } next)
         {
@@ -210,7 +210,7 @@ internal static class RowExpiry
     /// Expires an older concurrent version. The record of an open conflict is on the lease of the first of them to
     /// expire.
     /// </summary>
-    private static void EndOlderVersion(Overlay rows, SharedTables shared, byte[] recordKey)
+    private static void ExpireOlderVersion(Overlay rows, SharedTables shared, byte[] recordKey)
     {
         if (
             shared.Find(Encoding.UTF8.GetString(recordKey, 0, Array.IndexOf(recordKey, (byte)0))) is not { } table
@@ -226,8 +226,8 @@ internal static class RowExpiry
             before.Versions.Seen,
             before.Versions.Versions.Where((one, at) => at == 0 || before.Expiries.Of(one.Stamp) != due)
         );
-        var expiries = before.Expiries.For(remaining);
-        expiries = shared.UsesRulesV3 ? ExpiredWrites.AfterEnd(expiries, before) : expiries;
+        var expiries = before.Expiries.RetainOnly(remaining);
+        expiries = shared.UsesRulesV3 ? ExpiredWrites.AfterExpiry(expiries, before) : expiries;
         SharedRows.Store(rows, recordKey, before with { Versions = remaining, Expiries = expiries }, before.Versions);
         if (rows.Find(table.Name, before.Key.Span) is { } row)
         {

@@ -16,7 +16,7 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
     /// <param name="lost">The version.</param>
     /// <param name="winners">The writes that it lost to; null when they are unknown.</param>
     /// <param name="copiedFrom">The id of the site from whose table copy it comes; 0 for none.</param>
-    public void Keep(RowVersion lost, VersionVector? winners = null, ulong copiedFrom = 0)
+    public void Store(RowVersion lost, VersionVector? winners = null, ulong copiedFrom = 0)
     {
         if (!shared.UsesRulesV2)
         {
@@ -24,7 +24,7 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
             copiedFrom = 0;
         }
 
-        if (SharedRows.KeepLost(rows, table.Name, key, lost, winners, copiedFrom))
+        if (SharedRows.TryStoreLost(rows, table.Name, key, lost, winners, copiedFrom))
         {
             shared.Conflicts.Add(table.Rule, 1);
             return;
@@ -37,9 +37,9 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
         }
 
         var stored = ConflictRecord.Read(row.Value);
-        if (ConflictRecord.MoreWinners(stored, winners) is { } more)
+        if (ConflictRecord.AddWinners(stored, winners) is { } allWinners)
         {
-            var record = ConflictRecord.Lost(key, stored.Versions.Newest!, rows.Time, more);
+            var record = ConflictRecord.Lost(key, stored.Versions.Newest!, rows.Time, allWinners);
             rows.Put(SystemTables.Conflicts, KeyOf(lost.Stamp), SystemTables.ContentType, record);
         }
     }
@@ -52,7 +52,7 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
     /// </summary>
     /// <param name="received">The version.</param>
     /// <param name="sender">The id of the site that sent it.</param>
-    public void KeepFromRemote(SharedRecord received, ulong sender)
+    public void StoreFromRemote(SharedRecord received, ulong sender)
     {
         var lost = received.Versions.Newest!;
         var stored = rows.Find(SystemTables.Versions, SharedRows.KeyOf(table.Name, key.Span));
@@ -62,7 +62,7 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
         var forgotten = table.Forgotten(rows);
         var isSuperseded = mine.Versions.Newest is null
             ? forgotten.Has(lost.Stamp) && forgotten.Covers(winners)
-            : IsPast(mine, lost.Stamp);
+            : HasMovedPast(mine, lost.Stamp);
         // A version that is stored already passes too, so that its winners are updated.
         if (
             (IsWrittenBy(lost, sender) && table.Columns is not null)
@@ -70,7 +70,7 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
             || !isSuperseded
         )
         {
-            Keep(lost, winners);
+            Store(lost, winners);
         }
     }
 
@@ -89,12 +89,12 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
     public void DropReplaced(RowVersions mine, SharedRecord theirs, Func<Stamp, bool>? losesAgain = null)
     {
         var seen = theirs.Versions.Seen;
-        foreach (var lost in Recent(mine, theirs.Versions))
+        foreach (var lost in FindReplaceable(mine, theirs.Versions))
         {
             var stamp = lost.Versions.Newest!.Stamp;
             var winners = ConflictRecord.WinnersOf(lost).Origins;
-            var wasUnaware = !winners.IsEmpty && !winners.Any(one => seen.Has(Stamp.At(one.Number, one.Origin)));
-            if (wasUnaware && (IsPast(theirs, stamp) || losesAgain?.Invoke(stamp) == true))
+            var writerWasUnaware = !winners.IsEmpty && !winners.Any(one => seen.Has(Stamp.At(one.Number, one.Origin)));
+            if (writerWasUnaware && (HasMovedPast(theirs, stamp) || losesAgain?.Invoke(stamp) == true))
             {
                 Drop(stamp);
             }
@@ -106,7 +106,7 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
 
     /// <summary>Whether a row has seen a write, and no longer has anything of it.</summary>
     /// <remarks>An expired version yields without being stored as lost, so its site has not moved past it.</remarks>
-    private bool IsPast(SharedRecord row, Stamp write) =>
+    private bool HasMovedPast(SharedRecord row, Stamp write) =>
         row.Versions.Seen.Has(write)
         && (
             row.Versions.Merged is { } merged
@@ -121,13 +121,13 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
     /// The stored lost versions that an incoming write may have replaced: the last write of each origin, as known here
     /// or to its writer.
     /// </summary>
-    private List<SharedRecord> Recent(RowVersions mine, RowVersions theirs)
+    private List<SharedRecord> FindReplaceable(RowVersions mine, RowVersions theirs)
     {
-        var kept = new List<Row?>();
+        var candidates = new List<Row?>();
         var earlier = theirs.Seen.Origins.Where(one => mine.Seen.Has(Stamp.At(one.Number + 1, one.Origin)));
         foreach (var (origin, time) in mine.Seen.Origins.Concat(earlier))
         {
-            kept.Add(rows.Find(SystemTables.Conflicts, KeyOf(Stamp.At(time, origin))));
+            candidates.Add(rows.Find(SystemTables.Conflicts, KeyOf(Stamp.At(time, origin))));
         }
 
         var rowKey = key;
@@ -136,12 +136,12 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
             // With merged columns, later writes of other columns may hide it in the vectors, so add the row's latest
             // lost version.
             var losses = KeyRange.Prefix((byte[])[.. SharedRows.KeyOf(table.Name, key.Span), 0]);
-            kept.Add(rows.Scan(SystemTables.Conflicts, losses, descending: true).FirstOrDefault());
+            candidates.Add(rows.Scan(SystemTables.Conflicts, losses, descending: true).FirstOrDefault());
         }
 
         return
         [
-            .. kept.OfType<Row>()
+            .. candidates.OfType<Row>()
                 .Select(static row => ConflictRecord.Read(row.Value))
                 .Where(record => record.Versions.Newest is not null && record.Key.Span.SequenceEqual(rowKey.Span)),
         ];

@@ -33,9 +33,9 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
             return false;
         }
 
-        if (theirs.IsResolution && shared.RejectUnlessHome(found, theirs.Key.Span) is { } elsewhere)
+        if (theirs.IsResolution && shared.RejectUnlessHome(found, theirs.Key.Span) is { } rejection)
         {
-            rows.Fail(FailureKind.NotHome, elsewhere);
+            rows.Fail(FailureKind.NotHome, rejection);
             return false;
         }
 
@@ -59,9 +59,9 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
             return false;
         }
 
-        var known = ExpiriesOf(stored, row?.Lease ?? 0);
+        var localExpiries = ExpiriesOf(stored, row?.Lease ?? 0);
         var mine = stored.Versions;
-        var expiries = known.With(theirs.Expiries);
+        var expiries = localExpiries.With(theirs.Expiries);
         // 1. The sender wrote concurrently, and may have replaced versions that are stored here as lost.
         var tracksWinners = shared.UsesRulesV2 && table.Rule == ConflictRule.Newest;
         if (tracksWinners && !theirs.IsResolution && !theirs.Versions.Seen.Covers(mine.Seen))
@@ -91,7 +91,7 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
         // A resolution has no TTL of its own, and inherits one from the versions that it replaces.
         if (shared.UsesRulesV2 && theirs.IsResolution && theirs.Versions.Newest is { IsDelete: false } written)
         {
-            expiries = expiries.With(MergedWrites.StampOf(result), known.OfResolution(mine, written.Content));
+            expiries = expiries.With(MergedWrites.StampOf(result), localExpiries.OfResolution(mine, written.Content));
         }
 
 #if CHAOS
@@ -102,7 +102,7 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
             && one.Stamp.Time == other.Stamp.Time
         )
         {
-            Losses.Keep(theirs.Versions.Newest!);
+            Losses.Store(theirs.Versions.Newest!);
             result = RowVersions.Of(result.Seen, mine.Versions);
         }
 
@@ -127,13 +127,13 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
         }
 
         // 4. Compute the expiries of the remaining versions, and whether the row keeps its lease.
-        expiries = expiries.For(result);
+        expiries = expiries.RetainOnly(result);
         var currentLease = row?.Lease ?? 0;
         var clientLease = ExpiryLeases.OfLocalClientLease(rows, shared, currentLease);
         var keepsLease =
             currentLease != 0
             && result.Newest is { IsDelete: false }
-            && StaysOnLease(mine, result, known.OfRow(mine), expiries.OfRow(result), clientLease);
+            && StaysOnLease(mine, result, localExpiries.OfRow(mine), expiries.OfRow(result), clientLease);
         if (keepsLease)
         {
             expiries = expiries.WithRow(result, clientLease);
@@ -157,10 +157,10 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
         }
 
         // A record that is exactly what the sender has need not be sent back to it.
-        var isTheirs = result.IsSame(theirs.Versions) && expiries.IsSame(theirs.Expiries);
+        var equalsReceived = result.IsSame(theirs.Versions) && expiries.IsSame(theirs.Expiries);
         var record = new SharedRecord(key, result)
         {
-            Sender = isTheirs ? sender : 0,
+            Sender = equalsReceived ? sender : 0,
             Expiries = expiries,
             Agreed = agreed,
         };
@@ -194,14 +194,14 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
         {
             // The lease is not replicated. The row keeps it only if no deadline applies, and nothing from another site
             // would end with it.
-            return before.IsNever && after.IsNever && IsStillTheRow(mine, result);
+            return before.IsNever && after.IsNever && HasNothingFromOtherSites(mine, result);
         }
 
-        return after == clientLease || (!after.IsTimed && IsStillTheRow(mine, result));
+        return after == clientLease || (!after.IsTimed && HasNothingFromOtherSites(mine, result));
     }
 
     /// <summary>Whether the end of the row's lease would remove nothing that another site has merged in.</summary>
-    private bool IsStillTheRow(RowVersions mine, RowVersions result)
+    private bool HasNothingFromOtherSites(RowVersions mine, RowVersions result)
     {
         var isSameWrite = result.Newest!.Stamp == mine.Newest?.Stamp;
         if (!shared.UsesRulesV2 || mine.Newest is null)
@@ -212,19 +212,19 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
         // After an earlier sharing ended, the other sites kept copies of the rows, without the lease. Such a copy comes
         // back with a stamp from before the sharing, or, if they continued to share among themselves, with this site's
         // stamp. It is no new content.
-        var isOld = SharedRows.IsBeforeSharing(mine.Newest.Stamp);
+        var isFromBeforeSharing = SharedRows.IsBeforeSharing(mine.Newest.Stamp);
         var localOrigin = shared.Origin;
-        bool IsCopy(Stamp write) =>
-            SharedRows.IsBeforeSharing(write) || (isOld && SiteNames.AreOfOneSite(write.Origin, localOrigin));
+        bool MayBeCopyOfLocalRow(Stamp write) =>
+            SharedRows.IsBeforeSharing(write) || (isFromBeforeSharing && SiteNames.AreOfOneSite(write.Origin, localOrigin));
         if (result.Merged is not { } merged)
         {
             return isSameWrite
-                || (IsCopy(result.Newest.Stamp) && result.Newest.Content.Span.SequenceEqual(mine.Newest.Content.Span));
+                || (MayBeCopyOfLocalRow(result.Newest.Stamp) && result.Newest.Content.Span.SequenceEqual(mine.Newest.Content.Span));
         }
 
-        var before = SharedRows.InColumns(mine, table.Columns!);
+        var before = SharedRows.ToMergedRow(mine, table.Columns!);
         return (isSameWrite && merged.Writes.Length == 1)
-            || (merged.Writes.Except(before.Writes).All(IsCopy) && merged.IsSameExceptSums(before));
+            || (merged.Writes.Except(before.Writes).All(MayBeCopyOfLocalRow) && merged.IsSameExceptSums(before));
     }
 
     /// <summary>
@@ -248,7 +248,7 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
             return all;
         }
 
-        if (expiries.KeptAlive(all) is { } kept)
+        if (expiries.FindKeptAlive(all) is { } kept)
         {
             return RowVersions.Of(result.Seen, [kept]);
         }
@@ -318,7 +318,7 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
         var removed = theirs.Versions.Where(version => forgotten.Has(version.Stamp) && !version.IsDelete).ToList();
         foreach (var version in removed)
         {
-            Losses.Keep(version);
+            Losses.Store(version);
         }
 
         // The new record represents the forgotten one. With a smaller version vector, later versions of the row would
@@ -342,8 +342,8 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
     {
         var mine = shared.UsesRulesV3 ? ExpiredWrites.Revive(stored, received) : stored.Versions;
         var theirs = shared.UsesRulesV3 ? ExpiredWrites.Revive(received, stored) : received.Versions;
-        var here = SharedRows.InColumns(mine, columns);
-        var there = SharedRows.InColumns(theirs, columns);
+        var here = SharedRows.ToMergedRow(mine, columns);
+        var there = SharedRows.ToMergedRow(theirs, columns);
         if (!here.Seen.Covers(there.Seen) && !there.Seen.Covers(here.Seen))
         {
             var lostHere = LostBy(here, there, expiries);
@@ -365,7 +365,7 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
             {
                 foreach (var (stamp, winner) in losses)
                 {
-                    Losses.Keep(
+                    Losses.Store(
                         row.Version with
                         {
                             Stamp = stamp,
@@ -408,7 +408,7 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
     )
     {
         // Drop each version for which a newer one has the same value, and lasts at least as long.
-        var different = result
+        var distinctVersions = result
             .Versions.Where(
                 (version, at) =>
                     !result
@@ -423,27 +423,27 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
         if (table.Rule.KeepsConcurrentVersions())
         {
             // All versions stay, except for the expired ones. If all have expired, the newest is the tombstone.
-            var live = different.FindAll(version => !expiries.HasEnded(version));
+            var live = distinctVersions.FindAll(version => !expiries.IsExpiredVersion(version));
             shared.Conflicts.Add(table.Rule, Math.Max(0, live.Count - Math.Max(1, before.Versions.Length)));
-            return (RowVersions.Of(result.Seen, live.Count > 0 ? live : [different[0]]), []);
+            return (RowVersions.Of(result.Seen, live.Count > 0 ? live : [distinctVersions[0]]), []);
         }
 
         // The newest version wins, even if it has expired, so that the result does not depend on when the sites
         // connect.
-        foreach (var lost in different.Skip(1).Where(version => !expiries.HasEnded(version)))
+        foreach (var lost in distinctVersions.Skip(1).Where(version => !expiries.IsExpiredVersion(version)))
         {
-            Losses.Keep(lost, VersionVector.Empty.With(different[0].Stamp));
+            Losses.Store(lost, VersionVector.Empty.With(distinctVersions[0].Stamp));
         }
 
-        var agreed = result.Versions.Select(static one => one.Stamp).Except(different.Select(static one => one.Stamp));
-        return (RowVersions.Of(result.Seen, [different[0]]), shared.UsesRulesV2 ? [.. agreed] : []);
+        var agreed = result.Versions.Select(static one => one.Stamp).Except(distinctVersions.Select(static one => one.Stamp));
+        return (RowVersions.Of(result.Seen, [distinctVersions[0]]), shared.UsesRulesV2 ? [.. agreed] : []);
     }
 
     /// <summary>
     /// Removes a tombstone that all sites have, unless the row was written since. Its version vector is added to the
     /// table's vector of forgotten tombstones.
     /// </summary>
-    public void Forget(RowVersions tombstone)
+    public void ForgetTombstone(RowVersions tombstone)
     {
         var recordKey = SharedRows.KeyOf(table.Name, key.Span);
         if (

@@ -147,7 +147,7 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
     /// <param name="other">The other record.</param>
     /// <param name="revives">Whether <see cref="ExpiredWrites"/> return.</param>
     public RowVersions MergeVersions(SharedRecord other, bool revives) =>
-        RenewedBy(other, revives).Merge(other.RenewedBy(this, revives));
+        RevivedBy(other, revives).Merge(other.RevivedBy(this, revives));
 
     /// <summary>
     /// Whether a merge with <paramref name="other"/> must wait. That is so if the row has expired here, including
@@ -163,8 +163,8 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
         }
 
         // In a row that is merged by columns, the expiry is a delete with a stamp of its own, which does not count.
-        var end = Versions.Merged?.Last;
-        return Expiries.Timed().Any(write => write != end && !other.Versions.Seen.Has(write));
+        var expiryStamp = Versions.Merged?.Last;
+        return Expiries.StampsWithDeadline().Any(write => write != expiryStamp && !other.Versions.Seen.Has(write));
     }
 
     /// <summary>
@@ -174,12 +174,12 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
         !Versions.Seen.Covers(other.Versions.Seen)
         || !MergeVersions(other, revives: true).IsSame(Versions)
         || !ExpiredWrites
-            .AfterMerge(Expiries.With(other.Expiries).For(Versions), Versions, this, other)
+            .AfterMerge(Expiries.With(other.Expiries).RetainOnly(Versions), Versions, this, other)
             .IsSame(Expiries);
 
     /// <summary>Fills the newest version with the row's value.</summary>
     /// <param name="value">The row's value; null when there is none.</param>
-    public SharedRecord With(ReadOnlyMemory<byte>? value) =>
+    public SharedRecord WithValue(ReadOnlyMemory<byte>? value) =>
         Versions.Merged is null && Versions.Newest is { IsDelete: false } && value is { } content
             ? this with
             {
@@ -199,10 +199,10 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
                 .MinBy(static one => one.Deadline);
 
     /// <summary>The versions, with one that expired here revived if another site has kept it alive meanwhile.</summary>
-    private RowVersions RenewedBy(SharedRecord other, bool revives)
+    private RowVersions RevivedBy(SharedRecord other, bool revives)
     {
         var row = revives ? ExpiredWrites.Revive(this, other) : Versions;
-        if (Versions is not { Merged: null, Versions: [var ended] } || !Expiries.HasEnded(ended))
+        if (Versions is not { Merged: null, Versions: [var ended] } || !Expiries.IsExpiredVersion(ended))
         {
             return row;
         }

@@ -88,7 +88,7 @@ public static class SharedRows
     {
         if (record is { } stored)
         {
-            return SharedRecord.Read(stored).With(value);
+            return SharedRecord.Read(stored).WithValue(value);
         }
 
         if (value is { } old)
@@ -109,7 +109,7 @@ public static class SharedRows
     /// Whether a key of <see cref="SystemTables.Conflicts"/> is that of a lost version, rather than of an open
     /// conflict.
     /// </summary>
-    public static bool IsLost(ReadOnlySpan<byte> key) =>
+    public static bool IsLostVersionKey(ReadOnlySpan<byte> key) =>
         key.Length > StampLength && key[^StampLength] == 0 && key.IndexOf((byte)0) < key.Length - StampLength;
 
     /// <summary>
@@ -143,7 +143,7 @@ public static class SharedRows
     /// Converts a row to the form that is merged by columns. A row from before the sharing counts as a single write of
     /// all its columns.
     /// </summary>
-    internal static MergedRow InColumns(RowVersions row, IReadOnlyDictionary<string, ColumnRule> columns) =>
+    internal static MergedRow ToMergedRow(RowVersions row, IReadOnlyDictionary<string, ColumnRule> columns) =>
         row.Merged
         ?? (
             row.Newest is { } only ? MergedRow.None.Write(only.Stamp, ValueOf(only), default, columns) : MergedRow.None
@@ -183,7 +183,7 @@ public static class SharedRows
 
     /// <summary>Stores a version that lost.</summary>
     /// <returns>False if it was stored already.</returns>
-    internal static bool KeepLost(
+    internal static bool TryStoreLost(
         Overlay rows,
         string table,
         ReadOnlyMemory<byte> key,

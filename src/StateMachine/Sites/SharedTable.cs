@@ -63,7 +63,7 @@ internal sealed class SharedTable(string name)
             root.TryGetProperty("conflicts", out var specified) ? specified.GetString() : null,
             out var rule
         );
-        var columns = rule == ConflictRule.Merge ? ColumnsIn(root) : null;
+        var columns = rule == ConflictRule.Merge ? ColumnRulesIn(root) : null;
         return new SharedTable(name)
         {
             Rule = rule,
@@ -71,7 +71,7 @@ internal sealed class SharedTable(string name)
             Forms = columns is null ? ImmutableDictionary<string, ColumnForm>.Empty : FormsIn(root, columns),
             Sites = [.. root.GetProperty("sites").EnumerateArray().Select(static site => site.GetString()!)],
             Homes = RowHomes.Read(root),
-            IsCatchingUp = root.TryGetProperty("sharing", out var notes) && notes.TryGetProperty("held", out _),
+            IsCatchingUp = root.TryGetProperty("sharing", out var sharingState) && sharingState.TryGetProperty("held", out _),
             BaseOrigin = root.TryGetProperty("sharing", out var sharing)
                 ? ulong.Parse(
                     sharing.GetProperty("base").GetString()!,
@@ -111,8 +111,8 @@ internal sealed class SharedTable(string name)
         )
         {
             var name = column.GetProperty("name").GetString()!;
-            var earlier = column.TryGetProperty("earlier", out var shown)
-                ? Encoding.UTF8.GetBytes(shown.GetRawText())
+            var earlier = column.TryGetProperty("earlier", out var earlierValue)
+                ? Encoding.UTF8.GetBytes(earlierValue.GetRawText())
                 : [];
             forms[name] = new ColumnForm(rules.GetValueOrDefault(name), earlier);
         }
@@ -120,7 +120,7 @@ internal sealed class SharedTable(string name)
         return forms;
     }
 
-    private static Dictionary<string, ColumnRule> ColumnsIn(JsonElement definition)
+    private static Dictionary<string, ColumnRule> ColumnRulesIn(JsonElement definition)
     {
         var rules = new Dictionary<string, ColumnRule>(StringComparer.Ordinal);
         foreach (

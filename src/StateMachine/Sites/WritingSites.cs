@@ -67,7 +67,7 @@ internal sealed class WritingSites(IRowReader rows)
                 return expired.Stamp.Origin;
             }
         }
-        else if (record.Expiries.HasEnded(after.Newest!))
+        else if (record.Expiries.IsExpiredVersion(after.Newest!))
         {
             // Each site expires a merged row with its own delete, and all must report the same site.
             return before.Newest!.Stamp.Origin;
@@ -82,7 +82,7 @@ internal sealed class WritingSites(IRowReader rows)
     private static ulong OriginOfFirstRecord(SharedRecord record, SiteNames names)
     {
         var after = record.Versions;
-        if (after.Merged is not null && record.Expiries.HasEnded(after.Newest!))
+        if (after.Merged is not null && record.Expiries.IsExpiredVersion(after.Newest!))
         {
             // A row from before the sharing has expired: report the site that had it, not the one that wrote the
             // delete.

@@ -18,7 +18,7 @@ internal sealed class ChangeIterator : IChangeIterator
     private int _tableLength;
     private int _rowKeyLength;
     private long _previous;
-    private long _expected;
+    private long _nextRevision;
     private bool _started;
     private WritingSites? _sites;
     private byte[] _end = [];
@@ -34,11 +34,11 @@ internal sealed class ChangeIterator : IChangeIterator
     /// <summary>Opens the iterator.</summary>
     /// <param name="view">The view to read.</param>
     /// <param name="from">The start position, not before the view's floor.</param>
-    public ChangeIterator(ReadView view, ChangePlace from)
+    public ChangeIterator(ReadView view, ChangePosition from)
     {
         _view = view;
         // There is no revision 0.
-        _expected = Math.Max(1, from.Revision);
+        _nextRevision = Math.Max(1, from.Revision);
         _nextOffset = from.Offset;
         _after = from.After;
         _records = new ChangeRecords(view);
@@ -48,7 +48,7 @@ internal sealed class ChangeIterator : IChangeIterator
     /// <summary>The rows of the same view, for <see cref="ReadSite"/>.</summary>
     public IRowReader? Rows { get; init; }
 
-    public ChangePlace Position => new(Revision, _nextOffset, _cleared is null ? default : Key.ToArray());
+    public ChangePosition Position => new(Revision, _nextOffset, _cleared is null ? default : Key.ToArray());
 
     public bool ShowsRanges { get; set; }
 
@@ -85,13 +85,13 @@ internal sealed class ChangeIterator : IChangeIterator
     public bool NextTransaction()
     {
         CloseRange();
-        if (_expected > _view.Position.Revision)
+        if (_nextRevision > _view.Position.Revision)
         {
             return false;
         }
 
-        Invariant.Holds(_records.MoveTo(_expected), "the change log has every revision");
-        Revision = _expected;
+        Invariant.Holds(_records.MoveTo(_nextRevision), "the change log has every revision");
+        Revision = _nextRevision;
         var record = new ChangeReader(_records.Current);
         Term = record.Term;
         Index = record.Index;
@@ -106,7 +106,7 @@ internal sealed class ChangeIterator : IChangeIterator
         // Only the iterator's first transaction can be resumed in the middle.
         _nextOffset = _started || _nextOffset == 0 ? record.Offset : _nextOffset;
         _started = true;
-        _expected++;
+        _nextRevision++;
         return true;
     }
 

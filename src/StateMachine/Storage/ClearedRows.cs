@@ -9,12 +9,12 @@ internal sealed class ClearedRows : IDisposable
     private readonly ReadView _view;
     private readonly long _revision;
     private readonly Cursor? _rows;
-    private readonly ClearedVersions _past;
-    private byte[] _pastKey = new byte[HistoryKey.UsualLength];
-    private int _pastKeyLength;
+    private readonly ClearedVersions _moved;
+    private byte[] _movedKey = new byte[HistoryKey.UsualLength];
+    private int _movedKeyLength;
     private bool _started;
     private bool _hasRow;
-    private bool _hasPast;
+    private bool _hasMoved;
     private bool _onRow;
 
     /// <summary>Opens the iterator.</summary>
@@ -28,14 +28,14 @@ internal sealed class ClearedRows : IDisposable
         _revision = revision;
         _rows = view.Cleared.Contains(revision) ? view.OpenCursor(Family.Rows, from, to) : null;
         var (lower, upper) = HistoryKey.Bounds(from, to);
-        _past = new ClearedVersions(view.OpenCursor(Family.History, lower, upper), revision);
+        _moved = new ClearedVersions(view.OpenCursor(Family.History, lower, upper), revision);
     }
 
     /// <summary>The row's key, without its table; valid until the next move.</summary>
-    public ReadOnlySpan<byte> Key => _onRow ? RowKey.KeyOf(_rows!.Key) : _pastKey.AsSpan(0, _pastKeyLength);
+    public ReadOnlySpan<byte> Key => _onRow ? RowKey.KeyOf(_rows!.Key) : _movedKey.AsSpan(0, _movedKeyLength);
 
     /// <summary>The revision of the row's last version; 0 when that was dropped.</summary>
-    public long Previous => _onRow ? RowRecord.RevisionOf(_rows!.Value) : _past.Previous;
+    public long Previous => _onRow ? RowRecord.RevisionOf(_rows!.Value) : _moved.Previous;
 
     /// <summary>Moves to the next row; false after the last.</summary>
     public bool Next()
@@ -44,7 +44,7 @@ internal sealed class ClearedRows : IDisposable
         {
             _started = true;
             _hasRow = _rows is not null && FindRow(_rows.First());
-            _hasPast = FindPast();
+            _hasMoved = FindMoved();
         }
         else if (_onRow)
         {
@@ -52,20 +52,20 @@ internal sealed class ClearedRows : IDisposable
         }
         else
         {
-            _hasPast = FindPast();
+            _hasMoved = FindMoved();
         }
 
         _onRow =
             _hasRow
-            && (!_hasPast || RowKey.KeyOf(_rows!.Key).SequenceCompareTo(_pastKey.AsSpan(0, _pastKeyLength)) < 0);
-        return _hasRow || _hasPast;
+            && (!_hasMoved || RowKey.KeyOf(_rows!.Key).SequenceCompareTo(_movedKey.AsSpan(0, _movedKeyLength)) < 0);
+        return _hasRow || _hasMoved;
     }
 
     /// <inheritdoc/>
     public void Dispose()
     {
         _rows?.Dispose();
-        _past.Dispose();
+        _moved.Dispose();
     }
 
     // Advances the cursor to the next row that this revision removed, skipping rows that were written later or cleared
@@ -80,15 +80,15 @@ internal sealed class ClearedRows : IDisposable
         return isValid;
     }
 
-    private bool FindPast()
+    private bool FindMoved()
     {
-        if (!_past.Next())
+        if (!_moved.Next())
         {
             return false;
         }
 
-        RowKey.EnsureCapacity(ref _pastKey, _past.Group.Length);
-        _pastKeyLength = HistoryKey.ReadKey(_pastKey, _past.Group);
+        RowKey.EnsureCapacity(ref _movedKey, _moved.Group.Length);
+        _movedKeyLength = HistoryKey.ReadKey(_movedKey, _moved.Group);
         return true;
     }
 }

@@ -28,7 +28,7 @@ internal sealed class ClearedVersions(Cursor history, long revision) : IDisposab
     /// <summary>Moves to the next row that the revision removed; false after the last.</summary>
     public bool Next()
     {
-        for (LeaveGroup(); _isValid; LeaveGroup())
+        for (MoveToNextRow(); _isValid; MoveToNextRow())
         {
             // A row's versions (its group) are sorted newest first. Skip those that are newer than the revision.
             RowKey.EnsureCapacity(ref _seekKey, history.Key.Length);
@@ -57,7 +57,7 @@ internal sealed class ClearedVersions(Cursor history, long revision) : IDisposab
     /// <inheritdoc/>
     public void Dispose() => history.Dispose();
 
-    private void LeaveGroup()
+    private void MoveToNextRow()
     {
         if (!_started)
         {

@@ -68,7 +68,7 @@ internal sealed class CountQuery
         {
             // Sum again, now that the clears are known, to leave out the changes that they undid.
             since = SumChanges(end, revision);
-            _clears.ForEach(clear => Cut(clear.From, clear.To));
+            _clears.ForEach(clear => ExcludeRange(clear.From, clear.To));
         }
 
         return since is null ? null : since + SumRuns(cover);
@@ -170,7 +170,7 @@ internal sealed class CountQuery
 
             foreach (var (from, to) in run.Clears)
             {
-                Cut(from, to);
+                ExcludeRange(from, to);
             }
         }
 
@@ -196,7 +196,7 @@ internal sealed class CountQuery
     }
 
     /// <summary>Removes a cleared range from the subranges that are still counted.</summary>
-    private void Cut(byte[] from, byte[] to)
+    private void ExcludeRange(byte[] from, byte[] to)
     {
         if (!IsBefore(from, _to) || !IsBefore(_from, to))
         {

@@ -5,12 +5,12 @@ namespace RaftCluster.StateMachine.Storage;
 /// <content>RocksDB's properties. Its event counters are off, because they slow down every read and write.</content>
 internal sealed partial class Database
 {
-    public StoreFigures GetStatistics()
+    public StoreStatistics GetStatistics()
     {
-        var (kept, keptBytes) = StoreFormat.ReadKeys(this);
+        var (outcomes, outcomeBytes) = StoreFormat.ReadOutcomeTotals(this);
         var stalls = _rocks.Property("rocksdb.db-write-stall-stats");
         var families = Enum.GetValues<Family>();
-        return new StoreFigures
+        return new StoreStatistics
         {
             Families = [.. families.Where(family => family != Family.Former).Select(StatisticsOf)],
             RunningCompactions = Number("rocksdb.num-running-compactions"),
@@ -26,8 +26,8 @@ internal sealed partial class Database
             BlockCacheCapacity = Number("rocksdb.block-cache-capacity", Family.Rows),
             TableReaderBytes = MemoryOfReaders(),
             BackgroundErrors = (long)CountBackgroundErrors(),
-            KeptOutcomes = kept,
-            KeptOutcomeBytes = keptBytes,
+            StoredOutcomes = outcomes,
+            StoredOutcomeBytes = outcomeBytes,
         };
     }
 
@@ -37,7 +37,7 @@ internal sealed partial class Database
     private long MemoryOfReaders() =>
         Enum.GetValues<Family>().Sum(family => Number("rocksdb.estimate-table-readers-mem", family));
 
-    private FamilyFigures StatisticsOf(Family family)
+    private FamilyStatistics StatisticsOf(Family family)
     {
         // Dashboards expect "history" to cover all superseded versions.
         Family[] parts = family == Family.History ? [family, Family.Former] : [family];

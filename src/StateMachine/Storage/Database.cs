@@ -14,10 +14,10 @@ internal sealed unsafe partial class Database
     private readonly RocksFolder _rocks;
     private readonly nint _handle;
     private readonly nint[] _families;
-    private readonly nint _unlogged;
-    private readonly nint _waiting;
-    private readonly nint _latest;
-    private readonly nint _persisted;
+    private readonly nint _writeWithoutWal;
+    private readonly nint _flushAndWait;
+    private readonly nint _readLatest;
+    private readonly nint _readPersisted;
     private UserCount _users = new();
 
     private Database(
@@ -41,13 +41,13 @@ internal sealed unsafe partial class Database
             _families[(int)present[at]] = rocks.Families[at];
         }
 
-        _unlogged = RocksApi.rocksdb_writeoptions_create();
-        RocksApi.rocksdb_writeoptions_disable_WAL(_unlogged, 1);
-        _waiting = RocksApi.rocksdb_flushoptions_create();
-        RocksApi.rocksdb_flushoptions_set_wait(_waiting, 1);
-        _latest = RocksApi.rocksdb_readoptions_create();
-        _persisted = RocksApi.rocksdb_readoptions_create();
-        RocksApi.rocksdb_readoptions_set_read_tier(_persisted, PersistedTier);
+        _writeWithoutWal = RocksApi.rocksdb_writeoptions_create();
+        RocksApi.rocksdb_writeoptions_disable_WAL(_writeWithoutWal, 1);
+        _flushAndWait = RocksApi.rocksdb_flushoptions_create();
+        RocksApi.rocksdb_flushoptions_set_wait(_flushAndWait, 1);
+        _readLatest = RocksApi.rocksdb_readoptions_create();
+        _readPersisted = RocksApi.rocksdb_readoptions_create();
+        RocksApi.rocksdb_readoptions_set_read_tier(_readPersisted, PersistedTier);
     }
 
     public string Folder { get; }
@@ -77,11 +77,11 @@ internal sealed unsafe partial class Database
     /// <param name="options">The resources that it may use.</param>
     /// <param name="mode">Whether to create a missing store, and whether to allow writes.</param>
     /// <exception cref="StorageException">It can't be used, a newer version made it, or it is damaged.</exception>
-    public static Database Open(string folder, RowStoreOptions options, OpenMode mode = OpenMode.OrMake)
+    public static Database Open(string folder, RowStoreOptions options, OpenMode mode = OpenMode.OpenOrCreate)
     {
         try
         {
-            if (mode == OpenMode.OrMake)
+            if (mode == OpenMode.OpenOrCreate)
             {
                 Directory.CreateDirectory(folder);
             }
@@ -148,10 +148,10 @@ internal sealed unsafe partial class Database
     {
         if (_users.Leave())
         {
-            RocksApi.rocksdb_readoptions_destroy(_latest);
-            RocksApi.rocksdb_readoptions_destroy(_persisted);
-            RocksApi.rocksdb_writeoptions_destroy(_unlogged);
-            RocksApi.rocksdb_flushoptions_destroy(_waiting);
+            RocksApi.rocksdb_readoptions_destroy(_readLatest);
+            RocksApi.rocksdb_readoptions_destroy(_readPersisted);
+            RocksApi.rocksdb_writeoptions_destroy(_writeWithoutWal);
+            RocksApi.rocksdb_flushoptions_destroy(_flushAndWait);
             _rocks.Dispose();
             Space.Release();
             Closed?.Invoke();
@@ -159,10 +159,10 @@ internal sealed unsafe partial class Database
     }
 
     /// <summary>Reads the newest value of a key.</summary>
-    public PinnedValue Get(Family family, ReadOnlySpan<byte> key) => Get(family, key, _latest);
+    public PinnedValue Get(Family family, ReadOnlySpan<byte> key) => Get(family, key, _readLatest);
 
     /// <summary>Reads the value of a key that is safe on disk.</summary>
-    public PinnedValue GetPersisted(Family family, ReadOnlySpan<byte> key) => Get(family, key, _persisted);
+    public PinnedValue GetPersisted(Family family, ReadOnlySpan<byte> key) => Get(family, key, _readPersisted);
 
     public PinnedValue Get(Family family, ReadOnlySpan<byte> key, nint readOptions)
     {
@@ -206,7 +206,7 @@ internal sealed unsafe partial class Database
 
             RocksApi.rocksdb_batched_multi_get_cf(
                 _handle,
-                _latest,
+                _readLatest,
                 _families[(int)family],
                 (nuint)keys.Length,
                 starts,
@@ -235,7 +235,7 @@ internal sealed unsafe partial class Database
     {
         Space.BeforeWrite(batch.Count == 0 ? 0 : batch.Bytes.Length);
         nint error = 0;
-        RocksApi.rocksdb_write(_handle, _unlogged, batch.Handle, &error);
+        RocksApi.rocksdb_write(_handle, _writeWithoutWal, batch.Handle, &error);
         ThrowOn(error);
     }
 
@@ -251,7 +251,7 @@ internal sealed unsafe partial class Database
         nint error = 0;
         fixed (nint* families = _families)
         {
-            RocksApi.rocksdb_flush_cfs(_handle, _waiting, families, _families.Length, &error);
+            RocksApi.rocksdb_flush_cfs(_handle, _flushAndWait, families, _families.Length, &error);
         }
 
         ThrowOn(error);
@@ -346,7 +346,7 @@ internal sealed unsafe partial class Database
     {
         if (!File.Exists(Path.Combine(folder, "CURRENT")))
         {
-            if (mode == OpenMode.OrMake)
+            if (mode == OpenMode.OpenOrCreate)
             {
                 return [.. Enum.GetValues<Family>()];
             }
@@ -372,7 +372,7 @@ internal sealed unsafe partial class Database
             missing.Remove(family);
         }
 
-        if (mode != OpenMode.OrMake && !missing.IsSubsetOf(StoreFormat.FamiliesSince2))
+        if (mode != OpenMode.OpenOrCreate && !missing.IsSubsetOf(StoreFormat.FamiliesSince2))
         {
             throw StoreFormat.MissingFamiliesError(folder, missing);
         }

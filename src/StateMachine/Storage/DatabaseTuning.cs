@@ -27,7 +27,7 @@ internal sealed class DatabaseTuning : IDisposable
         _cache = RocksApi.rocksdb_cache_create_hyper_clock((nuint)options.BlockCacheBytes, estimatedEntryCharge: 0);
         Default = Create();
         Store = Create();
-        RocksApi.rocksdb_options_set_create_if_missing(Store, Flag(mode == OpenMode.OrMake));
+        RocksApi.rocksdb_options_set_create_if_missing(Store, Flag(mode == OpenMode.OpenOrCreate));
         RocksApi.rocksdb_options_set_create_missing_column_families(Store, Flag(mode != OpenMode.ReadOnly));
         RocksApi.rocksdb_options_set_max_open_files(Store, options.MaximumOpenFiles);
         // Write out steadily, so that a flush does not end in one long wait for the disk.

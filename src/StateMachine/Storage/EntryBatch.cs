@@ -34,7 +34,7 @@ internal sealed class EntryBatch(Database database, long budget) : IDisposable
     /// <summary>Moves into the history a version that was in <see cref="Family.Rows"/> before the entry.</summary>
     public void PutStoredVersion(ReadOnlySpan<byte> historyKey, ReadOnlySpan<byte> rowKey, ReadOnlySpan<byte> record)
     {
-        if (_journal is not null && record.Length > EntryJournal.MaxLeaderlessRecordLength)
+        if (_journal is not null && record.Length > EntryJournal.MaxInlineRecordLength)
         {
             _journal.AddStoredVersion(historyKey, rowKey);
         }

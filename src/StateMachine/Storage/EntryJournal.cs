@@ -19,7 +19,7 @@ internal sealed class EntryJournal : IDisposable
     /// <summary>
     /// For a stored version that is longer than this, the journal has only a reference, which saves disk space.
     /// </summary>
-    public const int MaxLeaderlessRecordLength = 4 << 10;
+    public const int MaxInlineRecordLength = 4 << 10;
 
     private const string FileName = "entry.journal";
     private const byte Format = 1;

@@ -67,7 +67,7 @@ internal sealed class Generation : IDisposable
         try
         {
             EntryJournal.Recover(database);
-            if (mode == OpenMode.OrMake)
+            if (mode == OpenMode.OpenOrCreate)
             {
                 StoreFormat.CheckOrInitialize(database);
             }

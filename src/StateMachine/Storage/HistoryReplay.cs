@@ -89,9 +89,9 @@ public sealed class HistoryReplay : IDisposable
     /// this store has not reached.
     /// </summary>
     /// <exception cref="StorageException">The disk failed.</exception>
-    public void StoreOutcome(in KeptOutcomeRecord outcome)
+    public void StoreOutcome(in StoredOutcomeRecord outcome)
     {
-        if (KeptOutcome.Read(outcome.Record.Span).Outcome.Revision > Position.Revision)
+        if (StoredOutcome.Read(outcome.Record.Span).Outcome.Revision > Position.Revision)
         {
             return;
         }
@@ -105,7 +105,7 @@ public sealed class HistoryReplay : IDisposable
                 return;
             }
 
-            records.Forget(new KeptRecord(KeptOutcome.Read(existing).Time, key, existing.Length));
+            records.Forget(new OutcomeRecordInfo(StoredOutcome.Read(existing).Time, key, existing.Length));
         }
 
         records.Store(key, outcome.Time, outcome.Record.ToArray());
@@ -117,9 +117,9 @@ public sealed class HistoryReplay : IDisposable
     /// null.
     /// </summary>
     /// <exception cref="StorageException">The disk failed.</exception>
-    public void ForgetBefore(KeptOutcomeRecord? firstRetained)
+    public void ForgetBefore(StoredOutcomeRecord? firstRetained)
     {
-        bool IsBeforeFirstRetained(KeptRecord record)
+        bool IsBeforeFirstRetained(OutcomeRecordInfo record)
         {
             if (firstRetained is not { } first)
             {

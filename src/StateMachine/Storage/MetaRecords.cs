@@ -24,7 +24,7 @@ internal static class MetaRecords
     public const byte Format = 1;
     public const int PositionLength = 1 + (4 * 8) + 16;
     public const int FloorLength = 1 + 8;
-    public const int KeysLength = 1 + 8 + 8;
+    public const int OutcomeTotalsLength = 1 + 8 + 8;
 
     public static ReadOnlySpan<byte> FormatKey => "format"u8;
 
@@ -34,14 +34,14 @@ internal static class MetaRecords
 
     public static ReadOnlySpan<byte> JournalKey => "journal"u8;
 
-    public static ReadOnlySpan<byte> KeysKey => "keys"u8;
+    public static ReadOnlySpan<byte> OutcomeTotalsKey => "keys"u8;
 
     public const int SizeLength = 1 + 8 + 8;
-    public const int SizesLength = 1 + 8;
+    public const int SizesRevisionLength = 1 + 8;
 
     public static ReadOnlySpan<byte> SizePrefix => "size:"u8;
 
-    public static ReadOnlySpan<byte> SizesKey => "sizes"u8;
+    public static ReadOnlySpan<byte> SizesRevisionKey => "sizes"u8;
 
     public static ReadOnlySpan<byte> NotePrefix => "note:"u8;
 
@@ -79,7 +79,7 @@ internal static class MetaRecords
         return size;
     }
 
-    public static void WriteSizes(Span<byte> target, long revision)
+    public static void WriteSizesRevision(Span<byte> target, long revision)
     {
         var writer = new SpanWriter(target);
         writer.U8(Format);
@@ -88,9 +88,9 @@ internal static class MetaRecords
     }
 
     /// <summary>The revision up to which a store's table sizes are up to date; null when it has none.</summary>
-    public static long? ReadSizes(Database database)
+    public static long? ReadSizesRevision(Database database)
     {
-        using var record = database.Get(Family.Meta, SizesKey);
+        using var record = database.Get(Family.Meta, SizesRevisionKey);
         if (!record.Found)
         {
             return null;
@@ -126,7 +126,7 @@ internal static class MetaRecords
         return new AppliedPosition(index, term, revision, hash, time);
     }
 
-    public static void WriteKeys(Span<byte> target, long count, long bytes)
+    public static void WriteOutcomeTotals(Span<byte> target, long count, long bytes)
     {
         var writer = new SpanWriter(target);
         writer.U8(Format);
@@ -135,7 +135,7 @@ internal static class MetaRecords
         writer.AssertFull();
     }
 
-    public static (long Count, long Bytes) ReadKeys(ReadOnlySpan<byte> record)
+    public static (long Count, long Bytes) ReadOutcomeTotals(ReadOnlySpan<byte> record)
     {
         var reader = new SpanReader(record, "kept outcomes");
         reader.Require(reader.U8("format") == Format, "format is unknown");

@@ -4,7 +4,7 @@ namespace RaftCluster.StateMachine.Storage;
 internal enum OpenMode
 {
     /// <summary>Opens the store, or creates one if there is none.</summary>
-    OrMake,
+    OpenOrCreate,
 
     /// <summary>Opens the store, and fails if there is none.</summary>
     Existing,

@@ -33,7 +33,7 @@ internal sealed class OutcomeRecords : IOutcomeRecords
     private long _earliestAddedTime = long.MaxValue;
 
     // A read-ahead queue of the oldest stored records. It has all that come before _nextFrom.
-    private readonly Queue<KeptRecord> _oldest = new();
+    private readonly Queue<OutcomeRecordInfo> _oldest = new();
     private byte[] _nextFrom = [ByTime];
     private bool _removedFromMiddle;
 
@@ -45,7 +45,7 @@ internal sealed class OutcomeRecords : IOutcomeRecords
         _database = database;
         _batch = batch;
         _memory = memory;
-        _stored = StoreFormat.ReadKeys(database);
+        _stored = StoreFormat.ReadOutcomeTotals(database);
         _now = _stored;
     }
 
@@ -77,7 +77,7 @@ internal sealed class OutcomeRecords : IOutcomeRecords
         _now = (_now.Count + 1, _now.Bytes + record.Length);
     }
 
-    public void Forget(in KeptRecord record)
+    public void Forget(in OutcomeRecordInfo record)
     {
         var timeKey = TimeIndexKeyOf(record.Time, record.Key);
         if (
@@ -101,7 +101,7 @@ internal sealed class OutcomeRecords : IOutcomeRecords
         _now = (_now.Count - 1, _now.Bytes - record.Length);
     }
 
-    public KeptRecord? Oldest()
+    public OutcomeRecordInfo? Oldest()
     {
         var stored = OldestStored();
         if (_added.Count == 0 || stored?.Time < _earliestAddedTime)
@@ -135,9 +135,9 @@ internal sealed class OutcomeRecords : IOutcomeRecords
     {
         if (_changed.Count > 0)
         {
-            Span<byte> record = stackalloc byte[MetaRecords.KeysLength];
-            MetaRecords.WriteKeys(record, _now.Count, _now.Bytes);
-            _batch.Put(Family.Meta, MetaRecords.KeysKey, record);
+            Span<byte> record = stackalloc byte[MetaRecords.OutcomeTotalsLength];
+            MetaRecords.WriteOutcomeTotals(record, _now.Count, _now.Bytes);
+            _batch.Put(Family.Meta, MetaRecords.OutcomeTotalsKey, record);
         }
     }
 
@@ -184,7 +184,7 @@ internal sealed class OutcomeRecords : IOutcomeRecords
         return timeKey;
     }
 
-    private static KeptRecord Read(ReadOnlySpan<byte> timeKey, int length) =>
+    private static OutcomeRecordInfo Read(ReadOnlySpan<byte> timeKey, int length) =>
         new(BinaryPrimitives.ReadInt64BigEndian(timeKey[1..]), timeKey[(1 + TimeLength)..].ToArray(), length);
 
     private void ResetReadAhead()
@@ -202,7 +202,7 @@ internal sealed class OutcomeRecords : IOutcomeRecords
         _earliestAddedTime = long.MaxValue;
     }
 
-    private KeptRecord? OldestStored()
+    private OutcomeRecordInfo? OldestStored()
     {
         while (true)
         {

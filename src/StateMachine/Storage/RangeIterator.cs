@@ -10,15 +10,15 @@ internal sealed class RangeIterator : IDisposable
     private readonly ClearedRanges _cleared;
     private readonly long _revision;
     private readonly bool _descending;
-    private readonly Cursor _present;
-    private readonly IPastRows? _past;
-    private readonly HistoryLookup? _earlier;
+    private readonly Cursor _current;
+    private readonly IPastRows? _removedRows;
+    private readonly HistoryLookup? _earlierVersions;
     private KeySkip? _skip;
     private bool _maySkip;
-    private bool _isEarlier;
+    private bool _usesEarlierVersion;
     private bool _started;
-    private bool _hasPresent;
-    private bool _onPresent;
+    private bool _hasCurrent;
+    private bool _onCurrent;
 
     /// <summary>Opens the iterator.</summary>
     /// <param name="view">The view to read.</param>
@@ -33,32 +33,32 @@ internal sealed class RangeIterator : IDisposable
         _maySkip = CountIndex.IsIndexed(RowKey.TableOf(from));
         _revision = revision;
         _descending = descending;
-        _present = view.OpenCursor(Family.Rows, from, to);
+        _current = view.OpenCursor(Family.Rows, from, to);
         // At the view's own revision the history is not needed.
         if (revision < view.Position.Revision)
         {
             // Finding the changed rows in the change log is cheaper than scanning the history, if there are few.
-            _past = ChangedRows.TryOpen(view, from, to, revision, descending);
-            _past ??= new HistoryIterator(view, from, to, revision, descending);
+            _removedRows = ChangedRows.TryOpen(view, from, to, revision, descending);
+            _removedRows ??= new HistoryIterator(view, from, to, revision, descending);
         }
 
-        _earlier = _past is null ? null : new HistoryLookup(view);
+        _earlierVersions = _removedRows is null ? null : new HistoryLookup(view);
     }
 
     /// <summary>The row's key, without its table; valid until the next move.</summary>
-    public ReadOnlySpan<byte> Key => _onPresent ? RowKey.KeyOf(_present.Key) : _past!.Key;
+    public ReadOnlySpan<byte> Key => _onCurrent ? RowKey.KeyOf(_current.Key) : _removedRows!.Key;
 
     /// <summary>The row; valid until the next move.</summary>
     public RowRecord Record
     {
         get
         {
-            if (!_onPresent)
+            if (!_onCurrent)
             {
-                return RowRecord.Read(_past!.Value);
+                return RowRecord.Read(_removedRows!.Value);
             }
 
-            return RowRecord.Read(_isEarlier ? _earlier!.Value : _present.Value);
+            return RowRecord.Read(_usesEarlierVersion ? _earlierVersions!.Value : _current.Value);
         }
     }
 
@@ -68,24 +68,24 @@ internal sealed class RangeIterator : IDisposable
         if (!_started)
         {
             _started = true;
-            _hasPresent = SkipNewer(_descending ? _present.Last() : _present.First());
+            _hasCurrent = SkipNewer(_descending ? _current.Last() : _current.First());
         }
-        else if (_onPresent)
+        else if (_onCurrent)
         {
-            _hasPresent = SkipNewer(MovePresent());
+            _hasCurrent = SkipNewer(MoveCurrent());
         }
 
         while (true)
         {
             // A removed row that sorts before the next current row comes first. NextBefore skips the current row's own
             // history, because its version is already known.
-            _onPresent = _past is null || !_past.NextBefore(_hasPresent ? _present.Key : default);
-            if (!_onPresent)
+            _onCurrent = _removedRows is null || !_removedRows.NextBefore(_hasCurrent ? _current.Key : default);
+            if (!_onCurrent)
             {
                 return true;
             }
 
-            if (!_hasPresent)
+            if (!_hasCurrent)
             {
                 return false;
             }
@@ -95,24 +95,24 @@ internal sealed class RangeIterator : IDisposable
                 return true;
             }
 
-            _hasPresent = SkipNewer(MovePresent());
+            _hasCurrent = SkipNewer(MoveCurrent());
         }
     }
 
     public void Dispose()
     {
-        _present.Dispose();
-        _past?.Dispose();
-        _earlier?.Dispose();
+        _current.Dispose();
+        _removedRows?.Dispose();
+        _earlierVersions?.Dispose();
         _skip?.Dispose();
     }
 
-    private bool MovePresent() => _descending ? _present.Previous() : _present.Next();
+    private bool MoveCurrent() => _descending ? _current.Previous() : _current.Next();
 
     /// <summary>
     /// Whether the current row had been cleared by the revision, but has not yet moved to the history.
     /// </summary>
-    private bool IsCleared() => _cleared.RevisionOf(_present.Key, RowRecord.RevisionOf(_present.Value), _revision) > 0;
+    private bool IsCleared() => _cleared.RevisionOf(_current.Key, RowRecord.RevisionOf(_current.Value), _revision) > 0;
 
     /// <summary>
     /// Skips rows that were created after the revision, and looks up the earlier version of a row that was only
@@ -120,18 +120,18 @@ internal sealed class RangeIterator : IDisposable
     /// </summary>
     private bool SkipNewer(bool isValid)
     {
-        _isEarlier = false;
+        _usesEarlierVersion = false;
         var skipped = 0L;
-        while (isValid && _earlier is not null && RowRecord.RevisionOf(_present.Value) > _revision)
+        while (isValid && _earlierVersions is not null && RowRecord.RevisionOf(_current.Value) > _revision)
         {
-            var present = RowRecord.Read(_present.Value).Metadata;
-            _isEarlier = present.Created <= _revision && _earlier.FindAt(_present.Key, present, _revision);
-            if (_isEarlier)
+            var present = RowRecord.Read(_current.Value).Metadata;
+            _usesEarlierVersion = present.Created <= _revision && _earlierVersions.FindAt(_current.Key, present, _revision);
+            if (_usesEarlierVersion)
             {
                 break;
             }
 
-            isValid = MovePresent();
+            isValid = MoveCurrent();
             if (!isValid)
             {
                 break;
@@ -158,7 +158,7 @@ internal sealed class RangeIterator : IDisposable
             return true;
         }
 
-        return _skip.Nearest(_present.Key, _descending) is { } key
-            && (_descending ? _present.AtOrBefore(key) : _present.AtOrAfter(key));
+        return _skip.Nearest(_current.Key, _descending) is { } key
+            && (_descending ? _current.AtOrBefore(key) : _current.AtOrAfter(key));
     }
 }

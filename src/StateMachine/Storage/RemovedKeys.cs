@@ -113,8 +113,8 @@ internal sealed class RemovedKeys
 
     private void ReplaceSamples(IEnumerable<byte[]> samples)
     {
-        var kept = samples.ToList();
+        var remaining = samples.ToList();
         _samples.Clear();
-        kept.ForEach(_samples.Enqueue);
+        remaining.ForEach(_samples.Enqueue);
     }
 }

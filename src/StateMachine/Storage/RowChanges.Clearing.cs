@@ -67,7 +67,7 @@ internal sealed partial class RowChanges
         batch.Put(Family.Meta, removed.Key, removed.Write());
         UseNewestFormat();
         Cleared = Cleared.With(removed);
-        _hot.Clear();
+        _recentRows.Clear();
     }
 
     /// <summary>Called between entries, after some cleared rows have moved to the history.</summary>

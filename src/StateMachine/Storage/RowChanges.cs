@@ -18,7 +18,7 @@ internal sealed partial class RowChanges(
 {
     private readonly ByteArena _arena = new();
     private readonly PendingRows _pending = new();
-    private readonly HotRows _hot = new();
+    private readonly HotRows _recentRows = new();
     private readonly FetchedRows _fetched = new(database);
     private byte[] _key = new byte[RowKey.UsualLength];
     private byte[] _historyKey = new byte[HistoryKey.UsualLength];
@@ -29,7 +29,7 @@ internal sealed partial class RowChanges(
     private bool _hasExpected;
 
     // Whether the cache of hot rows has changes that are not yet written.
-    private bool _isHotAhead;
+    private bool _hasUnwrittenCacheChanges;
 
     // The row found last: its key, its metadata, and its record, either pinned in RocksDB or copied.
     private int _keyLength;
@@ -92,7 +92,7 @@ internal sealed partial class RowChanges(
 
         _keyLength = RowKey.Write(ref _key, table, key);
         var rowKey = _key.AsSpan(0, _keyLength);
-        if (!_hot.TryGet(rowKey, out _, out _))
+        if (!_recentRows.TryGet(rowKey, out _, out _))
         {
             _fetched.Expect(rowKey);
         }
@@ -115,7 +115,7 @@ internal sealed partial class RowChanges(
             return pending.Metadata;
         }
 
-        if (_hot.TryGet(rowKey, out var metadata, out _copied))
+        if (_recentRows.TryGet(rowKey, out var metadata, out _copied))
         {
             return metadata;
         }
@@ -161,8 +161,8 @@ internal sealed partial class RowChanges(
 
         // Release the found row first, because updating the cache overwrites its copy.
         Release();
-        _isHotAhead = true;
-        _hot.Set(rowKey, after, record.Span);
+        _hasUnwrittenCacheChanges = true;
+        _recentRows.Set(rowKey, after, record.Span);
     }
 
     public void Remove(long revision) => Remove(_key.AsSpan(0, _keyLength), _found, FoundRecord, revision);
@@ -229,7 +229,7 @@ internal sealed partial class RowChanges(
     /// <param name="revision">The revision after the entry.</param>
     public void Accept(long revision)
     {
-        _isHotAhead = false;
+        _hasUnwrittenCacheChanges = false;
         _storedCleared = Cleared;
         _revision = revision;
         database.UsesFormer = _usesFormer;
@@ -239,10 +239,10 @@ internal sealed partial class RowChanges(
     public void Clear()
     {
         Release();
-        if (_isHotAhead)
+        if (_hasUnwrittenCacheChanges)
         {
-            _hot.Clear();
-            _isHotAhead = false;
+            _recentRows.Clear();
+            _hasUnwrittenCacheChanges = false;
         }
 
         Cleared = _storedCleared;
@@ -264,8 +264,8 @@ internal sealed partial class RowChanges(
         batch.Delete(Family.Rows, rowKey);
         Removed.Add(rowKey);
         AddPending(rowKey, default);
-        _isHotAhead = true;
-        _hot.Remove(rowKey);
+        _hasUnwrittenCacheChanges = true;
+        _recentRows.Remove(rowKey);
     }
 
     private void PutTombstone(int group, long revision)

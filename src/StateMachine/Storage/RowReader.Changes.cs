@@ -5,7 +5,7 @@ namespace RaftCluster.StateMachine.Storage;
 /// <summary>The change log, and the tables.</summary>
 internal sealed partial class RowReader
 {
-    public IChangeIterator Changes(ChangePlace from)
+    public IChangeIterator Changes(ChangePosition from)
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
         Invariant.Holds(from.Revision >= view.Floor, "changes that are read have not been compacted");

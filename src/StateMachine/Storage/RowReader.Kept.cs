@@ -5,7 +5,7 @@ namespace RaftCluster.StateMachine.Storage;
 /// <summary>The outcomes stored under idempotency keys.</summary>
 internal sealed partial class RowReader
 {
-    public IEnumerable<KeptOutcomeRecord> OutcomesStoredSince(long time)
+    public IEnumerable<StoredOutcomeRecord> OutcomesStoredSince(long time)
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
         return ScanOutcomes(time);
@@ -22,7 +22,7 @@ internal sealed partial class RowReader
         return stored.Found ? stored.Bytes.ToArray() : null;
     }
 
-    private IEnumerable<KeptOutcomeRecord> ScanOutcomes(long time)
+    private IEnumerable<StoredOutcomeRecord> ScanOutcomes(long time)
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
         var cursor = view.OpenCursor(
@@ -45,12 +45,12 @@ internal sealed partial class RowReader
         }
     }
 
-    private KeptOutcomeRecord Read(Cursor cursor)
+    private StoredOutcomeRecord Read(Cursor cursor)
     {
         var time = BinaryPrimitives.ReadInt64BigEndian(cursor.Key[1..]);
         var key = cursor.Key[(1 + sizeof(long))..].ToArray();
         using var stored = view.Database.Get(Family.Keys, OutcomeRecords.KeyOf(key), view.ReadOptions);
         Invariant.Holds(stored.Found, "each outcome in the index by time has a record");
-        return new KeptOutcomeRecord(time, key, stored.Bytes.ToArray());
+        return new StoredOutcomeRecord(time, key, stored.Bytes.ToArray());
     }
 }

@@ -151,7 +151,7 @@ internal sealed partial class RowReader
         var size = known.Size;
         var name = Encoding.UTF8.GetBytes(table);
         var seen = new HashSet<ReadOnlyMemory<byte>>(KeysByBytes.Instance);
-        using var iterator = new ChangeIterator(view, new ChangePlace(known.Revision + 1)) { ShowsRanges = true };
+        using var iterator = new ChangeIterator(view, new ChangePosition(known.Revision + 1)) { ShowsRanges = true };
         while (iterator.NextTransaction())
         {
             while (iterator.NextChange())

@@ -24,7 +24,7 @@ public sealed partial class RowStore
         while (
             settled < max
             && !stop.IsCancellationRequested
-            && TrySettle(keepsLast: true, freeSpace, max - settled, out var rows)
+            && TrySettle(keepsVersionsAtFloor: true, freeSpace, max - settled, out var rows)
         )
         {
             settled += rows;
@@ -105,7 +105,7 @@ public sealed partial class RowStore
                 if (all)
                 {
                     while (
-                        TrySettle(keepsLast: false, long.MaxValue, long.MaxValue, out _)
+                        TrySettle(keepsVersionsAtFloor: false, long.MaxValue, long.MaxValue, out _)
                         && !stop.IsCancellationRequested
                     ) { }
 
@@ -129,14 +129,14 @@ public sealed partial class RowStore
     }
 
     /// <summary>Moves some rows of the oldest cleared range into the history.</summary>
-    /// <param name="keepsLast">
+    /// <param name="keepsVersionsAtFloor">
     /// Whether rows that the oldest revision itself cleared must stay readable as previous values.
     /// </param>
     /// <param name="freeSpace">The available disk space.</param>
     /// <param name="max">The maximum number of rows to process.</param>
     /// <param name="rows">The number of rows processed.</param>
     /// <returns>Whether there were any to be moved.</returns>
-    private bool TrySettle(bool keepsLast, long freeSpace, long max, out int rows)
+    private bool TrySettle(bool keepsVersionsAtFloor, long freeSpace, long max, out int rows)
     {
         rows = 0;
         // The lock is unfair: by reacquiring it at once, this thread would starve a waiting entry.
@@ -151,8 +151,8 @@ public sealed partial class RowStore
             // The rows' last versions are needed only if the clearing is still readable. Copying them takes disk space,
             // so that is skipped when space is short or is being reclaimed.
             var withVersions =
-                oldest.Revision > _generation.Floor || (keepsLast && oldest.Revision == _generation.Floor);
-            if (withVersions && (!keepsLast || freeSpace / 2 < oldest.Bytes))
+                oldest.Revision > _generation.Floor || (keepsVersionsAtFloor && oldest.Revision == _generation.Floor);
+            if (withVersions && (!keepsVersionsAtFloor || freeSpace / 2 < oldest.Bytes))
             {
                 return false;
             }

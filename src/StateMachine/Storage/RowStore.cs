@@ -94,7 +94,7 @@ public sealed partial class RowStore : IStateMachine
     public static RowStore Open(string folder, RowStoreOptions? options = null)
     {
         options ??= new RowStoreOptions();
-        return new RowStore(Generation.Open(Path.GetFullPath(folder), options, OpenMode.OrMake), options);
+        return new RowStore(Generation.Open(Path.GetFullPath(folder), options, OpenMode.OpenOrCreate), options);
     }
 
     /// <summary>
@@ -248,7 +248,7 @@ public sealed partial class RowStore : IStateMachine
     public long MemoryOfGuards => Volatile.Read(ref _generation).Application.MemoryOfGuards;
 
     /// <inheritdoc/>
-    public StoreFigures Statistics =>
+    public StoreStatistics Statistics =>
         OnDatabase(static database => database.GetStatistics()) with
         {
             UnsettledRanges = _generation.Cleared.Count,

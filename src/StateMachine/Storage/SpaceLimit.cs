@@ -28,7 +28,7 @@ internal sealed class SpaceLimit
     private readonly object _rewritten = new();
     private RocksFolder? _rocks;
     private long _freeSpace = long.MaxValue;
-    private long _unchecked;
+    private long _bytesSinceCheck;
     private bool _stallsWrites = true;
     private volatile bool _isTight;
     private volatile bool _isReclaiming;
@@ -105,7 +105,7 @@ internal sealed class SpaceLimit
     /// <summary>Waits if writing these bytes could use the space that a running rewrite needs.</summary>
     public void BeforeWrite(long bytes)
     {
-        if (!_isTight || bytes == 0 || Interlocked.Add(ref _unchecked, bytes) < MaxBytesDuringRewrite)
+        if (!_isTight || bytes == 0 || Interlocked.Add(ref _bytesSinceCheck, bytes) < MaxBytesDuringRewrite)
         {
             return;
         }
@@ -118,7 +118,7 @@ internal sealed class SpaceLimit
             }
         }
 
-        Volatile.Write(ref _unchecked, 0);
+        Volatile.Write(ref _bytesSinceCheck, 0);
     }
 
     /// <summary>
@@ -127,12 +127,12 @@ internal sealed class SpaceLimit
     /// </summary>
     public T RunUnlimited<T>(Func<T> rewrite)
     {
-        bool isAlone;
+        bool pausesAutoCompaction;
         lock (_setting)
         {
             _isReclaiming = true;
-            isAlone = _isTight;
-            if (isAlone)
+            pausesAutoCompaction = _isTight;
+            if (pausesAutoCompaction)
             {
                 // Otherwise lifting the limit would start the postponed rewrites.
                 _rocks!.SetOption("disable_auto_compactions", "true");
@@ -150,7 +150,7 @@ internal sealed class SpaceLimit
             lock (_setting)
             {
                 Allow(_freeSpace);
-                if (isAlone)
+                if (pausesAutoCompaction)
                 {
                     _rocks!.SetOption("disable_auto_compactions", "false");
                 }

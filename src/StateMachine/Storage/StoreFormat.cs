@@ -109,10 +109,10 @@ internal static class StoreFormat
     }
 
     /// <summary>Reads the number of stored outcomes, and the total length of their records.</summary>
-    public static (long Count, long Bytes) ReadKeys(Database database)
+    public static (long Count, long Bytes) ReadOutcomeTotals(Database database)
     {
-        using var keys = database.Get(Family.Meta, MetaRecords.KeysKey);
-        return keys.Found ? Read(database, keys, MetaRecords.ReadKeys) : default;
+        using var keys = database.Get(Family.Meta, MetaRecords.OutcomeTotalsKey);
+        return keys.Found ? Read(database, keys, MetaRecords.ReadOutcomeTotals) : default;
     }
 
     private static T Read<T>(Database database, in PinnedValue record, Func<ReadOnlySpan<byte>, T> read)

@@ -4,7 +4,7 @@ namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
 /// Tracks the rows and bytes of each table, updated in the same batch as the changes. <see cref="Family.Meta"/> has a
-/// record for each table under <see cref="MetaRecords.SizePrefix"/>, and under <see cref="MetaRecords.SizesKey"/> the
+/// record for each table under <see cref="MetaRecords.SizePrefix"/>, and under <see cref="MetaRecords.SizesRevisionKey"/> the
 /// revision up to which they are valid. A store without these records, or that an older version has written to since,
 /// is recounted when it is opened. Not thread-safe.
 /// </summary>
@@ -29,7 +29,7 @@ internal sealed class TableSizes
     public static TableSizes Open(Database database, EntryBatch batch, long revision, ClearedRanges cleared)
     {
         var sizes = new TableSizes(batch);
-        if (MetaRecords.ReadSizes(database) == revision)
+        if (MetaRecords.ReadSizesRevision(database) == revision)
         {
             sizes.Load(database);
         }
@@ -78,9 +78,9 @@ internal sealed class TableSizes
             _batch.Put(Family.Meta, count.Key, record);
         }
 
-        Span<byte> marker = stackalloc byte[MetaRecords.SizesLength];
-        MetaRecords.WriteSizes(marker, revision);
-        _batch.Put(Family.Meta, MetaRecords.SizesKey, marker);
+        Span<byte> marker = stackalloc byte[MetaRecords.SizesRevisionLength];
+        MetaRecords.WriteSizesRevision(marker, revision);
+        _batch.Put(Family.Meta, MetaRecords.SizesRevisionKey, marker);
     }
 
     /// <summary>Confirms the entry's changes, after it was written.</summary>
@@ -138,9 +138,9 @@ internal sealed class TableSizes
             database.Put(batch, Family.Meta, count.Key, record);
         }
 
-        Span<byte> marker = stackalloc byte[MetaRecords.SizesLength];
-        MetaRecords.WriteSizes(marker, revision);
-        database.Put(batch, Family.Meta, MetaRecords.SizesKey, marker);
+        Span<byte> marker = stackalloc byte[MetaRecords.SizesRevisionLength];
+        MetaRecords.WriteSizesRevision(marker, revision);
+        database.Put(batch, Family.Meta, MetaRecords.SizesRevisionKey, marker);
         database.Write(batch);
         Accept();
     }

@@ -8,14 +8,14 @@ namespace RaftCluster.StateMachine.Subscriptions;
 /// <param name="Due">The time of the next attempt, in milliseconds since 1970 (UTC); 0 for at once.</param>
 /// <param name="Claim">The claim that holds it; 0 for none.</param>
 /// <param name="Returned">The last claim whose worker returned it; 0 for none.</param>
-/// <param name="IsLetter">Whether it is a dead letter that is replayed. Such an event needs no history.</param>
+/// <param name="IsDeadLetter">Whether it is a dead letter that is replayed. Such an event needs no history.</param>
 public readonly record struct OpenEvent(
-    EventPlace Place,
+    EventPosition Place,
     int Attempts,
     long Due,
     long Claim,
     long Returned,
-    bool IsLetter
+    bool IsDeadLetter
 );
 
 /// <summary>
@@ -24,12 +24,12 @@ public readonly record struct OpenEvent(
 /// </summary>
 /// <param name="Lane">The number that its events share.</param>
 /// <param name="From">The position of the first skipped event.</param>
-public readonly record struct ParkedLane(ulong Lane, EventPlace From);
+public readonly record struct ParkedLane(ulong Lane, EventPosition From);
 
 /// <summary>A subscription's delivery progress. docs/internals/formats/subscriptions.md specifies its bytes.</summary>
 /// <param name="Cluster">The id of the cluster that wrote it. In another cluster the subscription is paused.</param>
 /// <param name="Reached">All events before this position are finished, unless they are open or parked.</param>
-public sealed record SubscriptionProgress(ulong Cluster, EventPlace Reached)
+public sealed record SubscriptionProgress(ulong Cluster, EventPosition Reached)
 {
     /// <summary>A placeholder for the revision of the definition that the same transaction writes.</summary>
     public const long ThisRevision = -1;
@@ -42,7 +42,7 @@ public sealed record SubscriptionProgress(ulong Cluster, EventPlace Reached)
     /// The progress after a restore that can't determine it. No history has revision 0, so the subscription counts as
     /// lost.
     /// </summary>
-    public static SubscriptionProgress Unknown { get; } = new(Cluster: 0, new EventPlace(0, 0));
+    public static SubscriptionProgress Unknown { get; } = new(Cluster: 0, new EventPosition(0, 0));
 
     /// <summary>The revision whose rows are delivered before any change; 0 for none.</summary>
     public long RowsAt { get; init; }
@@ -74,7 +74,7 @@ public sealed record SubscriptionProgress(ulong Cluster, EventPlace Reached)
     {
         get
         {
-            var next = Open is [{ IsLetter: false } first, ..] ? first.Place.Revision : Reached.Revision;
+            var next = Open is [{ IsDeadLetter: false } first, ..] ? first.Place.Revision : Reached.Revision;
             return Parked.Aggregate(next, static (oldest, lane) => Math.Min(oldest, lane.From.Revision));
         }
     }
@@ -87,12 +87,12 @@ public sealed record SubscriptionProgress(ulong Cluster, EventPlace Reached)
         var format = reader.U8("format");
         reader.Require(format is Format or FormatWithParked, "format is unknown");
         var cluster = (ulong)reader.I64("cluster");
-        var reached = new EventPlace(reader.I64("revision"), reader.I64("position"));
+        var reached = new EventPosition(reader.I64("revision"), reader.I64("position"));
         var rowsAt = reader.I64("revision of the rows");
         if (reached.Revision == ThisRevision)
         {
             rowsAt = rowsAt == ThisRevision ? record.Written : 0;
-            reached = new EventPlace(rowsAt > 0 ? rowsAt : record.Written + 1, 0);
+            reached = new EventPosition(rowsAt > 0 ? rowsAt : record.Written + 1, 0);
         }
 
         return new SubscriptionProgress(cluster, reached)
@@ -129,7 +129,7 @@ public sealed record SubscriptionProgress(ulong Cluster, EventPlace Reached)
         {
             WriteVarint(writer, open.Place.Revision - revision);
             WriteVarint(writer, open.Place.Position);
-            WriteVarint(writer, (2L * open.Attempts) + (open.IsLetter ? 1 : 0));
+            WriteVarint(writer, (2L * open.Attempts) + (open.IsDeadLetter ? 1 : 0));
             WriteVarint(writer, open.Due);
             WriteVarint(writer, open.Claim);
             WriteVarint(writer, open.Returned);
@@ -157,7 +157,7 @@ public sealed record SubscriptionProgress(ulong Cluster, EventPlace Reached)
         for (var left = ReadVarint(ref reader); left > 0; left--)
         {
             var lane = (ulong)reader.I64("lane");
-            lanes.Add(new ParkedLane(lane, new EventPlace(ReadVarint(ref reader), ReadVarint(ref reader))));
+            lanes.Add(new ParkedLane(lane, new EventPosition(ReadVarint(ref reader), ReadVarint(ref reader))));
         }
 
         return lanes.ToImmutable();
@@ -170,12 +170,12 @@ public sealed record SubscriptionProgress(ulong Cluster, EventPlace Reached)
         while (!reader.AtEnd)
         {
             revision += ReadVarint(ref reader);
-            var place = new EventPlace(revision, ReadVarint(ref reader));
+            var position = new EventPosition(revision, ReadVarint(ref reader));
             var attempts = ReadVarint(ref reader);
             var due = ReadVarint(ref reader);
             var claim = ReadVarint(ref reader);
             var returned = ReadVarint(ref reader);
-            events.Add(new OpenEvent(place, (int)(attempts / 2), due, claim, returned, IsLetter: attempts % 2 == 1));
+            events.Add(new OpenEvent(position, (int)(attempts / 2), due, claim, returned, IsDeadLetter: attempts % 2 == 1));
         }
 
         return events.ToImmutable();

@@ -31,7 +31,7 @@ public sealed record SubscriptionStart(long? From)
     /// written.
     /// </summary>
     public SubscriptionProgress ToProgress(ulong cluster) =>
-        new(cluster, new EventPlace(From is > 0 ? From.Value : SubscriptionProgress.ThisRevision, 0))
+        new(cluster, new EventPosition(From is > 0 ? From.Value : SubscriptionProgress.ThisRevision, 0))
         {
             RowsAt = From == 0 ? SubscriptionProgress.ThisRevision : 0,
         };

@@ -23,7 +23,7 @@ public abstract record Outcome(long Revision)
     /// <summary>The precondition does not hold: nothing changed.</summary>
     /// <param name="Revision">The store's revision.</param>
     /// <param name="RowRevision">The revision of the row's last change; 0 when there is no row.</param>
-    public sealed record Refused(long Revision, long RowRevision) : Outcome(Revision);
+    public sealed record Rejected(long Revision, long RowRevision) : Outcome(Revision);
 
     /// <summary>A transaction of several operations took one of its branches.</summary>
     /// <param name="Revision">The revision of this transaction, or the store's when nothing changed.</param>

@@ -47,7 +47,7 @@ public static class OutcomeCodec
             case Outcome.Deleted deleted:
                 writer.I64(deleted.Count);
                 break;
-            case Outcome.Refused rejected:
+            case Outcome.Rejected rejected:
                 writer.I64(rejected.RowRevision);
                 break;
             case Outcome.Transacted transacted:
@@ -87,7 +87,7 @@ public static class OutcomeCodec
             Kind.Written => new Outcome.Written(revision, reader.I64("version")),
             Kind.Deleted => new Outcome.Deleted(revision, reader.I64("count")),
             Kind.Absent => new Outcome.Absent(revision),
-            Kind.Refused => new Outcome.Refused(revision, reader.I64("row's revision")),
+            Kind.Refused => new Outcome.Rejected(revision, reader.I64("row's revision")),
             Kind.Transacted => ReadTransacted(ref reader, revision),
             Kind.Failed => ReadFailed(ref reader, revision),
             Kind.Fenced => new Outcome.Fenced(
@@ -108,7 +108,7 @@ public static class OutcomeCodec
             Outcome.Written => Kind.Written,
             Outcome.Deleted => Kind.Deleted,
             Outcome.Absent => Kind.Absent,
-            Outcome.Refused => Kind.Refused,
+            Outcome.Rejected => Kind.Refused,
             Outcome.Transacted => Kind.Transacted,
             Outcome.Failed => Kind.Failed,
             Outcome.Fenced => Kind.Fenced,

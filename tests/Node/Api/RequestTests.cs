@@ -37,7 +37,7 @@ public sealed class RequestTests
 
         var result = await AppendAsync(new Request(node.Services) { Options = { Fences = [new Fence("lock", 7)] } });
 
-        Assert.Equal(ProblemCode.Fenced, Assert.IsType<Result.Refused>(result).Problem.Code);
+        Assert.Equal(ProblemCode.Fenced, Assert.IsType<Result.Rejected>(result).Problem.Code);
     }
 
     [Fact]
@@ -51,7 +51,7 @@ public sealed class RequestTests
 
         Assert.Equal(
             (leader, ProblemOutcome.Unknown),
-            (request.SentTo, Assert.IsType<Result.Refused>(result).Problem.Outcome)
+            (request.SentTo, Assert.IsType<Result.Rejected>(result).Problem.Outcome)
         );
     }
 
@@ -67,7 +67,7 @@ public sealed class RequestTests
             TimeSpan.Zero
         );
         await LeaseRequests.KeepAliveAsync(request, Assert.IsType<Result.LockHeld>(request.Result).Holding.Lease);
-        Assert.Equal(TimeSpan.FromHours(1), Assert.IsType<Result.LeaseKept>(request.Result).Ttl);
+        Assert.Equal(TimeSpan.FromHours(1), Assert.IsType<Result.LeaseTime>(request.Result).Ttl);
 
         await ReadPath.RunAsync(request, new LockLookup("jobs"));
         Assert.Equal("me", Assert.IsType<Result.LockFound>(request.Result).Row.Holder?.Owner);
@@ -155,7 +155,7 @@ public sealed class RequestTests
         );
         var others = (await node.PutAsync("z?ttl=1h", "x")).Json.GetProperty("lease").GetInt64();
         await ExpectAsync(mayRead && prefix == "", request => LeaseRequests.ReadAsync(request, others));
-        await ExpectAsync(mayRead && prefix == "", request => ReplicaTableRequests.SurveyAsync(request, "carts"));
+        await ExpectAsync(mayRead && prefix == "", request => ReplicaTableRequests.ListAsync(request, "carts"));
         await ExpectAsync(true, request => ClusterRequests.ChangeMembersAsync(request, change: null, body: default));
         await ExpectAsync(false, request => ReplicaTableRequests.CompareAsync(request, "carts", acceptsLoss: true));
         await ExpectAsync(false, request => LeadershipRequests.TransferAsync(request, to: null, []));
@@ -173,7 +173,7 @@ public sealed class RequestTests
             await run(request);
             Assert.Equal(
                 isAllowed,
-                request.Result is not (null or Result.Refused { Problem.Code: ProblemCode.Forbidden })
+                request.Result is not (null or Result.Rejected { Problem.Code: ProblemCode.Forbidden })
             );
         }
     }

@@ -14,8 +14,8 @@ public sealed class DiskAdmissionTests : IDisposable
     private const int MiB = 1 << 20;
 
     /// <summary>Transactions that share an entry may cost 16 MiB here.</summary>
-    private static readonly Room _small = new(1L << 30, 100 * MiB, 60 * MiB, 0, IsLow: false);
-    private static readonly Room _ample = new(1L << 40, 1L << 40, 60 * MiB, 0, IsLow: false);
+    private static readonly DiskSpace _small = new(1L << 30, 100 * MiB, 60 * MiB, 0, IsLow: false);
+    private static readonly DiskSpace _ample = new(1L << 40, 1L << 40, 60 * MiB, 0, IsLow: false);
 
     private readonly TemporaryFolder _folder = new();
     private readonly RowStore _store;
@@ -121,7 +121,7 @@ public sealed class DiskAdmissionTests : IDisposable
 
         Assert.Equal(3, room.Admit(waiting, isApplied: true));
         Assert.Equal(
-            [new Proposal.NoRoom("n1", _small.Free, MaxCost: null), null, null],
+            [new Proposal.NoSpace("n1", _small.Free, MaxCost: null), null, null],
             waiting.Select(static one => one.Rejection)
         );
     }
@@ -198,7 +198,7 @@ public sealed class DiskAdmissionTests : IDisposable
             Cancellation
         );
 
-        Assert.Equal(isRefused, answer is Proposal.NoRoom { Node: var node } && tight.Contains(node));
+        Assert.Equal(isRefused, answer is Proposal.NoSpace { Node: var node } && tight.Contains(node));
         Assert.Equal((isRefused, isRefused), (alone is null, mixed![0] is Proposal.Overloaded));
         Assert.IsType<Proposal.Done>(mixed[1]);
     }

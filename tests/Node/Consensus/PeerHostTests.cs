@@ -131,8 +131,8 @@ public sealed class PeerHostTests : IDisposable
         var host = MovedHost();
         using var found = await host.ConnectAsync(Cancellation);
 
-        host.Missed();
-        host.Found(found.RemoteEndPoint!);
+        host.RecordFailure();
+        host.RecordSuccess(found.RemoteEndPoint!);
 
         Assert.Equal(_second, await ConnectAsync(host));
     }
@@ -145,8 +145,8 @@ public sealed class PeerHostTests : IDisposable
         var host = MovedHost();
         using var found = await host.ConnectAsync(Cancellation);
 
-        host.Found(found.RemoteEndPoint!);
-        host.Missed();
+        host.RecordSuccess(found.RemoteEndPoint!);
+        host.RecordFailure();
 
         Assert.Equal(_first, await ConnectAsync(host));
     }

@@ -71,7 +71,7 @@ public sealed class SetBackTests
         );
         using var limit = new CancellationTokenSource(TestCluster.ElectionTimeout);
 
-        Assert.IsType<LeadershipResult.Refused>(await cluster["n2"].FailOverAsync(limit.Token));
+        Assert.IsType<LeadershipResult.Rejected>(await cluster["n2"].FailOverAsync(limit.Token));
         await ElectAsync(cluster, "n1");
         await cluster["n3"].WaitForAppliedAsync(last, Token);
     }
@@ -126,7 +126,7 @@ public sealed class SetBackTests
         await cluster.StartAsync("n2");
         using var limit = new CancellationTokenSource(TestCluster.ElectionTimeout);
 
-        Assert.IsType<LeadershipResult.Refused>(await cluster["n1"].FailOverAsync(limit.Token));
+        Assert.IsType<LeadershipResult.Rejected>(await cluster["n1"].FailOverAsync(limit.Token));
         await cluster.StartAsync("n3");
         await ElectAsync(cluster, "n1");
     }
@@ -166,8 +166,8 @@ public sealed class SetBackTests
     [Fact]
     public void Histories_with_different_ids_contradict_even_without_writes()
     {
-        var survivor = new Lineage(50, 70, Unwritten: 3) { HistoryId = 1 };
-        var begunAnew = new Lineage(0, 0, Unwritten: 3);
+        var survivor = new Lineage(50, 70, EntriesBeforeFirstWrite: 3) { HistoryId = 1 };
+        var begunAnew = new Lineage(0, 0, EntriesBeforeFirstWrite: 3);
 
         Assert.False(survivor.Contradicts(begunAnew));
         Assert.True(survivor.Contradicts(begunAnew with { HistoryId = 2 }));

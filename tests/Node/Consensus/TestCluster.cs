@@ -197,14 +197,14 @@ internal sealed class TestCluster : IAsyncDisposable
             var leader = await LeaderAsync(cancellation);
             switch (await leader.ChangeMembersAsync(change, cancellation))
             {
-                case MembershipAnswer.Done done:
+                case MembershipResponse.Done done:
                     return done.Now;
-                case MembershipAnswer.Refused
+                case MembershipResponse.Rejected
                 {
                     Reason: not (MembershipRejection.ChangeInProgress or MembershipRejection.LearnerBehind)
                 } refused:
                     throw new InvalidOperationException($"{change}: {refused}");
-                case MembershipAnswer.Unknown unknown:
+                case MembershipResponse.Unknown unknown:
                     throw new InvalidOperationException($"{change}: {unknown}");
             }
 

@@ -203,8 +203,8 @@ internal static class ApiTour
         );
         node.Consensus.AnswerToChange = change =>
             change is MemberChange.Raise
-                ? new MembershipAnswer.Refused(MembershipRejection.MembersTooOld, "a member is too old")
-                : new MembershipAnswer.Refused(MembershipRejection.NoSuchMember, "there is no such member");
+                ? new MembershipResponse.Rejected(MembershipRejection.MembersTooOld, "a member is too old")
+                : new MembershipResponse.Rejected(MembershipRejection.NoSuchMember, "there is no such member");
         return node;
     }
 

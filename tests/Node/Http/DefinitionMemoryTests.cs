@@ -89,7 +89,7 @@ public sealed class DefinitionMemoryTests : IAsyncLifetime
         var definition = Find("a")!.Definition;
         Assert.Equal(Long + 2, definition.BytesOfDefaults);
 
-        var column = definition.Columns[0] with { Default = null, Earlier = [.. "12"u8] };
+        var column = definition.Columns[0] with { Default = null, ValueInOlderRows = [.. "12"u8] };
         var other = definition with { Columns = [column] };
 
         Assert.Equal((2, 2), (other.BytesOfDefaults, other.MaxAddedBytes));

@@ -185,7 +185,7 @@ public sealed class DiskFullTests
                     TimeSpan.Zero
                 )
                 {
-                    DiskSpace = new PeerRoom(77, IsLow: true),
+                    DiskSpace = new PeerDiskSpace(77, IsLow: true),
                 }),
         ];
 

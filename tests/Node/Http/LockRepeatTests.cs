@@ -117,7 +117,7 @@ public sealed class LockRepeatTests
     }
 
     private static async Task<TimeSpan> RemainingAsync(TestNode node, long lease) =>
-        Assert.IsType<LeaseAnswer.Alive>(await node.Leases.GetAsync(lease, Cancellation)).Remaining;
+        Assert.IsType<LeaseResponse.Alive>(await node.Leases.GetAsync(lease, Cancellation)).Remaining;
 
     private static (int, string, string, bool) Told(Answer answer) =>
         (

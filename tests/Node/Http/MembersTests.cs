@@ -72,7 +72,7 @@ public sealed class MembersTests
         node.Consensus.AnswerToChange = change =>
         {
             asked.Add(change);
-            return new MembershipAnswer.Done(ConfigurationAt.Initial([node.Self]), Changed: asked.Count == 1);
+            return new MembershipResponse.Done(ConfigurationAt.Initial([node.Self]), Changed: asked.Count == 1);
         };
 
         Assert.Equal(201, (await node.SendAsync("POST", "/v1/members", New)).Status);
@@ -97,7 +97,7 @@ public sealed class MembersTests
         leader.Consensus.AnswerToChange = change =>
         {
             asked.Add(change);
-            return new MembershipAnswer.Done(ConfigurationAt.Initial([leader.Self]), Changed: true);
+            return new MembershipResponse.Done(ConfigurationAt.Initial([leader.Self]), Changed: true);
         };
 
         Assert.Equal(
@@ -136,7 +136,7 @@ public sealed class MembersTests
     )
     {
         await using var node = await TestNode.LeaderAsync();
-        node.Consensus.AnswerToChange = _ => new MembershipAnswer.Refused(reason, "because");
+        node.Consensus.AnswerToChange = _ => new MembershipResponse.Rejected(reason, "because");
 
         var answer = await node.SendAsync("DELETE", "/v1/members/n1");
 
@@ -149,7 +149,7 @@ public sealed class MembersTests
     public async Task An_unknown_outcome_is_called_unknown()
     {
         await using var node = await TestNode.LeaderAsync();
-        node.Consensus.AnswerToChange = _ => new MembershipAnswer.Unknown("leadership was lost");
+        node.Consensus.AnswerToChange = _ => new MembershipResponse.Unknown("leadership was lost");
 
         var answer = await node.SendAsync("POST", "/v1/members", New);
 

@@ -122,7 +122,7 @@ public sealed class MemoryRoomTests
     public void Long_json_in_a_small_heap_takes_room_for_its_copies(bool isSmall, int length, long beside)
     {
         var room = new MemoryBudget("bodies", 16 << 20);
-        var bodies = new BodyReceiver(room, _patience) { CountsReplicas = isSmall };
+        var bodies = new BodyReceiver(room, _patience) { CountsDuplicates = isSmall };
 
         Assert.True(bodies.TryReserveToParse(new OpenRequest().Http, "client", new byte[length]));
 
@@ -170,8 +170,8 @@ public sealed class MemoryRoomTests
 
         using var rows = node.Store.Read();
         var shape = new RowShape(new Definitions().Find(rows, "t", rows.Position.Revision)!.Definition);
-        var version = new ShownVersion("id", null, 0, """{"n":1}"""u8.ToArray(), VersionState.Open);
-        var counted = VersionResponses.LengthOf(new ShownConflict([], "", [version, version]), shape);
+        var version = new VersionView("id", null, 0, """{"n":1}"""u8.ToArray(), VersionState.Open);
+        var counted = VersionResponses.LengthOf(new ConflictView([], "", [version, version]), shape);
         Assert.InRange(answer.Length, 2 * _long.Length, counted);
 
         static string Defined(string more) =>

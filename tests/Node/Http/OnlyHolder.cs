@@ -5,7 +5,7 @@ namespace RaftCluster.Tests.Node.Http;
 /// <summary>A cluster of one node, which holds the only copy of tables without a leader.</summary>
 internal sealed class OnlyHolder(string node) : IReplicaNodes
 {
-    public CopyHolders Current { get; } = new(0, [node], 0);
+    public ReplicaNodes Current { get; } = new(0, [node], 0);
 
     public ulong HistoryId { get; set; }
 

@@ -21,7 +21,7 @@ internal sealed partial class TestConsensus
         var heir = to is null ? Peers.FirstOrDefault() : Peers.Find(peer => peer._self.Id == to);
         if (LeadershipRefusal is not null || heir is null)
         {
-            return Result(new LeadershipResult.Refused(LeadershipRefusal ?? $"{to} is no member"));
+            return Result(new LeadershipResult.Rejected(LeadershipRefusal ?? $"{to} is no member"));
         }
 
         heir.Lead();
@@ -33,7 +33,7 @@ internal sealed partial class TestConsensus
     {
         if (LeadershipRefusal is { } why)
         {
-            return Result(new LeadershipResult.Refused(why));
+            return Result(new LeadershipResult.Rejected(why));
         }
 
         Lead();
@@ -44,7 +44,7 @@ internal sealed partial class TestConsensus
     {
         if (LeadershipRefusal is { } why)
         {
-            return Result(new LeadershipResult.Refused(why));
+            return Result(new LeadershipResult.Rejected(why));
         }
 
         IsDrained = drained;

@@ -276,10 +276,10 @@ internal sealed partial class TestConsensus(
     }
 
     /// <summary>What a change of the membership is answered with; each asked for is noted.</summary>
-    public Func<MemberChange, MembershipAnswer>? AnswerToChange { get; set; }
+    public Func<MemberChange, MembershipResponse>? AnswerToChange { get; set; }
 
-    public ValueTask<MembershipAnswer> ChangeMembersAsync(MemberChange change, CancellationToken cancellation) =>
-        ValueTask.FromResult(AnswerToChange?.Invoke(change) ?? new MembershipAnswer.NotLeader());
+    public ValueTask<MembershipResponse> ChangeMembersAsync(MemberChange change, CancellationToken cancellation) =>
+        ValueTask.FromResult(AnswerToChange?.Invoke(change) ?? new MembershipResponse.NotLeader());
 
     public async ValueTask<long> WaitForLedTermAsync(long known, CancellationToken cancellation)
     {

@@ -183,7 +183,7 @@ internal sealed class TestNode : IAsyncDisposable
             TimeProvider.System,
             NullLogger.Instance
         );
-        backups.GatherCopies = leaderless.StartBackupAsync;
+        backups.GatherLeaderlessRows = leaderless.StartBackupAsync;
         var logged = new Platform.Security.LogLines();
         var server = await NodeHost.StartApiAsync(
             options,

@@ -49,7 +49,7 @@ public sealed class VoteStoreTests : IDisposable
 
     [Theory]
     [InlineData(0)]
-    [InlineData(VoteFile.ReplicaDistance)]
+    [InlineData(VoteFile.SecondCopyOffset)]
     public void A_damaged_copy_is_mended_from_the_other(int copy)
     {
         using (var store = Open())
@@ -73,7 +73,7 @@ public sealed class VoteStoreTests : IDisposable
     {
         Open().Dispose();
         Flip(30);
-        Flip(VoteFile.ReplicaDistance + 30);
+        Flip(VoteFile.SecondCopyOffset + 30);
 
         Assert.Throws<LogFailedException>(Open);
 

@@ -74,7 +74,7 @@ public sealed class JwtRightsTests : SignInFixture
         using var shared = await TestEditor.OpenAsync(Follower, "notes/team/red/plan", token: jwt);
         await shared.EditAsync(Updates.Insert(1, 0));
 
-        await shared.UntilAsync(message => message is RaftCluster.Node.Features.Documents.EditorMessage.Refused);
+        await shared.UntilAsync(message => message is RaftCluster.Node.Features.Documents.EditorMessage.Rejected);
         Assert.Equal(4403, await TestEditor.RefusalAsync(Follower, "notes/bob/plan", jwt));
     }
 

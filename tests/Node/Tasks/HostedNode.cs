@@ -32,7 +32,7 @@ internal sealed class HostedNode : IAsyncDisposable
             .. $"--node {self.Id} --http {Url} --peer {self.Peer} --log-level none {more}".Trim().Split(' '),
         ];
         var read = OptionReader.Read(arguments, new Dictionary<string, string>());
-        var options = Assert.IsType<OptionsRead.Sound>(read).Options;
+        var options = Assert.IsType<OptionsResult.Valid>(read).Options;
         _running = Task.Run(() =>
             NodeProcess.RunAsync(options, _stop, _ => faults.BeginNode(self.Url.Authority), TimeProvider.System)
         );

@@ -141,7 +141,7 @@ internal sealed class ModelConsensus(SiteNode node, ProcessTime time, World worl
 
     public ValueTask ResignAsync(CancellationToken cancellation) => throw new NotSupportedException();
 
-    public ValueTask<MembershipAnswer> ChangeMembersAsync(MemberChange change, CancellationToken cancellation) =>
+    public ValueTask<MembershipResponse> ChangeMembersAsync(MemberChange change, CancellationToken cancellation) =>
         throw new NotSupportedException();
 
     public ValueTask<LeadershipResult> HandOverAsync(string? to, CancellationToken cancellation) =>

@@ -20,7 +20,7 @@ public sealed class CopyFormatTests
             new RowVersion(
                 Stamp.At(time, origin),
                 isDelete,
-                isDelete ? default : new CopyValue(1, 2, ttl, value).Encode()
+                isDelete ? default : new ReplicaValue(1, 2, ttl, value).Encode()
             )
     );
 
@@ -30,7 +30,7 @@ public sealed class CopyFormatTests
         var value = new RowVersion(
             Stamp.At(1_700_000_000_123_456, 7),
             false,
-            new CopyValue(1_700_000_000_000_000, 3, 1_800_000, "{\"a\":1}"u8.ToArray()).Encode()
+            new ReplicaValue(1_700_000_000_000_000, 3, 1_800_000, "{\"a\":1}"u8.ToArray()).Encode()
         );
         var gone = new RowVersion(Stamp.At(1_700_000_000_123_457, 8), true, default);
         Golden.Matches("copy-1-one", ReplicaRecord.Encode(value));
@@ -41,10 +41,10 @@ public sealed class CopyFormatTests
         );
 
         var entry = new ReplicaEntry();
-        entry.Add(ReplicaChange.Put, StorageKeys.Of(812, "42"u8), ReplicaRecord.Encode(gone));
-        entry.Add(ReplicaChange.Remove, StorageKeys.Of(812, "43"u8));
-        entry.Add(ReplicaChange.DropTable, StorageKeys.Of(811, []));
-        entry.Add(ReplicaChange.Note, "origin"u8, BitConverter.GetBytes(7UL));
+        entry.Add(ReplicaChangeKind.Put, StorageKeys.Of(812, "42"u8), ReplicaRecord.Encode(gone));
+        entry.Add(ReplicaChangeKind.Remove, StorageKeys.Of(812, "43"u8));
+        entry.Add(ReplicaChangeKind.DropTable, StorageKeys.Of(811, []));
+        entry.Add(ReplicaChangeKind.Note, "origin"u8, BitConverter.GetBytes(7UL));
         Golden.Matches("copy-1-entry", entry.End());
     }
 
@@ -52,12 +52,12 @@ public sealed class CopyFormatTests
     public void Branches_and_moved_expiries_keep_their_bytes()
     {
         var forms = new Dictionary<string, ColumnForm> { ["n"] = new(ColumnRule.Sum), ["s"] = new(ColumnRule.Set) };
-        var head = new CopyValue(1, 1, 1000, default) { ExpiryChangedAt = 9 }.Encode();
+        var head = new ReplicaValue(1, 1, 1000, default) { ExpiryChangedAt = 9 }.Encode();
         var both = Write(7, """{"n":5,"s":["a"]}""").Merge(Write(8, """{"n":1,"s":[2]}"""));
         var record = ReplicaRecord.Encode(RowVersions.Of(both));
         Golden.Matches("copy-1-branches", record);
 
-        var read = CopyValue.Read(ReplicaRecord.TryRead(record)!.Newest!.Content);
+        var read = ReplicaValue.Read(ReplicaRecord.TryRead(record)!.Newest!.Content);
         Assert.Equal((9L, 1000L), (read.ExpiryChangedAt, read.TtlMs));
         Assert.Equal("""{"n":6,"s":["a",2]}"""u8.ToArray(), read.Value.ToArray());
 
@@ -73,7 +73,7 @@ public sealed class CopyFormatTests
     public void Format_1_is_read_as_it_was_written()
     {
         var one = ReplicaRecord.Read(Golden.Read("copy-1-one"));
-        var value = CopyValue.Read(one.Newest!.Content);
+        var value = ReplicaValue.Read(one.Newest!.Content);
         Assert.Equal(Stamp.At(1_700_000_000_123_456, 7), one.Newest.Stamp);
         Assert.Equal(
             (1_700_000_000_000_000, 3u, 1_800_000, "{\"a\":1}"),

@@ -133,7 +133,7 @@ internal static class CertCommand
             Validators = { OutputPath.Check },
         };
 
-    private static Option<int> Days(int usual)
+    private static Option<int> Days(int defaultDays)
     {
         var days = new Option<int>("--days")
         {
@@ -142,7 +142,7 @@ internal static class CertCommand
                 $"The time until it expires: 1 to {MaxDays} days."
             ),
             HelpName = "count",
-            DefaultValueFactory = _ => usual,
+            DefaultValueFactory = _ => defaultDays,
         };
         days.Validators.Add(result =>
         {

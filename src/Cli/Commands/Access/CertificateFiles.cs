@@ -148,11 +148,11 @@ internal static class CertificateFiles
             )
         );
         var end = now + validity;
-        var last = new DateTimeOffset(authority.NotAfter.ToUniversalTime(), TimeSpan.Zero);
+        var authorityExpiry = new DateTimeOffset(authority.NotAfter.ToUniversalTime(), TimeSpan.Zero);
         using var made = request.Create(
             authority,
             now - _backdating,
-            end < last ? end : last,
+            end < authorityExpiry ? end : authorityExpiry,
             RandomNumberGenerator.GetBytes(16)
         );
         return Write(folder, name, made.ExportCertificatePem(), key);
@@ -186,19 +186,19 @@ internal static class CertificateFiles
     {
         _ = Directory.CreateDirectory(folder);
         string[] files = [Path.Combine(folder, $"{name}.crt"), Path.Combine(folder, $"{name}.key")];
-        if (Array.Find(files, File.Exists) is { } there)
+        if (Array.Find(files, File.Exists) is { } existing)
         {
-            throw new IOException($"{there} is there already: move it away first.");
+            throw new IOException($"{existing} is there already: move it away first.");
         }
 
         // Write the key first, because a certificate without its key is useless.
-        var own = new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.Write };
+        var ownerOnly = new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.Write };
         if (!OperatingSystem.IsWindows())
         {
-            own.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
+            ownerOnly.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
         }
 
-        using (var writer = new StreamWriter(files[1], own))
+        using (var writer = new StreamWriter(files[1], ownerOnly))
         {
             writer.WriteLine(key.ExportPkcs8PrivateKeyPem());
         }

@@ -92,7 +92,7 @@ internal static class TokenCommand
                 globals,
                 async (context, client) =>
                 {
-                    var called = context.Parsed.GetRequiredValue(name);
+                    var tokenName = context.Parsed.GetRequiredValue(name);
                     var scopes = context.Parsed.GetValue(on);
                     var definition = new TokenDefinition(context.Parsed.GetRequiredValue(role))
                     {
@@ -105,10 +105,10 @@ internal static class TokenCommand
                             .ToDictionary(static pair => pair.Key, static pair => pair.Value!.Value),
                         Without = context.Parsed.GetValue(without),
                     };
-                    var token = await client.Tokens.CreateAsync(called, definition, context.Cancellation);
+                    var token = await client.Tokens.CreateAsync(tokenName, definition, context.Cancellation);
                     await terminal.Out.WriteLineAsync(
                         context.Json
-                            ? JsonSerializer.Serialize(new TokenLine(called, token), CliJson.Default.TokenLine)
+                            ? JsonSerializer.Serialize(new TokenLine(tokenName, token), CliJson.Default.TokenLine)
                             : token
                     );
                     await ScopeAdvice.OfLimitsAsync(context, client, scopes ?? []);
@@ -207,15 +207,15 @@ internal static class TokenCommand
                 globals,
                 async (context, client) =>
                 {
-                    var called = context.Parsed.GetRequiredValue(name);
+                    var tokenName = context.Parsed.GetRequiredValue(name);
                     var change = new TokenChange
                     {
                         Limits = context.Parsed.GetValue(limit),
                         Without = context.Parsed.GetResult(without) is null ? null : context.Parsed.GetValue(without),
                     };
-                    if (await client.Tokens.ChangeAsync(called, change, context.Cancellation) is not { } token)
+                    if (await client.Tokens.ChangeAsync(tokenName, change, context.Cancellation) is not { } token)
                     {
-                        return context.Fail(ExitCodes.NotFound, "not-found", $"there is no token '{called}'");
+                        return context.Fail(ExitCodes.NotFound, "not-found", $"there is no token '{tokenName}'");
                     }
 
                     await terminal.Out.WriteLineAsync(
@@ -240,10 +240,10 @@ internal static class TokenCommand
                 globals,
                 async (context, client) =>
                 {
-                    var called = context.Parsed.GetRequiredValue(name);
-                    return await client.Tokens.RevokeAsync(called, context.Cancellation)
+                    var tokenName = context.Parsed.GetRequiredValue(name);
+                    return await client.Tokens.RevokeAsync(tokenName, context.Cancellation)
                         ? ExitCodes.Ok
-                        : context.Fail(ExitCodes.NotFound, "not-found", $"there is no token '{called}'");
+                        : context.Fail(ExitCodes.NotFound, "not-found", $"there is no token '{tokenName}'");
                 }
             )
         );

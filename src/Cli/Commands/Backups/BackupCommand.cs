@@ -197,11 +197,11 @@ internal static class BackupCommand
     {
         try
         {
-            var whole = Math.Max(1, files.Sum(static file => new FileInfo(file).Length));
+            var totalBytes = Math.Max(1, files.Sum(static file => new FileInfo(file).Length));
             var written = new DirectoryInfo(folder)
                 .EnumerateFiles("*", SearchOption.AllDirectories)
                 .Sum(static file => file.Length);
-            return $"restoring: {Math.Min(99, written * 100 / whole)} %, {Bytes.Format(written)} written";
+            return $"restoring: {Math.Min(99, written * 100 / totalBytes)} %, {Bytes.Format(written)} written";
         }
         catch (Exception changed) when (changed is IOException or UnauthorizedAccessException)
         {

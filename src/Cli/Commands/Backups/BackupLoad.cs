@@ -57,7 +57,7 @@ internal static class BackupLoad
         var progress = new ProgressLine(context.Terminal);
         try
         {
-            var said = process.StandardError.ReadToEndAsync(context.Cancellation);
+            var errorOutput = process.StandardError.ReadToEndAsync(context.Cancellation);
             var loaded = 0L;
             await using var rows = new BufferedStream(process.StandardOutput.BaseStream, 128 << 10);
             while (await ReadBatchAsync(rows, context.Cancellation) is { Length: > 0 } batch)
@@ -68,7 +68,7 @@ internal static class BackupLoad
 
             progress.End();
             await process.WaitForExitAsync(context.Cancellation);
-            await context.Terminal.Error.WriteAsync(await said);
+            await context.Terminal.Error.WriteAsync(await errorOutput);
             if (process.ExitCode == 0)
             {
                 await context.Terminal.Out.WriteLineAsync(

@@ -81,7 +81,7 @@ internal sealed class BackupSave
             return context.Fail(ExitCodes.Usage, "since", error!);
         }
 
-        var begun = context.Terminal.Time.GetTimestamp();
+        var started = context.Terminal.Time.GetTimestamp();
         var nodes = await NodesAsync(context, client);
         var named = context.Parsed.GetValue(_node);
         if (nodes.Count == 0 && named is null)
@@ -108,7 +108,7 @@ internal sealed class BackupSave
         {
             Since = since,
             Consistency = context.Parsed.GetValue(_local) ? Consistency.Local : Consistency.Linearizable,
-            Patience = context.Timeout - context.Terminal.Time.GetElapsedTime(begun),
+            Patience = context.Timeout - context.Terminal.Time.GetElapsedTime(started),
         };
         try
         {
@@ -214,19 +214,19 @@ internal sealed class BackupSave
         Stream target
     )
     {
-        var begun = context.Terminal.Time.GetTimestamp();
+        var started = context.Terminal.Time.GetTimestamp();
         for (var at = 0; ; at++)
         {
-            var left = options.Patience!.Value - context.Terminal.Time.GetElapsedTime(begun);
+            var left = options.Patience!.Value - context.Terminal.Time.GetElapsedTime(started);
             var share = at + 1 < nodes.Count ? left / 2 : left;
-            var asked = options with { Patience = share > _minAttemptTime ? share : _minAttemptTime };
-            var shown = new BackupProgressLine(context.Terminal);
+            var attemptOptions = options with { Patience = share > _minAttemptTime ? share : _minAttemptTime };
+            var progress = new BackupProgressLine(context.Terminal);
             try
             {
-                return await client.BackUpAsync(nodes[at].Url!, target, asked, shown, context.Cancellation);
+                return await client.BackUpAsync(nodes[at].Url!, target, attemptOptions, progress, context.Cancellation);
             }
             catch (RaftClusterException failed)
-                when (!shown.HasStarted
+                when (!progress.HasStarted
                     && at + 1 < nodes.Count
                     && failed is ClusterUnavailableException or { Retryable: true }
                 )
@@ -237,7 +237,7 @@ internal sealed class BackupSave
             }
             finally
             {
-                shown.End();
+                progress.End();
             }
         }
     }

@@ -29,7 +29,7 @@ internal sealed class SavedFile : IAsyncDisposable
     internal static SavedFile Begin(string path)
     {
         path = Path.GetFullPath(path);
-        var how = new FileStreamOptions
+        var options = new FileStreamOptions
         {
             Mode = FileMode.Create,
             Access = FileAccess.Write,
@@ -37,10 +37,10 @@ internal sealed class SavedFile : IAsyncDisposable
         };
         if (!OperatingSystem.IsWindows())
         {
-            how.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite; // All rows are in it.
+            options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite; // All rows are in it.
         }
 
-        return new SavedFile(path, new FileStream(path + Unfinished, how));
+        return new SavedFile(path, new FileStream(path + Unfinished, options));
     }
 
     /// <summary>Syncs the file and renames it to its final name.</summary>

@@ -95,7 +95,7 @@ internal static class ConflictWatch
         await using var held = await LockWait.RunAsync(
             context,
             client,
-            enough => client.Locks.AcquireAsync(name, cancellation: enough)
+            waitCancellation => client.Locks.AcquireAsync(name, cancellation: waitCancellation)
         );
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(context.Cancellation, held.Lost);
         var decider = new Decider(context, client, rows.Table, program);

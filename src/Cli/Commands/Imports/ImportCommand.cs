@@ -77,9 +77,9 @@ internal static class ImportCommand
                 result.AddError("--to requires --prefix, which it replaces.");
             }
 
-            if (etcd.Validate(result, file, [table, format, keep, leased]) is { } fault)
+            if (etcd.Validate(result, file, [table, format, keep, leased]) is { } error)
             {
-                result.AddError(fault);
+                result.AddError(error);
             }
         });
         command.SetAction(
@@ -162,10 +162,10 @@ internal static class ImportCommand
             }
 
             rows++;
-            if (!plan.SkipsRejected && plan.Validate(row) is { } fault)
+            if (!plan.SkipsRejected && plan.Validate(row) is { } error)
             {
                 throw new InvalidDataException(
-                    $"{ImportRun.DescribeRow(row)} can't be written, and so nothing was: {fault}"
+                    $"{ImportRun.DescribeRow(row)} can't be written, and so nothing was: {error}"
                 );
             }
         }

@@ -23,7 +23,7 @@ internal enum ImportFormat
 /// </summary>
 internal sealed class FormatDetector(ImportFormat? specified)
 {
-    private static readonly (string Member, ImportFormat Format)[] _marks =
+    private static readonly (string Member, ImportFormat Format)[] _telltaleProperties =
     [
         .. ((string[])["flags", "Flags", "LockIndex", "ModifyIndex", "CreateIndex"]).Select(name =>
             (name, ImportFormat.Consul)
@@ -37,7 +37,7 @@ internal sealed class FormatDetector(ImportFormat? specified)
     ];
 
     // Most rows of a file have the same properties, so check the last match first.
-    private (string Member, ImportFormat Format) _last = _marks[0];
+    private (string Member, ImportFormat Format) _last = _telltaleProperties[0];
 
     // The evidence from bare rows, until one decides the format for all.
     private ImportFormat? _bare;
@@ -62,14 +62,14 @@ internal sealed class FormatDetector(ImportFormat? specified)
         }
 
         var row = record.Value;
-        switch (MarkOf(record))
+        switch (FormatByProperties(record))
         {
             case ImportFormat.Etcd:
                 _hasEtcd = true;
                 _hasEtcdValue |= row.TryGetProperty("value", out _);
                 break;
             case null when _bare is null:
-                ObserveBare(row, record.Place);
+                ObserveBare(row, record.Container);
                 break;
         }
     }
@@ -100,13 +100,13 @@ internal sealed class FormatDetector(ImportFormat? specified)
     }
 
     /// <summary>Returns a row's format.</summary>
-    internal ImportFormat Of(in JsonRecord record) => specified ?? MarkOf(record) ?? _bare ?? ImportFormat.Raftctl;
+    internal ImportFormat Of(in JsonRecord record) => specified ?? FormatByProperties(record) ?? _bare ?? ImportFormat.Raftctl;
 
-    private ImportFormat? MarkOf(in JsonRecord record)
+    private ImportFormat? FormatByProperties(in JsonRecord record)
     {
-        if (record.Place is RecordPlace.Etcd or RecordPlace.Node)
+        if (record.Container is RecordContainer.Etcd or RecordContainer.Node)
         {
-            return record.Place is RecordPlace.Etcd ? ImportFormat.Etcd : ImportFormat.Raftctl;
+            return record.Container is RecordContainer.Etcd ? ImportFormat.Etcd : ImportFormat.Raftctl;
         }
 
         if (record.Value.TryGetProperty(_last.Member, out _))
@@ -114,7 +114,7 @@ internal sealed class FormatDetector(ImportFormat? specified)
             return _last.Format;
         }
 
-        foreach (var mark in _marks)
+        foreach (var mark in _telltaleProperties)
         {
             if (record.Value.TryGetProperty(mark.Member, out _))
             {
@@ -126,7 +126,7 @@ internal sealed class FormatDetector(ImportFormat? specified)
         return null;
     }
 
-    private void ObserveBare(JsonElement row, RecordPlace place)
+    private void ObserveBare(JsonElement row, RecordContainer place)
     {
         if (!row.TryGetProperty("value", out var value) || value is { ValueKind: JsonValueKind.Null })
         {
@@ -146,7 +146,7 @@ internal sealed class FormatDetector(ImportFormat? specified)
         }
 
         _hasBare = true;
-        _isInArray |= place == RecordPlace.Array;
+        _isInArray |= place == RecordContainer.Array;
         // A value that is not base64, or is an ordinary word, proves that the values are plain text.
         if (Decoded(value) is not { } bytes || (!IsReadable(bytes) && IsWord(value.GetString()!)))
         {

@@ -49,9 +49,9 @@ internal sealed class ImportReader(Stream file, ImportFormat? format)
                     continue;
                 }
 
-                foreach (var held in uncertain)
+                foreach (var buffered in uncertain)
                 {
-                    yield return Read(held);
+                    yield return Read(buffered);
                 }
 
                 uncertain.Clear();
@@ -64,9 +64,9 @@ internal sealed class ImportReader(Stream file, ImportFormat? format)
         if (uncertain.Count > 0)
         {
             _detector.Decide();
-            foreach (var held in uncertain)
+            foreach (var buffered in uncertain)
             {
-                yield return Read(held);
+                yield return Read(buffered);
             }
         }
     }
@@ -103,7 +103,7 @@ internal sealed class ImportReader(Stream file, ImportFormat? format)
             return Keyless(record);
         }
 
-        var read = new ImportedRow(record.Line, key, default)
+        var imported = new ImportedRow(record.Line, key, default)
         {
             IsLeased = row.TryGetProperty("lease", out var lease) && lease.ValueKind == JsonValueKind.Number,
             IsListed = row.TryGetProperty("revision", out _),
@@ -112,10 +112,10 @@ internal sealed class ImportReader(Stream file, ImportFormat? format)
         {
             if (ttl.ValueKind != JsonValueKind.Number || !ttl.TryGetDouble(out var left) || left is < 0 or > 1e14)
             {
-                return read with { Error = "its ttlMs is not a number of milliseconds" };
+                return imported with { Error = "its ttlMs is not a number of milliseconds" };
             }
 
-            read = read with { TimeLeft = TimeSpan.FromMilliseconds(Math.Floor(left)) };
+            imported = imported with { TimeLeft = TimeSpan.FromMilliseconds(Math.Floor(left)) };
         }
 
         if (
@@ -123,18 +123,18 @@ internal sealed class ImportReader(Stream file, ImportFormat? format)
             && type.ValueKind is not (JsonValueKind.String or JsonValueKind.Null)
         )
         {
-            return read with { Error = "its contentType is no text" };
+            return imported with { Error = "its contentType is no text" };
         }
 
-        read = read with { ContentType = type.ValueKind == JsonValueKind.String ? type.GetString() : null };
+        imported = imported with { ContentType = type.ValueKind == JsonValueKind.String ? type.GetString() : null };
         if (row.TryGetProperty("value64", out _))
         {
             return Bytes(row, "value64") is { } bytes
-                ? read with
+                ? imported with
                 {
                     Value = bytes,
                 }
-                : read with
+                : imported with
                 {
                     Error = "its value64 is no base64",
                 };
@@ -142,24 +142,24 @@ internal sealed class ImportReader(Stream file, ImportFormat? format)
 
         if (!row.TryGetProperty("value", out var value))
         {
-            return read with { Error = "it has no value: was it listed with --keys?" };
+            return imported with { Error = "it has no value: was it listed with --keys?" };
         }
 
         return value.ValueKind switch
         {
-            JsonValueKind.String => read with { Value = Encoding.UTF8.GetBytes(value.GetString()!) },
-            JsonValueKind.Object => read with
+            JsonValueKind.String => imported with { Value = Encoding.UTF8.GetBytes(value.GetString()!) },
+            JsonValueKind.Object => imported with
             {
                 Value = JsonMarshal.GetRawUtf8Value(value).ToArray(),
                 ContentType = null,
                 IsObject = true,
             },
-            JsonValueKind.Number or JsonValueKind.True or JsonValueKind.False => read with
+            JsonValueKind.Number or JsonValueKind.True or JsonValueKind.False => imported with
             {
                 Value = JsonMarshal.GetRawUtf8Value(value).ToArray(),
             },
-            JsonValueKind.Null => read with { Error = "its value is null, which is no text: \"\" is an empty one" },
-            _ => read with { Error = "its value is an array, and not text" },
+            JsonValueKind.Null => imported with { Error = "its value is null, which is no text: \"\" is an empty one" },
+            _ => imported with { Error = "its value is an array, and not text" },
         };
     }
 
@@ -179,21 +179,21 @@ internal sealed class ImportReader(Stream file, ImportFormat? format)
         var key = KeyText.Of(name);
 
         // etcd omits an empty value, and a lease of 0.
-        var read = new ImportedRow(record.Line, key, default)
+        var imported = new ImportedRow(record.Line, key, default)
         {
             IsLeased = row.TryGetProperty("lease", out var lease) && lease.ToString() != "0",
         };
         if (!row.TryGetProperty("value", out _))
         {
-            return read;
+            return imported;
         }
 
         if (Bytes(row, "value") is { } value)
         {
-            return read with { Value = value };
+            return imported with { Value = value };
         }
 
-        return read with
+        return imported with
         {
             Error = "its value is no base64, as etcd's are",
         };
@@ -209,7 +209,7 @@ internal sealed class ImportReader(Stream file, ImportFormat? format)
 
         // A folder's value is null.
         var name = row.TryGetProperty("Value", out _) ? "Value" : "value";
-        var read = new ImportedRow(record.Line, key, default)
+        var imported = new ImportedRow(record.Line, key, default)
         {
             HasFlags =
                 (row.TryGetProperty("flags", out var flags) || row.TryGetProperty("Flags", out flags))
@@ -217,20 +217,20 @@ internal sealed class ImportReader(Stream file, ImportFormat? format)
         };
         if (!row.TryGetProperty(name, out var value))
         {
-            return read with { Error = "it has no value" };
+            return imported with { Error = "it has no value" };
         }
 
         if (value.ValueKind == JsonValueKind.Null)
         {
-            return read;
+            return imported;
         }
 
         if (Bytes(row, name) is { } bytes)
         {
-            return read with { Value = bytes };
+            return imported with { Value = bytes };
         }
 
-        return read with
+        return imported with
         {
             Error = "its value is no base64, as Consul's are",
         };

@@ -74,18 +74,18 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
 
     private long _tried;
     private long _written;
-    private long _kept;
-    private long _leased;
+    private long _alreadyExisting;
+    private long _skippedLeased;
     private long _expiring;
     private long _expired;
     private long _rejected;
     private long _unknown;
-    private long _late;
+    private long _writtenButNotReplicated;
     private long _flagged;
     private volatile Stop? _stop;
 
     /// <summary>Writes the rows and prints a summary.</summary>
-    internal async Task<int> WriteAsync(ImportReader reader, int atOnce)
+    internal async Task<int> WriteAsync(ImportReader reader, int concurrency)
     {
         Exception? broken = null;
         try
@@ -93,7 +93,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
             // After a failure, writes in flight run to completion so that they are counted.
             await Parallel.ForEachAsync(
                 RowsToWrite(reader),
-                new ParallelOptions { MaxDegreeOfParallelism = atOnce, CancellationToken = context.Cancellation },
+                new ParallelOptions { MaxDegreeOfParallelism = concurrency, CancellationToken = context.Cancellation },
                 async (write, _) => await WriteAsync(write)
             );
         }
@@ -105,20 +105,20 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
         _progress.End(Progress);
         if ((_stop?.Failure ?? broken) is { } failure)
         {
-            await context.Terminal.Error.WriteLineAsync(WhereItEnded(failure));
+            await context.Terminal.Error.WriteLineAsync(DescribeStop(failure));
             System.Runtime.ExceptionServices.ExceptionDispatchInfo.Throw(failure);
         }
 
         await PrintSummaryAsync(reader);
-        if (_late > 0)
+        if (_writtenButNotReplicated > 0)
         {
             await context.Terminal.Error.WriteLineAsync(
-                $"{Rows(_late)} written, but had not come back from the home site in time. "
+                $"{Rows(_writtenButNotReplicated)} written, but had not come back from the home site in time. "
                     + "'raftctl site list' shows how far it lags."
             );
         }
 
-        return (_rejected, _late) switch
+        return (_rejected, _writtenButNotReplicated) switch
         {
             (> 0, _) => ExitCodes.Rejected,
             (_, > 0) => ExitCodes.NotOnEveryDisk,
@@ -127,7 +127,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
     }
 
     /// <summary>Yields the rows to write, each once no other write of its key is in flight.</summary>
-    private async IAsyncEnumerable<Writing> RowsToWrite(
+    private async IAsyncEnumerable<PendingWrite> RowsToWrite(
         ImportReader reader,
         [EnumeratorCancellation] CancellationToken cancellation = default
     )
@@ -146,7 +146,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
 
             if (plan.LeavesOut(row))
             {
-                _leased++;
+                _skippedLeased++;
                 continue;
             }
 
@@ -156,9 +156,9 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
                 continue;
             }
 
-            if (plan.Validate(row) is { } fault)
+            if (plan.Validate(row) is { } error)
             {
-                await RejectAsync(row, new InvalidDataException(fault));
+                await RejectAsync(row, new InvalidDataException(error));
                 continue;
             }
 
@@ -169,7 +169,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
             }
 
             _flagged += row.HasFlags ? 1 : 0;
-            var writing = new Writing(
+            var writing = new PendingWrite(
                 row,
                 key,
                 new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)
@@ -179,7 +179,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
         }
     }
 
-    private async ValueTask WriteAsync(Writing write)
+    private async ValueTask WriteAsync(PendingWrite write)
     {
         try
         {
@@ -203,7 +203,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
             ? (FormattableString)$"{_tried:N0} rows, {_tried / seconds:N0}/s"
             : $"{_tried:N0} of {total:N0} rows, {_tried / seconds:N0}/s";
 
-    private async Task TryAsync(Writing write)
+    private async Task TryAsync(PendingWrite write)
     {
         var row = write.Row;
         var left = plan.TimeToLiveOf(row);
@@ -212,7 +212,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
             var result = await _writer.PutAsync(write.Key, row, () => _stop is not null);
             if (result is PutResult.Refused)
             {
-                _ = Interlocked.Increment(ref _kept);
+                _ = Interlocked.Increment(ref _alreadyExisting);
             }
             else
             {
@@ -225,7 +225,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
         {
             // The table's home site applied the write, but it has not been replicated back to this site yet.
             _ = Interlocked.Increment(ref _written);
-            _ = Interlocked.Increment(ref _late);
+            _ = Interlocked.Increment(ref _writtenButNotReplicated);
             _ = Interlocked.Add(ref _expiring, left is not null ? 1 : 0);
         }
         catch (Exception rejected) when (IsRowError(rejected))
@@ -272,9 +272,9 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
         );
     }
 
-    private string WhereItEnded(Exception failure)
+    private string DescribeStop(Exception failure)
     {
-        var kept = _kept > 0 ? $", {Rows(_kept)} there already" : "";
+        var kept = _alreadyExisting > 0 ? $", {Rows(_alreadyExisting)} there already" : "";
         var others = string.Create(
             CultureInfo.InvariantCulture,
             $"{Rows(_written)} written{kept}{(_unknown > 0 ? $", and up to {_unknown} more may be" : "")}."
@@ -314,8 +314,8 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
         {
             var line = new ImportLine(
                 _written,
-                _kept,
-                _leased,
+                _alreadyExisting,
+                _skippedLeased,
                 _rejected > 0 ? _rejected : null,
                 reader.Formats.Count > 0 ? [.. reader.Formats.Select(NameOf)] : null,
                 reader.HasMore ? true : null,
@@ -353,8 +353,8 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
             $"{_written} rows written"
                 + (_expiring > 0 ? $", {_expiring} of them with the time that they had left" : "")
                 + (_expired > 0 ? $", {_expired} had expired" : "")
-                + (plan.KeepsExisting ? $", {_kept} were there already" : "")
-                + (_leased > 0 ? $", {_leased} with a lease left out (--with-leased includes them)" : "")
+                + (plan.KeepsExisting ? $", {_alreadyExisting} were there already" : "")
+                + (_skippedLeased > 0 ? $", {_skippedLeased} with a lease left out (--with-leased includes them)" : "")
                 + (_rejected > 0 ? $", {_rejected} refused" : "")
         );
     }
@@ -371,5 +371,5 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
 
     private sealed record Stop(ImportedRow Row, Exception Failure);
 
-    private readonly record struct Writing(ImportedRow Row, string Key, TaskCompletionSource End);
+    private readonly record struct PendingWrite(ImportedRow Row, string Key, TaskCompletionSource End);
 }

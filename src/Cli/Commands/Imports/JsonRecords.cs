@@ -7,11 +7,11 @@ namespace RaftCluster.Cli;
 /// <summary>A JSON object of a file that may be a row.</summary>
 /// <param name="Value">The object.</param>
 /// <param name="Line">The line on which it begins, from 1.</param>
-/// <param name="Place">The JSON container that holds it.</param>
-internal readonly record struct JsonRecord(JsonElement Value, long Line, RecordPlace Place);
+/// <param name="Container">The JSON container that holds it.</param>
+internal readonly record struct JsonRecord(JsonElement Value, long Line, RecordContainer Container);
 
 /// <summary>The kind of JSON container that holds a record.</summary>
-internal enum RecordPlace
+internal enum RecordContainer
 {
     /// <summary>The top level of the file.</summary>
     File,
@@ -91,7 +91,7 @@ internal sealed class JsonRecords(Stream file)
     {
         var buffered = _length - _begin;
         // For a large record, double the buffered data, so that it is reparsed only a few times.
-        var least = buffered > FirstBuffer ? buffered : 1;
+        var minBytes = buffered > FirstBuffer ? buffered : 1;
         var capacity = Math.Max(FirstBuffer, 2 * buffered);
         if (_buffer.Length < capacity)
         {
@@ -103,12 +103,12 @@ internal sealed class JsonRecords(Stream file)
         _length = buffered;
         var count = await file.ReadAtLeastAsync(
             _buffer.AsMemory(buffered),
-            least,
+            minBytes,
             throwOnEndOfStream: false,
             cancellation
         );
         _length += count;
-        _isEnd = count < least;
+        _isEnd = count < minBytes;
     }
 
     /// <summary>Returns the next record; null if it is incomplete or there are no more.</summary>
@@ -211,12 +211,12 @@ internal sealed class JsonRecords(Stream file)
             throw new InvalidDataException(TextErrors.NotUtf8(bytes, line));
         }
 
-        var place =
-            !_within.TryPeek(out var within) ? RecordPlace.File
-            : within == Within.Etcd ? RecordPlace.Etcd
-            : within == Within.Node ? RecordPlace.Node
-            : RecordPlace.Array;
-        return (true, new JsonRecord(value!.Value, line, place));
+        var container =
+            !_within.TryPeek(out var within) ? RecordContainer.File
+            : within == Within.Etcd ? RecordContainer.Etcd
+            : within == Within.Node ? RecordContainer.Node
+            : RecordContainer.Array;
+        return (true, new JsonRecord(value!.Value, line, container));
     }
 
     /// <summary>Skips a property of a response, or enters it if it contains the rows.</summary>

@@ -20,10 +20,10 @@ internal sealed class RowImport(CommandContext context, RaftClusterClient client
     /// </summary>
     internal async Task<PutResult> PutAsync(string key, ImportedRow row, Func<bool> isStopped)
     {
-        var left = plan.TimeToLiveOf(row);
+        var timeLeft = plan.TimeToLiveOf(row);
         // A row that had no expiry must not get the default TTL of its new table.
-        var mustStay =
-            left is null
+        var overridesTableTtl =
+            timeLeft is null
             && (row.IsListed || row.IsLeased)
             && plan.HasColumns
             && (await _table.Value)?.Leaderless?.TimeToLive is not null;
@@ -31,7 +31,7 @@ internal sealed class RowImport(CommandContext context, RaftClusterClient client
         {
             When = plan.KeepsExisting ? Precondition.Absent : Precondition.None,
             ContentType = row.ContentType,
-            TimeToLive = mustStay ? Timeout.InfiniteTimeSpan : left,
+            TimeToLive = overridesTableTtl ? Timeout.InfiniteTimeSpan : timeLeft,
         };
         try
         {
@@ -97,7 +97,7 @@ internal sealed class RowImport(CommandContext context, RaftClusterClient client
         var rows = client.Table(plan.Table!);
         var time = context.Terminal.Time;
         var began = time.GetTimestamp();
-        OutcomeUnknownException? open = null;
+        OutcomeUnknownException? lastUnknown = null;
         while (true)
         {
             try
@@ -106,23 +106,23 @@ internal sealed class RowImport(CommandContext context, RaftClusterClient client
             }
             catch (OutcomeUnknownException unknown) when (unknown.Code is "copies-timeout")
             {
-                open = unknown;
+                lastUnknown = unknown;
             }
-            catch (RaftClusterException) when (open is not null)
+            catch (RaftClusterException) when (lastUnknown is not null)
             {
                 // A failed retry says nothing about the earlier attempt.
-                throw open;
+                throw lastUnknown;
             }
 
             var isSafe = await IsRepeatSafeAsync();
-            var left = context.Timeout - time.GetElapsedTime(began) - _pause;
-            if (!isSafe || left < _pause || isStopped())
+            var timeLeft = context.Timeout - time.GetElapsedTime(began) - _pause;
+            if (!isSafe || timeLeft < _pause || isStopped())
             {
-                throw open;
+                throw lastUnknown;
             }
 
             await Task.Delay(_pause, time, context.Cancellation);
-            options = options with { Patience = left, RepeatsAfter = time.GetElapsedTime(began) };
+            options = options with { Patience = timeLeft, RepeatsAfter = time.GetElapsedTime(began) };
         }
     }
 

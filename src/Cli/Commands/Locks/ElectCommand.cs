@@ -42,12 +42,12 @@ internal static class ElectCommand
                     var lead = await LockWait.RunAsync(
                         context,
                         client,
-                        enough =>
+                        waitCancellation =>
                             client.Elections.CampaignAsync(
                                 context.Parsed.GetRequiredValue(name),
                                 context.Parsed.GetRequiredValue(value),
                                 hold.From(context.Parsed),
-                                enough
+                                waitCancellation
                             )
                     );
                     return await HeldRun.RunAsync(
@@ -113,9 +113,9 @@ internal static class ElectCommand
                             await LockWait.RunAsync(
                                 context,
                                 client,
-                                async enough =>
+                                async waitCancellation =>
                                 {
-                                    using var ends = enough.Register(stop.Cancel);
+                                    using var ends = waitCancellation.Register(stop.Cancel);
                                     return await leaders.MoveNextAsync();
                                 }
                             )
@@ -145,6 +145,6 @@ internal static class ElectCommand
                     new ElectedLine(election, leader?.Value, leader?.Revision),
                     CliJson.Readable.ElectedLine
                 )
-                : RowText.Shown(context.Terminal, leader?.Value ?? "")
+                : RowText.ForDisplay(context.Terminal, leader?.Value ?? "")
         );
 }

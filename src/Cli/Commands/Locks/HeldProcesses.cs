@@ -52,14 +52,14 @@ internal sealed class HeldProcesses(int command, string mark)
     /// <summary>Waits for the signalled processes to exit, and kills those that outlast the grace period.</summary>
     internal async Task WaitOrKillAsync(TimeSpan grace, TimeProvider time)
     {
-        using var over = new CancellationTokenSource();
-        var ended = Task.Delay(grace, time, over.Token);
+        using var cancelTimer = new CancellationTokenSource();
+        var ended = Task.Delay(grace, time, cancelTimer.Token);
         while (_signalled.Any(IsAlive) && !ended.IsCompleted)
         {
             _ = await Task.WhenAny(ended, Task.Delay(_pollInterval, CancellationToken.None));
         }
 
-        await over.CancelAsync();
+        await cancelTimer.CancelAsync();
         if (_signalled.Any(IsAlive))
         {
             Signal(Posix.SIGKILL);
@@ -97,11 +97,11 @@ internal sealed class HeldProcesses(int command, string mark)
     }
 
     /// <summary>All processes but this one.</summary>
-    private static List<Look> All()
+    private static List<ProcessInfo> All()
     {
         if (!OperatingSystem.IsLinux())
         {
-            return Listed();
+            return ListWithPs();
         }
 
         return
@@ -111,12 +111,12 @@ internal sealed class HeldProcesses(int command, string mark)
                 .Select(folder =>
                     int.TryParse(Path.GetFileName(folder), out var id) && id != Environment.ProcessId ? Read(id) : null
                 )
-                .OfType<Look>(),
+                .OfType<ProcessInfo>(),
         ];
     }
 
     /// <summary>Lists the processes with ps, on systems without /proc.</summary>
-    private static List<Look> Listed()
+    private static List<ProcessInfo> ListWithPs()
     {
         using var list = Process.Start(
             new ProcessStartInfo("ps", ["-A", "-o", "pid=,ppid="]) { RedirectStandardOutput = true }
@@ -127,7 +127,7 @@ internal sealed class HeldProcesses(int command, string mark)
                 .StandardOutput.ReadToEnd()
                 .Split('\n', StringSplitOptions.RemoveEmptyEntries)
                 .Select(line => line.Split(' ', StringSplitOptions.RemoveEmptyEntries))
-                .Select(fields => new Look(new Entry((int)Number(fields[0]), 0), (int)Number(fields[1])))
+                .Select(fields => new ProcessInfo(new Entry((int)Number(fields[0]), 0), (int)Number(fields[1])))
                 .Where(info => info.Entry.Id != list.Id && info.Entry.Id != Environment.ProcessId),
         ];
     }
@@ -150,10 +150,10 @@ internal sealed class HeldProcesses(int command, string mark)
         }
     }
 
-    private readonly record struct Look(Entry Entry, int Parent);
+    private readonly record struct ProcessInfo(Entry Entry, int Parent);
 
     /// <summary>A process as /proc shows it; null when it has ended.</summary>
-    private static Look? Read(int process)
+    private static ProcessInfo? Read(int process)
     {
         try
         {
@@ -162,7 +162,7 @@ internal sealed class HeldProcesses(int command, string mark)
             var fields = text[(text.LastIndexOf(')') + 2)..].Split(' ');
             return fields[0] is "Z" or "X"
                 ? null
-                : new Look(new Entry(process, Number(fields[19])), (int)Number(fields[1]));
+                : new ProcessInfo(new Entry(process, Number(fields[19])), (int)Number(fields[1]));
         }
         catch (Exception gone) when (gone is IOException or UnauthorizedAccessException)
         {

@@ -65,7 +65,7 @@ internal static class LockCommand
                     var held = await LockWait.RunAsync(
                         context,
                         client,
-                        enough => client.Locks.AcquireAsync(context.Parsed.GetRequiredValue(name), options, enough)
+                        waitCancellation => client.Locks.AcquireAsync(context.Parsed.GetRequiredValue(name), options, waitCancellation)
                     );
                     return await HeldRun.RunAsync(
                         context,
@@ -119,24 +119,24 @@ internal static class LockCommand
                 globals,
                 async (context, client) =>
                 {
-                    if (context.Parsed.GetValue(name) is not { } asked)
+                    if (context.Parsed.GetValue(name) is not { } lockName)
                     {
                         return await ListAsync(context, client);
                     }
 
-                    var status = await client.Locks.GetAsync(asked, cancellation: context.Cancellation);
+                    var status = await client.Locks.GetAsync(lockName, cancellation: context.Cancellation);
                     var isHeld = status?.Owner is not null;
                     if (context.Json)
                     {
                         await terminal.Out.WriteLineAsync(
-                            JsonSerializer.Serialize(new LockLine(asked, isHeld, status), CliJson.Readable.LockLine)
+                            JsonSerializer.Serialize(new LockLine(lockName, isHeld, status), CliJson.Readable.LockLine)
                         );
                         return isHeld ? ExitCodes.Ok : ExitCodes.NotFound;
                     }
 
                     await terminal.Out.WriteLineAsync(
                         isHeld
-                            ? $"held by '{RowText.Escaped(status!.Owner!)}', fence {new Fence(asked, status.Fence)}{Since(status.Since)}"
+                            ? $"held by '{RowText.Escaped(status!.Owner!)}', fence {new Fence(lockName, status.Fence)}{Since(status.Since)}"
                             : "free"
                     );
                     foreach (var guard in status?.Guard ?? [])
@@ -228,7 +228,7 @@ internal static class LockCommand
                 globals,
                 async (context, client) =>
                 {
-                    var asked = context.Parsed.GetRequiredValue(name);
+                    var lockName = context.Parsed.GetRequiredValue(name);
                     var release = new LockRelease
                     {
                         Owner = context.Parsed.GetValue(owner),
@@ -236,11 +236,11 @@ internal static class LockCommand
                         Force = context.Parsed.GetValue(force),
                         DropGuard = context.Parsed.GetValue(drop),
                     };
-                    var released = await client.Locks.ReleaseAsync(asked, release, context.Cancellation);
+                    var released = await client.Locks.ReleaseAsync(lockName, release, context.Cancellation);
                     if (context.Json)
                     {
                         await terminal.Out.WriteLineAsync(
-                            JsonSerializer.Serialize(new ReleaseLine(asked, released), CliJson.Readable.ReleaseLine)
+                            JsonSerializer.Serialize(new ReleaseLine(lockName, released), CliJson.Readable.ReleaseLine)
                         );
                         return released ? ExitCodes.Ok : ExitCodes.NotFound;
                     }
@@ -250,7 +250,7 @@ internal static class LockCommand
                         return context.Fail(
                             ExitCodes.NotFound,
                             "not-held",
-                            $"there is no such hold on the lock '{asked}'"
+                            $"there is no such hold on the lock '{lockName}'"
                         );
                     }
 

@@ -25,21 +25,21 @@ internal static class LockWait
     )
     {
         var time = context.Terminal.Time;
-        using var enough = CancellationTokenSource.CreateLinkedTokenSource(context.Cancellation);
-        var waiting = wait(enough.Token);
-        var reached = time.GetTimestamp();
+        using var abandon = CancellationTokenSource.CreateLinkedTokenSource(context.Cancellation);
+        var waiting = wait(abandon.Token);
+        var lastReachedAt = time.GetTimestamp();
         var hasWarned = false;
         for (var pause = _firstCheck; ; pause = Backoff.Next(pause, _maxCheckInterval))
         {
-            using var look = new CancellationTokenSource(pause, time);
-            if (await Task.WhenAny(waiting, Task.Delay(Timeout.InfiniteTimeSpan, look.Token)) == waiting)
+            using var nextCheck = new CancellationTokenSource(pause, time);
+            if (await Task.WhenAny(waiting, Task.Delay(Timeout.InfiniteTimeSpan, nextCheck.Token)) == waiting)
             {
                 return await waiting;
             }
 
             if (await UnreachableReasonAsync(context, client) is not { } why)
             {
-                reached = time.GetTimestamp();
+                lastReachedAt = time.GetTimestamp();
                 hasWarned = false;
                 continue;
             }
@@ -52,9 +52,9 @@ internal static class LockWait
                 );
             }
 
-            if (context.IsTimeoutSpecified && time.GetElapsedTime(reached) >= context.Timeout)
+            if (context.IsTimeoutSpecified && time.GetElapsedTime(lastReachedAt) >= context.Timeout)
             {
-                await enough.CancelAsync();
+                await abandon.CancelAsync();
                 await waiting.ContinueWith(static _ => { }, TaskScheduler.Default);
                 throw new ClusterUnavailableException(
                     $"No node could be reached: {why}.",

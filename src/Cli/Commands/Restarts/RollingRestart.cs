@@ -34,10 +34,10 @@ internal sealed class RollingRestart(
 
     internal async Task<int> RunAsync(bool isConfirmed)
     {
-        var snapshot = await ClusterLook.TakeAsync(client, context.Cancellation);
-        if (skip.FirstOrDefault(id => snapshot.Find(id) is null) is { } stranger)
+        var snapshot = await ClusterSnapshot.TakeAsync(client, context.Cancellation);
+        if (skip.FirstOrDefault(id => snapshot.Find(id) is null) is { } unknownId)
         {
-            return context.Fail(ExitCodes.Usage, "usage", $"--skip {stranger}: there is no member {stranger}");
+            return context.Fail(ExitCodes.Usage, "usage", $"--skip {unknownId}: there is no member {unknownId}");
         }
 
         if (Next(snapshot) is null)
@@ -60,7 +60,7 @@ internal sealed class RollingRestart(
             {
                 await RestartAsync(next);
                 _done.Add(next);
-                snapshot = await ClusterLook.TakeAsync(client, context.Cancellation);
+                snapshot = await ClusterSnapshot.TakeAsync(client, context.Cancellation);
             }
         }
         catch (RestartStoppedException stopped)
@@ -73,7 +73,7 @@ internal sealed class RollingRestart(
     }
 
     /// <summary>Returns the nodes still to restart, in order: learners, then followers, then the leader.</summary>
-    private IEnumerable<string> Order(ClusterLook snapshot) =>
+    private IEnumerable<string> Order(ClusterSnapshot snapshot) =>
         snapshot
             .Members.Where(member => !_done.Contains(member.Id))
             .OrderBy(member =>
@@ -84,7 +84,7 @@ internal sealed class RollingRestart(
             .ThenBy(member => member.Id, StringComparer.Ordinal)
             .Select(member => member.Id);
 
-    private string? Next(ClusterLook snapshot) => Order(snapshot).FirstOrDefault();
+    private string? Next(ClusterSnapshot snapshot) => Order(snapshot).FirstOrDefault();
 
     private string Resumption() =>
         _done.Count == 0
@@ -112,12 +112,12 @@ internal sealed class RollingRestart(
     }
 
     /// <summary>Waits until the node may be stopped, and returns the cluster's state.</summary>
-    private async Task<ClusterLook> CheckAsync(string id)
+    private async Task<ClusterSnapshot> CheckAsync(string id)
     {
         var startedAt = context.Terminal.Time.GetTimestamp();
         while (true)
         {
-            var snapshot = await ClusterLook.TakeAsync(client, context.Cancellation);
+            var snapshot = await ClusterSnapshot.TakeAsync(client, context.Cancellation);
             if (snapshot.WhyNotRestartable(id) is not { } why)
             {
                 return snapshot;
@@ -174,7 +174,7 @@ internal sealed class RollingRestart(
         }
     }
 
-    private async Task OrderRestartAsync(MemberLook node)
+    private async Task OrderRestartAsync(MemberSnapshot node)
     {
         if (exec is null)
         {
@@ -186,7 +186,7 @@ internal sealed class RollingRestart(
         }
 
         await ReportAsync(new RestartLine("restarting", node.Id), $"{node.Id}: restarting");
-        var (code, said) = await RunAsync(
+        var (code, lastLines) = await RunAsync(
             exec.Replace("{node}", node.Id, StringComparison.Ordinal)
                 .Replace("{host}", node.Listed.Url!.Host, StringComparison.Ordinal)
                 .Replace(
@@ -199,7 +199,7 @@ internal sealed class RollingRestart(
         {
             throw new RestartStoppedException(
                 ExitCodes.Local,
-                $"the command that restarts {node.Id} ended with exit code {code}{(said.Length > 0 ? $": {said}" : "")}",
+                $"the command that restarts {node.Id} ended with exit code {code}{(lastLines.Length > 0 ? $": {lastLines}" : "")}",
                 await UndrainIfStillRunningAsync(node)
                     ? $"{node.Id} runs on as before, and is drained no more. "
                     : $"{node.Id} is left drained: 'raftctl node undrain {node.Id}' when it is well. "
@@ -211,11 +211,11 @@ internal sealed class RollingRestart(
     /// Undrains a node that was never stopped, as when the command names a service that does not exist.
     /// </summary>
     /// <returns>Whether the node was still running and is now undrained.</returns>
-    private async Task<bool> UndrainIfStillRunningAsync(MemberLook node)
+    private async Task<bool> UndrainIfStillRunningAsync(MemberSnapshot node)
     {
         try
         {
-            var found = (await ClusterLook.TakeAsync(client, context.Cancellation)).Find(node.Id);
+            var found = (await ClusterSnapshot.TakeAsync(client, context.Cancellation)).Find(node.Id);
             if (found?.Status is not { Started: { } started } || started != node.Status!.Started)
             {
                 return false;
@@ -243,9 +243,9 @@ internal sealed class RollingRestart(
                 RedirectStandardError = true,
             }
         )!;
-        var said = await Task.WhenAll(RelayAsync(process.StandardOutput), RelayAsync(process.StandardError));
+        var lastLines = await Task.WhenAll(RelayAsync(process.StandardOutput), RelayAsync(process.StandardError));
         await process.WaitForExitAsync(context.Cancellation);
-        return (process.ExitCode, said[1].Length > 0 ? said[1] : said[0]);
+        return (process.ExitCode, lastLines[1].Length > 0 ? lastLines[1] : lastLines[0]);
     }
 
     private async Task<string> RelayAsync(StreamReader from)
@@ -268,7 +268,7 @@ internal sealed class RollingRestart(
             string? trouble;
             try
             {
-                var snapshot = await ClusterLook.TakeAsync(client, context.Cancellation);
+                var snapshot = await ClusterSnapshot.TakeAsync(client, context.Cancellation);
                 var node = snapshot.Find(id);
                 trouble =
                     node is null ? $"{id} is a member no more"

@@ -74,8 +74,8 @@ internal static class ShareCommand
                     }
 
                     var table = context.Parsed.GetRequiredValue(name);
-                    var stated = context.Parsed.GetValue(homes) ?? [];
-                    var rule = context.Parsed.GetValue(conflicts) ?? (stated.Length > 0 ? ConflictRule.Home : null);
+                    var specifiedHomes = context.Parsed.GetValue(homes) ?? [];
+                    var rule = context.Parsed.GetValue(conflicts) ?? (specifiedHomes.Length > 0 ? ConflictRule.Home : null);
                     var before = await FindAsync(client, table, context.Cancellation);
                     var risksRows =
                         before is { Sites: null }
@@ -101,8 +101,8 @@ internal static class ShareCommand
                                         ? [.. columns.Select(static column => column with { Merge = null })]
                                         : found.Columns,
                                 Home =
-                                    stated.Length > 0 || (found.Home is null && rule == ConflictRule.Home)
-                                        ? HomesOf(stated, sites.Name)
+                                    specifiedHomes.Length > 0 || (found.Home is null && rule == ConflictRule.Home)
+                                        ? HomesOf(specifiedHomes, sites.Name)
                                         : found.Home,
                             }
                     );
@@ -303,10 +303,10 @@ internal static class ShareCommand
             : Task.CompletedTask;
 
     /// <summary>Parses the homes. Keys that no prefix covers keep the local site as their home.</summary>
-    private static Dictionary<string, string> HomesOf(IEnumerable<string> stated, string own)
+    private static Dictionary<string, string> HomesOf(IEnumerable<string> specifiedHomes, string localSite)
     {
-        var homes = new Dictionary<string, string>(StringComparer.Ordinal) { [""] = own };
-        foreach (var (prefix, site) in stated.Select(HomeOf))
+        var homes = new Dictionary<string, string>(StringComparer.Ordinal) { [""] = localSite };
+        foreach (var (prefix, site) in specifiedHomes.Select(HomeOf))
         {
             homes[prefix] = site;
         }

@@ -50,21 +50,21 @@ internal static class SiteAddCommand
                 globals,
                 async (context, client) =>
                 {
-                    var called = context.Parsed.GetRequiredValue(name);
+                    var siteName = context.Parsed.GetRequiredValue(name);
                     var theirs = new List<Uri>();
                     var ours = new List<Uri>();
                     if (
                         (
-                            Read(context.Parsed.GetRequiredValue(urls), theirs)
-                            ?? Read(context.Parsed.GetValue(back) ?? [], ours)
+                            ParseUrls(context.Parsed.GetRequiredValue(urls), theirs)
+                            ?? ParseUrls(context.Parsed.GetValue(back) ?? [], ours)
                         ) is
-                        { } wrong
+                        { } invalidUrl
                     )
                     {
                         return context.Fail(
                             ExitCodes.Usage,
                             "usage",
-                            $"'{wrong}' is no address of a node: http://host:port"
+                            $"'{invalidUrl}' is no address of a node: http://host:port"
                         );
                     }
 
@@ -77,19 +77,19 @@ internal static class SiteAddCommand
                             context.Parsed.GetValue(authorities)
                         )
                     );
-                    var here = await client.Sites.ListAsync(context.Cancellation);
-                    SiteList there;
+                    var localSites = await client.Sites.ListAsync(context.Cancellation);
+                    SiteList remoteSites;
                     try
                     {
-                        there = await other.Sites.ListAsync(context.Cancellation);
+                        remoteSites = await other.Sites.ListAsync(context.Cancellation);
                     }
                     catch (RaftClusterException failed)
                     {
-                        return OfOtherSite(failed, called).Report(terminal, context.Json);
+                        return OfOtherSite(failed, siteName).Report(terminal, context.Json);
                     }
 
                     if (
-                        Reject(context, here, there, called, theirs[0].GetLeftPart(UriPartial.Authority)) is
+                        CheckNames(context, localSites, remoteSites, siteName, theirs[0].GetLeftPart(UriPartial.Authority)) is
                         { } rejected
                     )
                     {
@@ -100,20 +100,20 @@ internal static class SiteAddCommand
                     // then be unreachable.
                     var members = await MembersAsync(other, context.Cancellation);
                     await client.Sites.AddAsync(
-                        called,
+                        siteName,
                         theirs.TrueForAll(members.Contains) ? theirs.Union(members) : theirs,
                         context.Cancellation
                     );
                     await other.Sites.AddAsync(
-                        here.Name!,
+                        localSites.Name!,
                         ours.Count > 0 ? ours : await MembersAsync(client, context.Cancellation),
                         context.Cancellation
                     );
                     var waits = await Task.WhenAll(
-                        WaitAsync(context, client, called),
-                        WaitAsync(context, other, here.Name!)
+                        WaitAsync(context, client, siteName),
+                        WaitAsync(context, other, localSites.Name!)
                     );
-                    await terminal.Out.WriteLineAsync($"{here.Name} and {called} are linked");
+                    await terminal.Out.WriteLineAsync($"{localSites.Name} and {siteName} are linked");
                     foreach (var why in waits.OfType<string>())
                     {
                         await terminal.Error.WriteLineAsync($"raftctl: {why}");
@@ -141,10 +141,10 @@ internal static class SiteAddCommand
     }
 
     /// <returns>The first invalid address; null if all are valid.</returns>
-    private static string? Read(string[] stated, List<Uri> urls)
+    private static string? ParseUrls(string[] specified, List<Uri> urls)
     {
         foreach (
-            var text in stated.SelectMany(static text =>
+            var text in specified.SelectMany(static text =>
                 text.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries)
                     .DefaultIfEmpty(text)
             )
@@ -166,9 +166,9 @@ internal static class SiteAddCommand
     }
 
     // Checks that both clusters have distinct, expected names. Returns the exit code of the failure, or null.
-    private static int? Reject(CommandContext context, SiteList here, SiteList there, string called, string url)
+    private static int? CheckNames(CommandContext context, SiteList localSites, SiteList remoteSites, string siteName, string url)
     {
-        if (here.Name is null)
+        if (localSites.Name is null)
         {
             return context.Fail(
                 ExitCodes.Rejected,
@@ -178,40 +178,40 @@ internal static class SiteAddCommand
             );
         }
 
-        if (there.Name is null)
+        if (remoteSites.Name is null)
         {
             return context.Fail(
                 ExitCodes.Rejected,
                 "no-name",
                 $"the cluster at {url} has no name among sites",
-                $"Give it one first: raftctl --endpoints {url} site name {called}"
+                $"Give it one first: raftctl --endpoints {url} site name {siteName}"
             );
         }
 
-        if (there.Name == here.Name)
+        if (remoteSites.Name == localSites.Name)
         {
             return context.Fail(
                 ExitCodes.Rejected,
                 "same-name",
-                $"this cluster and the one at {url} are both called {here.Name}",
+                $"this cluster and the one at {url} are both called {localSites.Name}",
                 "Each site needs a name of its own: raftctl site name NAME"
             );
         }
 
-        if (there.Name != called)
+        if (remoteSites.Name != siteName)
         {
             return context.Fail(
                 ExitCodes.Rejected,
                 "other-name",
-                $"the cluster at {url} is called {there.Name}, not {called}"
+                $"the cluster at {url} is called {remoteSites.Name}, not {siteName}"
             );
         }
 
-        return RejectNamesake(context, here, there) ?? RejectNamesake(context, there, here);
+        return CheckNameClash(context, localSites, remoteSites) ?? CheckNameClash(context, remoteSites, localSites);
     }
 
     // Fails if a site is already linked with a different cluster (another lineage) of the other site's name.
-    private static int? RejectNamesake(CommandContext context, SiteList one, SiteList other) =>
+    private static int? CheckNameClash(CommandContext context, SiteList one, SiteList other) =>
         one.Items.Any(site => site.Name == other.Name && (site.Lineage ?? other.Lineage) != other.Lineage)
             ? context.Fail(
                 ExitCodes.Rejected,

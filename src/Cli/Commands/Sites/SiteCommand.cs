@@ -104,14 +104,14 @@ internal static class SiteCommand
                 globals,
                 async (context, client) =>
                 {
-                    var called = context.Parsed.GetRequiredValue(name);
+                    var siteName = context.Parsed.GetRequiredValue(name);
                     return await (
                         context.Parsed.GetValue(lost)
-                            ? client.Sites.RemoveLostAsync(called, context.Cancellation)
-                            : client.Sites.RemoveAsync(called, context.Cancellation)
+                            ? client.Sites.RemoveLostAsync(siteName, context.Cancellation)
+                            : client.Sites.RemoveAsync(siteName, context.Cancellation)
                     )
                         ? ExitCodes.Ok
-                        : context.Fail(ExitCodes.NotFound, "not-found", $"there is no site '{called}'");
+                        : context.Fail(ExitCodes.NotFound, "not-found", $"there is no site '{siteName}'");
                 }
             )
         );

@@ -36,15 +36,15 @@ internal static class SiteCompareCommand
                 globals,
                 async (context, client) =>
                 {
-                    var wanted = context.Parsed.GetValue(name);
+                    var requested = context.Parsed.GetValue(name);
                     var sites = await client.Sites.ListAsync(context.Cancellation);
                     var names = sites
                         .Items.Select(static site => site.Name)
-                        .Where(site => wanted is null || site == wanted)
+                        .Where(site => requested is null || site == requested)
                         .ToList();
                     if (names.Count == 0)
                     {
-                        var absent = wanted is null ? "no other site is linked" : $"there is no site '{wanted}'";
+                        var absent = requested is null ? "no other site is linked" : $"there is no site '{requested}'";
                         return context.Fail(
                             ExitCodes.NotFound,
                             "not-found",
@@ -129,7 +129,7 @@ internal static class SiteCompareCommand
         // Comparisons are numbered by round. Poll until both sites have finished the requested round, or only this site
         // if the other is too old to take part.
         var round = await client.Sites.CompareAsync(name, cancellation);
-        for (var moved = Stopwatch.GetTimestamp(); ; await Task.Delay(_pollInterval, cancellation))
+        for (var lastProgressAt = Stopwatch.GetTimestamp(); ; await Task.Delay(_pollInterval, cancellation))
         {
             var sites = await client.Sites.ListAsync(cancellation);
             if (sites.Items.FirstOrDefault(site => site.Name == name) is not { Comparison: { } now } site)
@@ -152,9 +152,9 @@ internal static class SiteCompareCommand
             var isNotStartedThere = now.IsMutual && now.RoundThere < round && site is { Behind: 0, Copying: null };
             if (site.Waits is null && !isNotStartedThere)
             {
-                moved = Stopwatch.GetTimestamp();
+                lastProgressAt = Stopwatch.GetTimestamp();
             }
-            else if (Stopwatch.GetElapsedTime(moved) > _timeout)
+            else if (Stopwatch.GetElapsedTime(lastProgressAt) > _timeout)
             {
                 var why = site.Waits ?? WhyNotBegun(site.Backlog);
                 return ($"{name}: not compared yet, {why}", ExitCodes.Unavailable);

@@ -139,13 +139,13 @@ internal static class SubscriptionCommand
 
                 var revision = RevisionOf(text);
                 var moved = await subscription.ReplayAsync(revision, context.Cancellation);
-                var place = revision switch
+                var position = revision switch
                 {
                     null => "the next change",
                     0 => "all rows",
                     _ => $"revision {revision}",
                 };
-                await terminal.Out.WriteLineAsync(context.Json ? moved.Json : $"{moved.Name} continues with {place}");
+                await terminal.Out.WriteLineAsync(context.Json ? moved.Json : $"{moved.Name} continues with {position}");
                 return ExitCodes.Ok;
             }
         );

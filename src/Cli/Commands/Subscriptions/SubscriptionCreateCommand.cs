@@ -103,12 +103,12 @@ internal static class SubscriptionCreateCommand
             command,
             async (context, subscription) =>
             {
-                var definition = context.Parsed.GetValue(file) is { } stated
+                var definition = context.Parsed.GetValue(file) is { } source
                     ? JsonNode
                         .Parse(
                             await InputValue.ReadObjectFileAsync(
                                 terminal,
-                                stated,
+                                source,
                                 "The definition",
                                 context.Cancellation
                             ),

@@ -26,7 +26,7 @@ internal static class SubscriptionText
     internal static string[] Cells(DeadLetter letter)
     {
         var change = letter.Event.Change;
-        var key = RowText.Shown(change.Key);
+        var key = RowText.ForDisplay(change.Key);
         if (key.Length > MaxKeyLength)
         {
             key = $"{key[..(char.IsHighSurrogate(key[MaxKeyLength - 1]) ? MaxKeyLength - 1 : MaxKeyLength)]}…";

@@ -21,7 +21,7 @@ internal sealed class LeaderlessChange
     internal static LeaderlessChange? Parse(ArgumentResult result)
     {
         const StringSplitOptions Split = StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries;
-        var terms = new LeaderlessChange();
+        var parsed = new LeaderlessChange();
         foreach (var part in result.Tokens.SelectMany(token => token.Value.Split(',', Split)))
         {
             var words = part.Split('=', 2);
@@ -35,10 +35,10 @@ internal sealed class LeaderlessChange
                 return null;
             }
 
-            terms._changes[words[0]] = change;
+            parsed._changes[words[0]] = change;
         }
 
-        return terms;
+        return parsed;
     }
 
     /// <summary>Returns the table's settings after this change.</summary>
@@ -52,7 +52,7 @@ internal sealed class LeaderlessChange
     /// Returns the quorum settings that a table keeps although this change specifies another one, in the option's
     /// syntax.
     /// </summary>
-    internal IEnumerable<string> KeptOf(LeaderlessOptions found)
+    internal IEnumerable<string> UnchangedQuorumsOf(LeaderlessOptions found)
     {
         if (
             SpecifiesQuorums

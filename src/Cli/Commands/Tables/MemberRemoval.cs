@@ -8,7 +8,7 @@ internal sealed class MemberRemoval(CommandContext context, RaftClusterClient cl
 {
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(500);
 
-    private volatile Share? _progress;
+    private volatile RemovalProgress? _progress;
 
     /// <summary>Whether to remove the member even if it does not respond.</summary>
     internal bool IsDead { get; init; }
@@ -36,17 +36,17 @@ internal sealed class MemberRemoval(CommandContext context, RaftClusterClient cl
         }
         catch (RaftClusterException failed)
             when (failed is OutcomeUnknownException or ClusterUnavailableException
-                && _progress is { } share
+                && _progress is { } progress
                 && !context.Json
             )
         {
             // The timeout hit during an attempt, so the error does not show the earlier rejections.
             await context.Terminal.Error.WriteLineAsync(
-                share.Held == 0
+                progress.Partitions == 0
                     ? $"raftctl: {id} still hands its last rows over; see 'raftctl table copies TABLE'."
                     : string.Create(
                         CultureInfo.InvariantCulture,
-                        $"raftctl: {id} still holds {share.Held} partitions; see 'raftctl table placement TABLE'."
+                        $"raftctl: {id} still holds {progress.Partitions} partitions; see 'raftctl table placement TABLE'."
                     )
             );
             throw;
@@ -61,10 +61,10 @@ internal sealed class MemberRemoval(CommandContext context, RaftClusterClient cl
         {
             null => $"removing {id}",
             { WaitsFor: [_, ..] nodes } => $"removing {id}: it waits for {string.Join(", ", nodes)}",
-            { Held: 0 } => $"removing {id}: it hands its last rows over",
-            var share => string.Create(
+            { Partitions: 0 } => $"removing {id}: it hands its last rows over",
+            var progress => string.Create(
                 CultureInfo.InvariantCulture,
-                $"removing {id}: it holds {share.Held} partitions"
+                $"removing {id}: it holds {progress.Partitions} partitions"
             ),
         };
 
@@ -117,7 +117,7 @@ internal sealed class MemberRemoval(CommandContext context, RaftClusterClient cl
             _progress =
                 drained.Length == 0
                     ? null
-                    : new Share(
+                    : new RemovalProgress(
                         drained.Sum(table => Find(table, id)!.Partitions),
                         Array.Exists(drained, table => table.Moving > 0 && Find(table, id)!.Partitions > 0),
                         [.. drained.SelectMany(table => table.WaitsFor ?? []).Distinct()],
@@ -134,20 +134,20 @@ internal sealed class MemberRemoval(CommandContext context, RaftClusterClient cl
     /// <summary>
     /// The progress of the removal: how many partitions the member still stores, and whether any are moving.
     /// </summary>
-    private sealed record Share(int Held, bool Moves, string[] WaitsFor, string[] Warnings)
+    private sealed record RemovalProgress(int Partitions, bool IsMoving, string[] WaitsFor, string[] Warnings)
     {
         /// <summary>
         /// Whether the removal has made no progress. The final hand-off may take as long as the moves did, so it counts
         /// as stuck only if it keeps waiting for the same member.
         /// </summary>
-        public bool IsStuckSince(Share? before)
+        public bool IsStuckSince(RemovalProgress? before)
         {
-            if (before is null || Moves)
+            if (before is null || IsMoving)
             {
                 return false;
             }
 
-            return Held > 0 ? Held >= before.Held : WaitsFor.Intersect(before.WaitsFor).Any();
+            return Partitions > 0 ? Partitions >= before.Partitions : WaitsFor.Intersect(before.WaitsFor).Any();
         }
     }
 }

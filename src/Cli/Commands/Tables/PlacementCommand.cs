@@ -123,7 +123,7 @@ internal static class PlacementCommand
         var reportedAt = time.GetTimestamp();
         var progress = new ProgressLine(terminal);
         var warned = new HashSet<string>();
-        var max = 1;
+        var peakUnsettled = 1;
         try
         {
             while (
@@ -133,8 +133,8 @@ internal static class PlacementCommand
             {
                 var moving = placement.Moving;
                 var waiting = placement.Waiting;
-                max = Math.Max(max, moving + waiting);
-                var percent = 100 * (max - moving - waiting) / max;
+                peakUnsettled = Math.Max(peakUnsettled, moving + waiting);
+                var percent = 100 * (peakUnsettled - moving - waiting) / peakUnsettled;
                 progress.Show(seconds =>
                     $"{percent, 3} %, {moving, 4} partitions move, {waiting, 4} wait, {(long)seconds} s"
                 );

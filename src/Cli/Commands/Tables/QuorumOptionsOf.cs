@@ -8,7 +8,7 @@ namespace RaftCluster.Cli;
 /// <summary>The options of a command that reads or writes rows of a table without a leader.</summary>
 internal sealed class QuorumOptionsOf
 {
-    private readonly Option<Quorum?> _copies;
+    private readonly Option<Quorum?> _quorum;
 
     private readonly Option<bool> _sloppy = new("--sloppy")
     {
@@ -25,14 +25,14 @@ internal sealed class QuorumOptionsOf
 
     internal QuorumOptionsOf(Command command, bool writes, bool replaces = false)
     {
-        _copies = new Option<Quorum?>(writes ? "--w" : "--r")
+        _quorum = new Option<Quorum?>(writes ? "--w" : "--r")
         {
             Description =
                 $"In a table without a leader: how many {(writes ? "disks must have the write" : "replicas must respond")}: a number, majority or all. Default: as the table says.",
             HelpName = "copies",
             CustomParser = Parse,
         };
-        command.Add(_copies);
+        command.Add(_quorum);
         command.Add(_sloppy);
         if (replaces)
         {
@@ -40,17 +40,17 @@ internal sealed class QuorumOptionsOf
         }
     }
 
-    internal ReadOptions Onto(ReadOptions read, ParseResult parsed) =>
+    internal ReadOptions ApplyTo(ReadOptions read, ParseResult parsed) =>
         read with
         {
-            R = parsed.GetValue(_copies),
+            R = parsed.GetValue(_quorum),
             Sloppy = Sloppy(parsed),
         };
 
-    internal WriteOptions Onto(WriteOptions write, ParseResult parsed) =>
+    internal WriteOptions ApplyTo(WriteOptions write, ParseResult parsed) =>
         write with
         {
-            W = parsed.GetValue(_copies),
+            W = parsed.GetValue(_quorum),
             Sloppy = Sloppy(parsed),
             Resolve = parsed.GetValue(_resolve),
         };

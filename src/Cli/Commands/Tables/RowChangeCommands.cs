@@ -133,7 +133,7 @@ internal static class RowChangeCommands
                 {
                     var rows = client.Table(context.Parsed.GetRequiredValue(table));
                     var name = context.Parsed.GetRequiredValue(key);
-                    var options = quorum.Onto(
+                    var options = quorum.ApplyTo(
                         new WriteOptions { TimeToLive = context.Parsed.GetValue(ttl) },
                         context.Parsed
                     );

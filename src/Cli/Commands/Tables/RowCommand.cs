@@ -50,7 +50,7 @@ internal static class RowCommand
                 {
                     var name = context.Parsed.GetRequiredValue(key);
                     var found = await Rows(context, client, table)
-                        .GetAsync(name, quorum.Onto(read.From(context.Parsed), context.Parsed), context.Cancellation);
+                        .GetAsync(name, quorum.ApplyTo(read.From(context.Parsed), context.Parsed), context.Cancellation);
                     var (row, source) = found;
                     if (context.Json)
                     {
@@ -63,23 +63,23 @@ internal static class RowCommand
 
                     if (row is null)
                     {
-                        var other = await OtherForm.FindAsync(
+                        var hint = await UnicodeKeyHint.FindAsync(
                             name,
                             async form =>
                                 (
                                     await Rows(context, client, table)
                                         .GetAsync(
                                             form,
-                                            quorum.Onto(read.From(context.Parsed), context.Parsed),
+                                            quorum.ApplyTo(read.From(context.Parsed), context.Parsed),
                                             context.Cancellation
                                         )
                                 ).Row
                                     is not null
                         );
-                        return context.Fail(ExitCodes.NotFound, "not-found", $"there is no row '{name}'", other);
+                        return context.Fail(ExitCodes.NotFound, "not-found", $"there is no row '{name}'", hint);
                     }
 
-                    await terminal.Out.WriteLineAsync(RowText.Shown(terminal, row.Text));
+                    await terminal.Out.WriteLineAsync(RowText.ForDisplay(terminal, row.Text));
                     await RowText.PrintExpiryAsync(terminal, row);
                     if (row.Conflicts > 0)
                     {
@@ -125,7 +125,7 @@ internal static class RowCommand
                 {
                     var name = context.Parsed.GetRequiredValue(key);
                     var json = await JsonAsync(context, value, "the row");
-                    var options = quorum.Onto(write.From(context), context.Parsed) with
+                    var options = quorum.ApplyTo(write.From(context), context.Parsed) with
                     {
                         TimeToLive = context.Parsed.GetValue(ttl),
                         Lease = context.Parsed.GetValue(lease),
@@ -159,7 +159,7 @@ internal static class RowCommand
                 {
                     var name = context.Parsed.GetRequiredValue(key);
                     var json = await JsonAsync(context, value, "the patch");
-                    var options = quorum.Onto(write.From(context), context.Parsed);
+                    var options = quorum.ApplyTo(write.From(context), context.Parsed);
                     var result = await Rows(context, client, table)
                         .PatchAsync(name, json, options, context.Cancellation);
                     return await WriteReport.PutAsync(context, name, options, result);
@@ -188,7 +188,7 @@ internal static class RowCommand
                 {
                     var json = await JsonAsync(context, value, "the row");
                     var result = await Rows(context, client, table)
-                        .InsertAsync(json, quorum.Onto(write.From(context), context.Parsed), context.Cancellation);
+                        .InsertAsync(json, quorum.ApplyTo(write.From(context), context.Parsed), context.Cancellation);
                     context.Outcome = Outcome.Applied;
                     await terminal.Out.WriteLineAsync(
                         context.Json
@@ -225,7 +225,7 @@ internal static class RowCommand
                 async (context, client) =>
                 {
                     var name = context.Parsed.GetRequiredValue(key);
-                    var options = quorum.Onto(write.From(context), context.Parsed);
+                    var options = quorum.ApplyTo(write.From(context), context.Parsed);
                     var result = await Rows(context, client, table).DeleteAsync(name, options, context.Cancellation);
                     return await WriteReport.DeleteAsync(context, name, prefix: null, options, result);
                 }
@@ -263,14 +263,14 @@ internal static class RowCommand
                 (context, client) =>
                 {
                     var query = range.From(context.Parsed) with { Where = [.. context.Parsed.GetValue(where) ?? []] };
-                    var options = quorum.Onto(read.From(context.Parsed), context.Parsed);
+                    var options = quorum.ApplyTo(read.From(context.Parsed), context.Parsed);
                     var rows = Rows(context, client, table);
                     return range.Counts(context.Parsed)
                         ? Listing.CountAsync(context, rows.CountAsync(query, options, context.Cancellation))
                         : Listing.ShowAsync(
                             context,
                             query,
-                            asked => rows.ListAsync(asked, options, context.Cancellation),
+                            pageQuery => rows.ListAsync(pageQuery, options, context.Cancellation),
                             asJson: true
                         );
                 }

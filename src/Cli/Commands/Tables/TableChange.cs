@@ -58,7 +58,7 @@ internal static class TableChange
     }
 
     /// <summary>Whether the <c>--if-match</c> condition holds.</summary>
-    private static bool Holds(Precondition asked, long? revision) =>
-        asked == Precondition.None
-        || (revision is { } at && (asked == Precondition.Exists || asked == Precondition.AtRevision(at)));
+    private static bool Holds(Precondition condition, long? revision) =>
+        condition == Precondition.None
+        || (revision is { } at && (condition == Precondition.Exists || condition == Precondition.AtRevision(at)));
 }

@@ -11,7 +11,7 @@ namespace RaftCluster.Cli;
 /// <summary><c>raftctl table</c>: creates, shows and drops tables.</summary>
 internal static class TableCommand
 {
-    private const string IsThere = "it is there already: add --or-change to change it";
+    private const string AlreadyExists = "it is there already: add --or-change to change it";
 
     internal static Command Create(Terminal terminal, GlobalOptions globals) =>
         new("table", "Makes, shows and drops tables.")
@@ -144,31 +144,31 @@ internal static class TableCommand
                     if (context.Parsed.GetValue(definition) is { } json)
                     {
                         var source = File.Exists(json) && json is not ("-" or ['@' or '{', ..]) ? $"@{json}" : json;
-                        var whole = WithoutReport(
+                        var completeDefinition = WithoutReport(
                             await InputValue.ReadObjectAsync(terminal, source, "the definition", context.Cancellation)
                         );
                         return await ReportAsync(
                             context,
                             table,
-                            await client.Tables.ReplaceAsync(table, whole, options, context.Cancellation)
+                            await client.Tables.ReplaceAsync(table, completeDefinition, options, context.Cancellation)
                         );
                     }
 
-                    var terms = context.Parsed.GetResult(leaderless) is { Implicit: false }
+                    var leaderlessChange = context.Parsed.GetResult(leaderless) is { Implicit: false }
                         ? context.Parsed.GetValue(leaderless) ?? new LeaderlessChange()
                         : null;
                     TableDefinition ApplyOptions(TableDefinition found) =>
                         found with
                         {
-                            Columns = context.Parsed.GetValue(columns) is { Length: > 0 } stated
-                                ? [.. stated.Select(column => WithExistingSettings(column, found))]
+                            Columns = context.Parsed.GetValue(columns) is { Length: > 0 } specified
+                                ? [.. specified.Select(column => WithExistingSettings(column, found))]
                                 : found.Columns,
                             Key = context.Parsed.GetValue(key) ?? found.Key,
                             MaxRows = context.Parsed.GetValue(maxRows) is { } rows ? rows.LimitOption : found.MaxRows,
                             MaxBytes = context.Parsed.GetValue(maxBytes) is { } bytes
                                 ? bytes.LimitOption
                                 : found.MaxBytes,
-                            Leaderless = terms?.ApplyTo(found.Leaderless ?? new()) ?? found.Leaderless,
+                            Leaderless = leaderlessChange?.ApplyTo(found.Leaderless ?? new()) ?? found.Leaderless,
                             Conflicts = context.Parsed.GetValue(conflicts) ?? found.Conflicts,
                         };
 
@@ -188,12 +188,12 @@ internal static class TableCommand
 
                     // The request depends on the current definition, so no single idempotency key identifies it.
                     context.IdempotencyKey = null;
-                    string[] kept = [];
+                    string[] unchangedQuorums = [];
                     var changed = await TableChange.ApplyAsync(client, table, Change, options, context.Cancellation);
-                    if (changed is DefineResult.Defined && kept.Length > 0)
+                    if (changed is DefineResult.Defined && unchangedQuorums.Length > 0)
                     {
                         await terminal.Error.WriteLineAsync(
-                            $"raftctl: the table keeps {string.Join(", ", kept)}. Specify both w and r to replace all quorums."
+                            $"raftctl: the table keeps {string.Join(", ", unchangedQuorums)}. Specify both w and r to replace all quorums."
                         );
                     }
 
@@ -201,7 +201,7 @@ internal static class TableCommand
 
                     TableDefinition Change(TableDefinition found)
                     {
-                        kept = [.. terms?.KeptOf(found.Leaderless ?? new()) ?? []];
+                        unchangedQuorums = [.. leaderlessChange?.UnchangedQuorumsOf(found.Leaderless ?? new()) ?? []];
                         return ApplyOptions(found);
                     }
                 }
@@ -213,14 +213,14 @@ internal static class TableCommand
     /// <summary>
     /// Preserves what --column can't express: the column's merge rule, and properties that only newer nodes know.
     /// </summary>
-    private static Column WithExistingSettings(Column stated, TableDefinition found) =>
-        found.Columns?.FirstOrDefault(column => column.Name == stated.Name) is { } there
-            ? stated with
+    private static Column WithExistingSettings(Column specified, TableDefinition found) =>
+        found.Columns?.FirstOrDefault(column => column.Name == specified.Name) is { } existing
+            ? specified with
             {
-                Merge = there.Merge,
-                OtherMembers = there.OtherMembers,
+                Merge = existing.Merge,
+                OtherMembers = existing.OtherMembers,
             }
-            : stated;
+            : specified;
 
     /// <summary>
     /// Removes the status properties that 'table get' prints, so that its output can be edited and passed back.
@@ -320,7 +320,7 @@ internal static class TableCommand
         CommandContext context,
         string table,
         DefineResult result,
-        string why = IsThere
+        string why = AlreadyExists
     ) =>
         result switch
         {

@@ -6,8 +6,8 @@ namespace RaftCluster.Node.Consensus.Log.Disk;
 internal sealed class DiskException : IOException
 {
     private const int OutOfSpace = 28;
-    private const int FilesOfSystem = 23;
-    private const int FilesOfProcess = 24;
+    private const int SystemFileLimit = 23;
+    private const int ProcessFileLimit = 24;
     private const int LinuxQuota = 122;
     private const int AppleQuota = 69;
     private const int WindowsHandleDiskFull = unchecked((int)0x80070027);
@@ -23,7 +23,7 @@ internal sealed class DiskException : IOException
         IsFull = OperatingSystem.IsWindows()
             ? error is WindowsDiskFull or WindowsHandleDiskFull
             : error == OutOfSpace || error == (OperatingSystem.IsLinux() ? LinuxQuota : AppleQuota);
-        IsOutOfFileHandles = !OperatingSystem.IsWindows() && error is (FilesOfSystem or FilesOfProcess);
+        IsOutOfFileHandles = !OperatingSystem.IsWindows() && error is (SystemFileLimit or ProcessFileLimit);
     }
 
     /// <summary>Whether the disk is full, rather than broken.</summary>

@@ -57,7 +57,7 @@ internal sealed class Authenticator(
 
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(2);
 
-    private readonly ConcurrentDictionary<string, Known> _cache = new(StringComparer.Ordinal);
+    private readonly ConcurrentDictionary<string, CachedToken> _cache = new(StringComparer.Ordinal);
 
     /// <summary>
     /// Identifies the caller from the local rows, without waiting. Returns null if the credentials are unknown or
@@ -279,16 +279,16 @@ internal sealed class Authenticator(
                 _cache.Clear();
             }
 
-            _cache[name] = known = Known.Of(name, row, rows);
+            _cache[name] = known = CachedToken.Of(name, row, rows);
         }
 
         return (known.Row, known.Caller);
     }
 
     /// <summary>A cached token, with the revision of each of its roles (0 for a deleted role).</summary>
-    private sealed record Known(long Revision, TokenRow Row, long[] RoleRevisions, Caller Caller)
+    private sealed record CachedToken(long Revision, TokenRow Row, long[] RoleRevisions, Caller Caller)
     {
-        public static Known Of(string name, Row stored, IRowReader rows)
+        public static CachedToken Of(string name, Row stored, IRowReader rows)
         {
             var token = TokenRow.Read(stored.Value);
 
@@ -312,7 +312,7 @@ internal sealed class Authenticator(
                 );
             }
 
-            return new Known(stored.Revision, token, [.. roles.Select(static role => role?.Revision ?? 0)], caller);
+            return new CachedToken(stored.Revision, token, [.. roles.Select(static role => role?.Revision ?? 0)], caller);
         }
 
         public bool RolesAreCurrent(IRowReader rows)

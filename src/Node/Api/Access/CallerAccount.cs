@@ -202,7 +202,7 @@ internal sealed class CallerAccount(string name, CallerAccounts owner, TimeProvi
 
     private Problem Reject(Limit limit, TimeSpan debt)
     {
-        _usage.Add(new(0, 0, 0, Refused: 1));
+        _usage.Add(new(0, 0, 0, Rejected: 1));
         owner.CountRejection(limit);
         var word = CallerLimits.Names[(int)limit];
         var unit = limit == Limit.Open ? "at a time" : "a second";

@@ -83,7 +83,7 @@ internal sealed record CallerLimits(long? Requests, long? WriteBytes, long? Read
         json.WriteEndObject();
     }
 
-    private Fault? Merge(JsonElement json, out CallerLimits merged)
+    private ValidationError? Merge(JsonElement json, out CallerLimits merged)
     {
         if (json.ValueKind == JsonValueKind.Null)
         {

@@ -4,14 +4,14 @@ namespace RaftCluster.Node.Api;
 /// <param name="Requests">The requests and operations that were admitted.</param>
 /// <param name="WriteBytes">The bytes that it sent.</param>
 /// <param name="ReadBytes">The bytes of rows that were read for it.</param>
-/// <param name="Refused">The requests that a limit rejected.</param>
-internal readonly record struct CallerUsage(long Requests, long WriteBytes, long ReadBytes, long Refused)
+/// <param name="Rejected">The requests that a limit rejected.</param>
+internal readonly record struct CallerUsage(long Requests, long WriteBytes, long ReadBytes, long Rejected)
 {
     /// <summary>So many bytes take a node about as long as one small request.</summary>
     private const int BytesPerRequest = 4 << 10;
 
     /// <summary>One number by which callers are ranked.</summary>
-    public long Load => Requests + Refused + ((WriteBytes + ReadBytes) / BytesPerRequest);
+    public long Load => Requests + Rejected + ((WriteBytes + ReadBytes) / BytesPerRequest);
 
     /// <summary>The sum of two usages.</summary>
     public CallerUsage Plus(in CallerUsage other) =>
@@ -19,7 +19,7 @@ internal readonly record struct CallerUsage(long Requests, long WriteBytes, long
             Requests + other.Requests,
             WriteBytes + other.WriteBytes,
             ReadBytes + other.ReadBytes,
-            Refused + other.Refused
+            Rejected + other.Rejected
         );
 }
 

@@ -54,12 +54,12 @@ internal static class Capabilities
         json.WriteEndArray();
     }
 
-    private static Fault? Parse(JsonElement json, out Capability set)
+    private static ValidationError? Parse(JsonElement json, out Capability set)
     {
         set = Capability.None;
         if (json.ValueKind != JsonValueKind.Array)
         {
-            return json.ValueKind == JsonValueKind.Null ? null : NoList();
+            return json.ValueKind == JsonValueKind.Null ? null : NotAList();
         }
 
         foreach (var item in json.EnumerateArray())
@@ -67,7 +67,7 @@ internal static class Capabilities
             var bit = item.ValueKind == JsonValueKind.String ? Names.IndexOf(item.GetString()!) : -1;
             if (bit < 0)
             {
-                return NoList();
+                return NotAList();
             }
 
             set |= (Capability)(1 << bit);
@@ -75,6 +75,6 @@ internal static class Capabilities
 
         return null;
 
-        static Fault NoList() => new("", $"is not a list of these words: {string.Join(", ", Names)}");
+        static ValidationError NotAList() => new("", $"is not a list of these words: {string.Join(", ", Names)}");
     }
 }

@@ -26,7 +26,7 @@ internal enum LeaseUse
 /// </summary>
 internal sealed class LeaseScopes
 {
-    private const int RowsCheckedAtOnce = 1000;
+    private const int MaximumRowsWithoutCache = 1000;
     private const int MaximumVerdicts = 1000;
     private const string CreatorPrefix = $"{SystemTables.Tokens}/";
     private static readonly TimeSpan _verdictLifetime = TimeSpan.FromSeconds(2);
@@ -42,7 +42,7 @@ internal sealed class LeaseScopes
         request.Caller switch
         {
             { IsLimited: true, WithoutRoles: null } limited => [.. limited.On.Select(scope => scope.ToString())],
-            { WithoutRoles: not null } user when RecordsUsers(request.Node) => [CreatorPrefix + user.Name],
+            { WithoutRoles: not null } user when CanRecordUserNames(request.Node) => [CreatorPrefix + user.Name],
             _ => [],
         };
 
@@ -81,7 +81,7 @@ internal sealed class LeaseScopes
 
     // Whether all members understand a user's name as a lease's creator. Earlier versions would read it as a scope that
     // the user lacks.
-    private static bool RecordsUsers(NodeServices node) => node.Consensus.StateVersion >= EntryFormats.OfLeaseMakers;
+    private static bool CanRecordUserNames(NodeServices node) => node.Consensus.StateVersion >= EntryFormats.OfLeaseCreators;
 
     private static bool IsUser(ImmutableArray<string> creator) =>
         creator is [var only] && only.StartsWith(CreatorPrefix, StringComparison.Ordinal);
@@ -99,7 +99,7 @@ internal sealed class LeaseScopes
         }
 
         var isOfEtcd = lease.IsLarge;
-        return !RecordsUsers(node) || ((isOfEtcd || lease.Implicit) && rows.RowsOfLease(id).Any());
+        return !CanRecordUserNames(node) || ((isOfEtcd || lease.Implicit) && rows.RowsOfLease(id).Any());
     }
 
     private bool CoversRows(TimeProvider time, Caller caller, IRowReader rows, long lease, LeaseUse use)
@@ -112,7 +112,7 @@ internal sealed class LeaseScopes
                 return false;
             }
 
-            if (++count > RowsCheckedAtOnce)
+            if (++count > MaximumRowsWithoutCache)
             {
                 return CoversManyRows(time, caller, rows, lease, use);
             }

@@ -29,7 +29,7 @@ internal sealed class Passwords
     private const int Rounds = 200_000;
 
     // The name under which new passwords wait in the queue. No user has this name.
-    private const string AdministratorsLane = "";
+    private const string NewPasswordsQueueName = "";
     private static readonly TimeSpan _maximumWait = TimeSpan.FromSeconds(30);
 
     // One hash at a time, so that logins take one processor at most.
@@ -58,7 +58,7 @@ internal sealed class Passwords
         }
 
         var salt = new PasswordSalt(RandomNumberGenerator.GetHexString(32, lowercase: true), Rounds);
-        var secret = await DeriveAsync(AdministratorsLane, password, salt, cancellation);
+        var secret = await DeriveAsync(NewPasswordsQueueName, password, salt, cancellation);
         return (TokenRow.HashOf(secret ?? throw new OperationCanceledException(cancellation)), salt);
     }
 
@@ -110,9 +110,9 @@ internal sealed class Passwords
                 return same.Task;
             }
 
-            var ofAddress = waiting.Count(other => other.Address == attempt.Address);
-            var maximum = ofAddress == 0 ? MaximumWithNewAddresses : MaximumAttempts;
-            if (waiting.Count >= maximum || ofAddress >= MaximumAttempts / 2)
+            var fromSameAddress = waiting.Count(other => other.Address == attempt.Address);
+            var maximum = fromSameAddress == 0 ? MaximumWithNewAddresses : MaximumAttempts;
+            if (waiting.Count >= maximum || fromSameAddress >= MaximumAttempts / 2)
             {
                 return Task.FromResult<string?>(null);
             }
@@ -152,13 +152,13 @@ internal sealed class Passwords
 
     /// <returns>Null if it was cancelled while it waited in the queue.</returns>
     private async Task<string?> DeriveAsync(
-        string lane,
+        string queueName,
         string password,
         PasswordSalt salt,
         CancellationToken cancellation
     )
     {
-        if (!await _hashQueue.EnterAsync(lane, cost: 1, cancellation))
+        if (!await _hashQueue.EnterAsync(queueName, cost: 1, cancellation))
         {
             return null;
         }

@@ -12,37 +12,37 @@ internal static class RoleRights
     /// <see cref="Caller.Reader"/> and <see cref="Caller.Writer"/> cover the rows that it may read, and those that it
     /// may write.
     /// </summary>
-    /// <param name="own">The token without its roles.</param>
+    /// <param name="token">The token without its roles.</param>
     /// <param name="permissions">The permissions of all its roles.</param>
-    public static Caller Join(Caller own, IReadOnlyList<KeyPermission> permissions)
+    public static Caller Join(Caller token, IReadOnlyList<KeyPermission> permissions)
     {
         // Roles add nothing to a token that may already write everything, and don't apply to a site's token.
-        if (own is { Right: Right.Admin or Right.Site } or { Right: Right.Write, IsLimited: false })
+        if (token is { Right: Right.Admin or Right.Site } or { Right: Right.Write, IsLimited: false })
         {
-            return own;
+            return token;
         }
 
-        var readsAll = own is { Right: Right.Read, IsLimited: false };
-        var readable = Unite(own.Right >= Right.Read ? own.On : [], permissions.Where(static one => one.Reads));
-        var writable = Unite(own.Right >= Right.Write ? own.On : [], permissions.Where(static one => one.Writes));
+        var readsAll = token is { Right: Right.Read, IsLimited: false };
+        var readable = Union(token.Right >= Right.Read ? token.On : [], permissions.Where(static one => one.Reads));
+        var writable = Union(token.Right >= Right.Write ? token.On : [], permissions.Where(static one => one.Writes));
         var both = readsAll ? writable : Intersect(readable, writable);
 
         // Each of the three callers starts from one that may only monitor, and has access to no rows.
-        var user = own.LimitedTo(Right.Monitor, []) with
+        var withoutRows = token.LimitedTo(Right.Monitor, []) with
         {
-            WithoutRoles = own,
+            WithoutRoles = token,
         };
-        var reader = readable.IsEmpty ? user : user.LimitedTo(Right.Read, readable);
-        reader = readsAll ? own with { WithoutRoles = own } : reader;
-        var writer = writable.IsEmpty ? user : user.LimitedTo(Right.Write, writable);
-        var readWriter = both.IsEmpty ? reader : user.LimitedTo(Right.Write, both);
+        var reader = readable.IsEmpty ? withoutRows : withoutRows.LimitedTo(Right.Read, readable);
+        reader = readsAll ? token with { WithoutRoles = token } : reader;
+        var writer = writable.IsEmpty ? withoutRows : withoutRows.LimitedTo(Right.Write, writable);
+        var readWriter = both.IsEmpty ? reader : withoutRows.LimitedTo(Right.Write, both);
         return readWriter with { Reader = reader, Writer = writer };
     }
 
     /// <summary>
     /// Joins ranges of <c>kv</c> that overlap or touch, so that one scope covers what several permit together.
     /// </summary>
-    private static ImmutableArray<Scope> Unite(ImmutableArray<Scope> scopes, IEnumerable<KeyPermission> permissions)
+    private static ImmutableArray<Scope> Union(ImmutableArray<Scope> scopes, IEnumerable<KeyPermission> permissions)
     {
         List<KeyRange> ranges =
         [

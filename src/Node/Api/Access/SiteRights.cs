@@ -13,11 +13,11 @@ internal static class SiteRights
     /// For a request of the changes that are meant for the site <paramref name="name"/>. That site's own token may read
     /// them all, because they contain only the tables that are shared with it.
     /// </summary>
-    public static Caller? OfChanges(Caller site, string name) =>
+    public static Caller? ForChanges(Caller site, string name) =>
         name == site.Name ? site with { Right = Right.Admin } : null;
 
     /// <summary>For a transaction: the token may write the tables that are shared with its site.</summary>
-    public static Caller? OfTransactions(RequestContext request, Caller site)
+    public static Caller? ForTransactions(RequestContext request, Caller site)
     {
         using var rows = request.Node.Store.Read();
         var shared = SitePageBuilder
@@ -33,7 +33,7 @@ internal static class SiteRights
     }
 
     /// <summary>For a request of rows: the token may write the table, if that is shared with its site.</summary>
-    public static Caller? OfRows(RequestContext request, Caller site, string table)
+    public static Caller? ForRows(RequestContext request, Caller site, string table)
     {
         using var rows = request.Node.Store.Read();
         return

@@ -35,6 +35,6 @@ internal sealed class TokenChange(string name, byte[] patch) : Write
             outcome is Outcome.Transacted { Results: [OperationResult.Patched { Found: true }] }
             && rows.Get(SystemTables.Tokens, _key, Math.Max(outcome.Revision, rows.OldestRevision)) is { } row
             ? new Result.TokenFound(outcome.Revision, NamedToken.Of(row, rows))
-            : new Result.Refused(TokenRevocation.Absent(name) with { Revision = outcome.Revision });
+            : new Result.Rejected(TokenRevocation.Absent(name) with { Revision = outcome.Revision });
     }
 }

@@ -10,7 +10,7 @@ internal sealed class TokenLookup(string name) : Lookup
     protected override Result Find(RequestContext request, IRowReader view, long revision) =>
         view.Get(SystemTables.Tokens, Encoding.UTF8.GetBytes(name), revision) is { } row
             ? new Result.TokenFound(revision, NamedToken.Of(row, view))
-            : new Result.Refused(TokenRevocation.Absent(name) with { Revision = revision });
+            : new Result.Rejected(TokenRevocation.Absent(name) with { Revision = revision });
 }
 
 /// <summary>Lists all tokens.</summary>

@@ -18,7 +18,7 @@ internal sealed class TokenRevocation(string name)
             Outcome.Transacted { Results: [OperationResult.Deleted { Existed: true }] } done => new Result.Deleted(
                 done.Revision
             ),
-            Outcome.Transacted absent => new Result.Refused(Absent(name) with { Revision = absent.Revision }),
+            Outcome.Transacted absent => new Result.Rejected(Absent(name) with { Revision = absent.Revision }),
             _ => throw new InvariantException($"no answer for {outcome}"),
         };
 

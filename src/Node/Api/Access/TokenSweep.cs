@@ -36,7 +36,7 @@ internal sealed class TokenSweep : IAsyncDisposable
     {
         var due = (await FindExpiredAsync(node, now, cancellation))
             .OrderByDescending(static token => token.Expires)
-            .Where((token, newer) => newer >= MaximumRetained || now - token.Expires >= _retention);
+            .Where((token, newerCount) => newerCount >= MaximumRetained || now - token.Expires >= _retention);
         foreach (var chunk in due.Chunk(Transaction.MaximumOperations))
         {
             var removal = new Transaction(

@@ -15,7 +15,7 @@ internal sealed class TokenWrite(string name, TokenRow row, string? secret) : Pl
         outcome switch
         {
             // The secret is returned only once. If the response is lost, the client must create the token again.
-            Outcome.Transacted { Results: [OperationResult.Written written] } => new Result.TokenMade(
+            Outcome.Transacted { Results: [OperationResult.Written written] } => new Result.TokenCreated(
                 outcome.Revision,
                 written.Version,
                 name,

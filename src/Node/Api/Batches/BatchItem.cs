@@ -59,7 +59,7 @@ internal sealed class BatchItem : Change
     /// <param name="path">The item's path in the request body, for errors.</param>
     /// <param name="maxValueLength">The maximum length of a value, in bytes.</param>
     /// <param name="item">The parsed result.</param>
-    public static Fault? Read(JsonElement json, string path, int maxValueLength, out BatchItem item)
+    public static ValidationError? Read(JsonElement json, string path, int maxValueLength, out BatchItem item)
     {
         item = null!;
         var reader = new ObjectReader(json);
@@ -85,7 +85,7 @@ internal sealed class BatchItem : Change
 
             if (singleOperation.Head.Form.Effect != OperationEffect.WritesRow)
             {
-                return new Fault(
+                return new ValidationError(
                     JsonPaths.Join(path, "op"),
                     $"can be {OperationForm.List(OperationEffect.WritesRow)}: an item writes one row, or is a transaction"
                 );
@@ -99,11 +99,11 @@ internal sealed class BatchItem : Change
         }
         else if (input.Then.IsEmpty && input.Else.IsEmpty)
         {
-            return new Fault(path, "writes nothing: it has an op, or is a transaction with then or else");
+            return new ValidationError(path, "writes nothing: it has an op, or is a transaction with then or else");
         }
         else if (input.Then.Concat(input.Else).FirstOrDefault(operation => operation.IsRead) is { } read)
         {
-            return new Fault(
+            return new ValidationError(
                 JsonPaths.Join(read.Path, "op"),
                 $"is {read.Head.Form.Name}: a batch writes; a transaction that reads is a request of its own"
             );

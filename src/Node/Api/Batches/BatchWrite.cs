@@ -15,7 +15,7 @@ internal static class BatchWrite
     public const int MaximumItems = 1024;
 
     /// <summary>Parses the items from JSON that was already checked to be strict.</summary>
-    public static Fault? Read(JsonElement json, int maxValueLength, out BatchItem[] items)
+    public static ValidationError? Read(JsonElement json, int maxValueLength, out BatchItem[] items)
     {
         items = [];
         var reader = new ObjectReader(json);
@@ -33,13 +33,13 @@ internal static class BatchWrite
 
         if (list!.Value.ValueKind != JsonValueKind.Array)
         {
-            return new Fault("items", $"is {ColumnTypes.Describe(list.Value)}: an array is expected");
+            return new ValidationError("items", $"is {ColumnTypes.Describe(list.Value)}: an array is expected");
         }
 
         var count = list.Value.GetArrayLength();
         if (count is 0 or > MaximumItems)
         {
-            return new Fault("items", $"has {count} items: 1 to {MaximumItems} are expected");
+            return new ValidationError("items", $"has {count} items: 1 to {MaximumItems} are expected");
         }
 
         items = new BatchItem[count];

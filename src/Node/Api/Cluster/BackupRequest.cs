@@ -12,11 +12,11 @@ internal static class BackupRequest
     /// <summary>Responds with an incremental backup, or with a full one if <paramref name="since"/> is null.</summary>
     /// <param name="request">The request.</param>
     /// <param name="since">The revision after which the incremental backup starts.</param>
-    /// <param name="readsNewest">
+    /// <param name="supportsNewestFormat">
     /// Whether the caller can read the newest backup format. An older caller gets the replicas of tables without a
     /// leader as a file.
     /// </param>
-    public static async ValueTask RunAsync(RequestContext request, long? since, bool readsNewest = false)
+    public static async ValueTask RunAsync(RequestContext request, long? since, bool supportsNewestFormat = false)
     {
         if (RequestAccess.CheckRight(request, Right.Admin) is { } forbidden)
         {
@@ -49,7 +49,7 @@ internal static class BackupRequest
             await PrepareAsync(
                 request,
                 since,
-                new CopyBackupOptions(request.Options.Consistency == ReadConsistency.Local, AsFile: !readsNewest)
+                new CopyBackupOptions(request.Options.Consistency == ReadConsistency.Local, AsFile: !supportsNewestFormat)
             );
         }
         finally
@@ -65,7 +65,7 @@ internal static class BackupRequest
         try
         {
             (problem, backup) = since is { } revision
-                ? Increment(request, revision, await request.Node.Backups.CopiesAsync(request.Aborted, options))
+                ? PrepareIncrement(request, revision, await request.Node.Backups.GatherLeaderlessRowsAsync(request.Aborted, options))
                 : (null, await request.Node.Backups.PrepareFullAsync(request.Aborted, options));
         }
         catch (Exception exception) when (exception is IOException or StorageException { Fault: StorageFault.DiskFull })
@@ -86,13 +86,13 @@ internal static class BackupRequest
         }
     }
 
-    private static (Problem? Problem, PreparedBackup? Backup) Increment(
+    private static (Problem? Problem, PreparedBackup? Backup) PrepareIncrement(
         RequestContext request,
         long since,
-        BackupReplicas? copies
+        BackupReplicas? replicas
     )
     {
-        var backup = request.Node.Backups.PrepareIncrement(since, copies, out var rejection);
+        var backup = request.Node.Backups.PrepareIncrement(since, replicas, out var rejection);
         return rejection switch
         {
             null => (null, backup),

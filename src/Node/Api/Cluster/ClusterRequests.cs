@@ -35,24 +35,24 @@ internal static class ClusterRequests
                 (change is null ? null : await request.Node.Consensus.ChangeMembersAsync(change, cancellation)) switch
                 {
                     null => new Result.MembersListed(Members(request.Node), IsAdded: false),
-                    MembershipAnswer.Done done => new Result.MembersListed(
+                    MembershipResponse.Done done => new Result.MembersListed(
                         Members(request.Node) with
                         {
                             Warning = done.Warning,
                         },
                         done.Changed && change is MemberChange.Add
                     ),
-                    MembershipAnswer.NotLeader => null,
+                    MembershipResponse.NotLeader => null,
                     // An operator must restart the older members first, so a client's retry would only delay the
                     // message.
-                    MembershipAnswer.Refused { Reason: MembershipRejection.MembersTooOld } old
-                        when change is MemberChange.Raise => new Result.Refused(
+                    MembershipResponse.Rejected { Reason: MembershipRejection.MembersTooOld } old
+                        when change is MemberChange.Raise => new Result.Rejected(
                         ProblemOf(old) with
                         {
                             Retryable = false,
                         }
                     ),
-                    var response => new Result.Refused(ProblemOf(response)),
+                    var response => new Result.Rejected(ProblemOf(response)),
                 },
             body,
             // A retry of a change whose outcome is unknown might apply it twice.
@@ -90,10 +90,10 @@ internal static class ClusterRequests
         node.Consensus.Status.Members.Select(status => status.Member).FirstOrDefault(member => member.Id == id);
 
     /// <summary>The error for a change of the members that was rejected, or whose outcome is unknown.</summary>
-    public static Problem ProblemOf(MembershipAnswer response) =>
+    public static Problem ProblemOf(MembershipResponse response) =>
         response switch
         {
-            MembershipAnswer.Refused rejected => new Problem(
+            MembershipResponse.Rejected rejected => new Problem(
                 CodeOf(rejected.Reason),
                 $"{rejected.Detail}; nothing was done"
             )
@@ -104,7 +104,7 @@ internal static class ClusterRequests
                             or MembershipRejection.LearnerBehind
                             or MembershipRejection.MembersTooOld,
             },
-            MembershipAnswer.Unknown unknown => new Problem(
+            MembershipResponse.Unknown unknown => new Problem(
                 ProblemCode.CommitTimeout,
                 $"the change may or may not be made: {unknown.Why}"
             )
@@ -118,7 +118,7 @@ internal static class ClusterRequests
     public static Problem ProblemOf(NodeServices node, LeadershipResult result) =>
         result switch
         {
-            LeadershipResult.Refused rejected => NotChanged(rejected.Why),
+            LeadershipResult.Rejected rejected => NotChanged(rejected.Why),
             LeadershipResult.NotLeader => new Problem(ProblemCode.NoLeader, $"{node.Options.Node} does not lead")
             {
                 Retryable = true,

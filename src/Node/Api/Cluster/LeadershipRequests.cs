@@ -34,7 +34,7 @@ internal static class LeadershipRequests
         }
         catch (OperationCanceledException) when (deadline.IsExpired)
         {
-            result = new Result.Refused(
+            result = new Result.Rejected(
                 new Problem(ProblemCode.NoLeader, "no leader responded in time") { Retryable = true }
             );
         }
@@ -60,7 +60,7 @@ internal static class LeadershipRequests
             async (node, cancellation) =>
             {
                 var result = ResultOf(node, await node.Consensus.DrainAsync(drained, cancellation));
-                return result is Result.Led led ? led with { IsDrained = node.Consensus.Status.IsDrained } : result;
+                return result is Result.LeaderReported led ? led with { IsDrained = node.Consensus.Status.IsDrained } : result;
             }
         );
 
@@ -88,7 +88,7 @@ internal static class LeadershipRequests
         {
             if (await request.ForwardAsync(leader, body, deadline) == Forwarded.Answered)
             {
-                return new Result.AnsweredElsewhere();
+                return new Result.RespondedElsewhere();
             }
         }
         else if (
@@ -107,7 +107,7 @@ internal static class LeadershipRequests
         RequestContext request,
         string? id,
         byte[] body,
-        Func<NodeServices, CancellationToken, ValueTask<Result>> act
+        Func<NodeServices, CancellationToken, ValueTask<Result>> action
     )
     {
         if (RequestAccess.CheckRight(request, Right.Admin) is { } forbidden)
@@ -125,7 +125,7 @@ internal static class LeadershipRequests
         }
         else if (member.Id == self)
         {
-            result = await act(request.Node, deadline.Token);
+            result = await action(request.Node, deadline.Token);
         }
         else
         {
@@ -135,12 +135,12 @@ internal static class LeadershipRequests
                 : await request.ForwardAsync(member, body, deadline);
             if (forwarded == Forwarded.Answered)
             {
-                result = new Result.AnsweredElsewhere();
+                result = new Result.RespondedElsewhere();
             }
             else
             {
                 var problem = ClusterRequests.NotChanged($"{member.Id} did not respond");
-                result = new Result.Refused(problem with { Outcome = ProblemOutcome.Unknown, Retryable = true });
+                result = new Result.Rejected(problem with { Outcome = ProblemOutcome.Unknown, Retryable = true });
             }
         }
 
@@ -149,9 +149,9 @@ internal static class LeadershipRequests
 
     private static Result ResultOf(NodeServices node, LeadershipResult result) =>
         result is LeadershipResult.Done done
-            ? new Result.Led(done.Leader, node.Consensus.Leadership.Term)
-            : new Result.Refused(ClusterRequests.ProblemOf(node, result));
+            ? new Result.LeaderReported(done.Leader, node.Consensus.Leadership.Term)
+            : new Result.Rejected(ClusterRequests.ProblemOf(node, result));
 
-    private static Result.Refused NoMember(string id) =>
+    private static Result.Rejected NoMember(string id) =>
         new(ClusterRequests.NotChanged($"{id} is no member of this cluster"));
 }

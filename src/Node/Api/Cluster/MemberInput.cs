@@ -161,10 +161,10 @@ internal static class MemberInput
         {
             if (
                 !int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number)
-                || number > MemberPlace.MaxWeight
+                || number > MemberPlacement.MaxWeight
             )
             {
-                return Problem.Malformed("weight", $"weight is an integer from 0 to {MemberPlace.MaxWeight}");
+                return Problem.Malformed("weight", $"weight is an integer from 0 to {MemberPlacement.MaxWeight}");
             }
 
             weight = number;

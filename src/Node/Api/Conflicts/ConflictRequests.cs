@@ -29,13 +29,13 @@ internal static class ConflictRequests
         }
 
         var table = RequestRouter.Find(request.Node, name);
-        if (Check(request, name, table) is not null)
+        if (CheckTable(request, name, table) is not null)
         {
             // The table may have been made or shared a moment ago.
             table = await RequestRouter.FindNewestAsync(request, name);
         }
 
-        if (Check(request, name, table) is { } problem)
+        if (CheckTable(request, name, table) is { } problem)
         {
             await request.RejectAsync(problem);
             return;
@@ -70,7 +70,7 @@ internal static class ConflictRequests
         try
         {
             using var deadline = request.StartDeadline();
-            using var left = deadline.ExpireWith(request.Aborted);
+            using var abortRegistration = deadline.ExpireWith(request.Aborted);
             await memory.ResizeAsync(bytes, deadline.Token);
         }
         catch (OperationCanceledException)
@@ -106,7 +106,7 @@ internal static class ConflictRequests
             new Result.ConflictsListed(table, [.. found.Take(count)], count < found.Count ? found[count].Key : null)
         );
 
-        IReadOnlyList<ShownConflict> ReadShared()
+        IReadOnlyList<ConflictView> ReadShared()
         {
             using var rows = request.Node.Store.Read();
             return SharedConflicts.Read(rows, table, start, limit + 1);
@@ -129,7 +129,7 @@ internal static class ConflictRequests
         );
     }
 
-    private static Problem? Check(RequestContext request, string name, Table? table)
+    private static Problem? CheckTable(RequestContext request, string name, Table? table)
     {
         if (table is null)
         {

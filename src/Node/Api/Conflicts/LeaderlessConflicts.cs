@@ -15,7 +15,7 @@ internal static class LeaderlessConflicts
     /// <param name="table">The table.</param>
     /// <param name="start">The first key; null to start at the beginning.</param>
     /// <param name="max">The maximum number of rows.</param>
-    public static async ValueTask<IReadOnlyList<ShownConflict>> ListAsync(
+    public static async ValueTask<IReadOnlyList<ConflictView>> ListAsync(
         RequestContext request,
         Table table,
         byte[]? start,
@@ -34,23 +34,23 @@ internal static class LeaderlessConflicts
     }
 
     /// <summary>Converts the versions of a row that was read.</summary>
-    public static ShownConflict ToView(RequestContext request, Table table, byte[] key, RowOutcome.Found found) =>
+    public static ConflictView ToView(RequestContext request, Table table, byte[] key, RowOutcome.Found found) =>
         ToView(table, key, found.Context, found.Versions, SiteOf(request));
 
-    private static ShownConflict ToView(
+    private static ConflictView ToView(
         Table table,
         byte[] key,
         string context,
-        IReadOnlyList<ShownRow> versions,
+        IReadOnlyList<RowView> versions,
         string? site
     )
     {
         var state = versions.Count > 1 ? VersionState.Open : VersionState.Current;
         // A version that never expires shows a TTL of 0 only if the table has a default TTL.
         long? ttlIfPermanent = table.Definition.Leaderless!.TtlMs > 0 ? 0 : null;
-        return new ShownConflict(key, context, [.. versions.Select(ToVersionView)]);
+        return new ConflictView(key, context, [.. versions.Select(ToVersionView)]);
 
-        ShownVersion ToVersionView(ShownRow version)
+        VersionView ToVersionView(RowView version)
         {
             var id = string.Create(CultureInfo.InvariantCulture, $"{version.Origin:x16}-{version.Revision}");
             return new(id, site, version.Revision, version.Value, state) { TtlMs = version.TtlMs ?? ttlIfPermanent };

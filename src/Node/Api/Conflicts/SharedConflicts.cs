@@ -19,14 +19,14 @@ internal static class SharedConflicts
     /// <param name="table">The table.</param>
     /// <param name="start">The first key; null to start at the beginning.</param>
     /// <param name="max">The maximum number of items, including that last one; at least 2.</param>
-    public static IReadOnlyList<ShownConflict> Read(IRowReader rows, Table table, byte[]? start, int max)
+    public static IReadOnlyList<ConflictView> Read(IRowReader rows, Table table, byte[]? start, int max)
     {
         var sites = SiteNames.Read(rows, table.Name);
         var keys = SharedRows.KeysOf(table.Name);
         keys = start is { Length: > 0 } ? keys with { Start = SharedRows.KeyOf(table.Name, start) } : keys;
-        var found = new List<ShownConflict>();
+        var found = new List<ConflictView>();
         var key = (byte[]?)null;
-        var lost = new List<ShownVersion>();
+        var lost = new List<VersionView>();
         var bytes = 0L;
         // The conflicts table has adjacent entries for each row: one for an open conflict, and one for each lost
         // version. They are collected until the key changes.
@@ -41,7 +41,7 @@ internal static class SharedConflicts
                 bytes += found[^1].Length;
                 if (found.Count + 1 == max || bytes >= ConflictRequests.MaxBytes)
                 {
-                    return [.. found, new ShownConflict(record.Key.ToArray(), "", [])];
+                    return [.. found, new ConflictView(record.Key.ToArray(), "", [])];
                 }
             }
 
@@ -63,12 +63,12 @@ internal static class SharedConflicts
     /// <param name="lost">
     /// The versions that lost, which are listed after the live ones; null when a single row is requested.
     /// </param>
-    public static ShownConflict Read(
+    public static ConflictView Read(
         IRowReader rows,
         Table table,
         byte[] key,
         SiteNames sites,
-        List<ShownVersion>? lost = null
+        List<VersionView>? lost = null
     )
     {
         var versions = SharedRows
@@ -77,7 +77,7 @@ internal static class SharedConflicts
         var isOpen = versions.Versions.Length > 1;
         // A list of conflicts omits the winning version, unless the conflict is still open.
         var live = isOpen || lost is null ? versions.Versions : [];
-        return new ShownConflict(
+        return new ConflictView(
             key,
             ContextToken.Write(versions.Seen, SharedRows.KeyOf(table.Name, key)),
             [
@@ -87,12 +87,12 @@ internal static class SharedConflicts
         );
     }
 
-    private static ShownVersion ToView(RowVersion version, VersionState state, SiteNames sites)
+    private static VersionView ToView(RowVersion version, VersionState state, SiteNames sites)
     {
         var stamp = version.Stamp;
         var value = version.IsDelete ? (ReadOnlyMemory<byte>?)null : version.Content;
         var site = sites.Of(stamp.Origin);
-        return new ShownVersion(
+        return new VersionView(
             string.Create(CultureInfo.InvariantCulture, $"{site}-{stamp.Time}"),
             site,
             stamp.Time,

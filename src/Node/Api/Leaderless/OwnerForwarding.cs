@@ -56,8 +56,8 @@ internal static class OwnerForwarding
 
         await request.RespondAsync(
             forwarded == Forwarded.Answered
-                ? new Result.AnsweredElsewhere()
-                : new Result.Refused(
+                ? new Result.RespondedElsewhere()
+                : new Result.Rejected(
                     new Problem(
                         ProblemCode.CopiesTimeout,
                         $"no response came from {name}, which holds the row, after the write was sent to it. Read the row "

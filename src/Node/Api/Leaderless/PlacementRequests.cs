@@ -25,7 +25,7 @@ internal static class PlacementRequests
         await request.RespondAsync(
             report is not null
                 ? new Result.PlacementFound(report, includesLayout)
-                : new Result.Refused(problem ?? TableChecks.Absent(name))
+                : new Result.Rejected(problem ?? TableChecks.Absent(name))
         );
     }
 
@@ -40,7 +40,7 @@ internal static class PlacementRequests
         await request.RespondAsync(
             problem is null && request.Node.Leaderless!.Placement.Locate(table!, key) is { } found
                 ? new Result.HoldersFound(found.Partition, found.Layout, found.StandIns)
-                : new Result.Refused(problem ?? TableChecks.Absent(name))
+                : new Result.Rejected(problem ?? TableChecks.Absent(name))
         );
     }
 
@@ -53,20 +53,20 @@ internal static class PlacementRequests
             {
                 if (ClusterRequests.MemberOf(request.Node, id) is null)
                 {
-                    return new Result.Refused(
+                    return new Result.Rejected(
                         new Problem(ProblemCode.NoSuchMember, $"{id} is no member; nothing was done")
                     );
                 }
 
-                if (weight is { } stated && placement.RejectWeight(id, stated) is { } why)
+                if (weight is { } newWeight && placement.RejectWeight(id, newWeight) is { } why)
                 {
-                    return new Result.Refused(
+                    return new Result.Rejected(
                         new Problem(ProblemCode.WouldLoseQuorum, $"{why}; nothing was done", "weight")
                     );
                 }
 
                 var proposal = await placement.SetAsync(id, zone, weight, cancellation);
-                return Conclude(
+                return ResultOfProposal(
                     proposal,
                     new Result.MembersListed(ClusterRequests.Members(request.Node), IsAdded: false)
                 );
@@ -79,7 +79,7 @@ internal static class PlacementRequests
             request,
             body,
             async (placement, cancellation) =>
-                Conclude(await placement.PauseAsync(isPaused, cancellation), new Result.MovesPaused(isPaused))
+                ResultOfProposal(await placement.PauseAsync(isPaused, cancellation), new Result.MovesPaused(isPaused))
         );
 
     /// <summary>
@@ -91,11 +91,11 @@ internal static class PlacementRequests
             body: [],
             async (placement, _) =>
                 await placement.AcceptLossAsync(table, request.Aborted)
-                    ? new Result.CopiesCompared(
+                    ? new Result.ReplicasCompared(
                         table.Name,
                         await request.Node.Leaderless!.Admin.CompareAsync(table, request.Aborted)
                     )
-                    : new Result.Refused(
+                    : new Result.Rejected(
                         new Problem(ProblemCode.NoLeader, "the leader could not commit the new owners: retry")
                         {
                             Retryable = true,
@@ -106,7 +106,7 @@ internal static class PlacementRequests
     /// <summary>Sends rows of a backup to their owners, through the leader.</summary>
     public static ValueTask LoadAsync(RequestContext request, byte[] body)
     {
-        var rows = new List<KeptRow>();
+        var rows = new List<StoredReplicaRow>();
         ReadOnlySpan<byte> rest = body;
         while (ReplicaDump.ReadNext(ref rest) is { } row)
         {
@@ -127,12 +127,12 @@ internal static class PlacementRequests
             {
                 if (placement.RejectBackup(rows) is { } why)
                 {
-                    return new Result.Refused(Problem.Malformed("body", $"{why}; nothing was loaded"));
+                    return new Result.Rejected(Problem.Malformed("body", $"{why}; nothing was loaded"));
                 }
 
                 return await placement.LoadAsync(rows, cancellation) is { } count
                     ? new Result.RowsLoaded(count)
-                    : new Result.Refused(
+                    : new Result.Rejected(
                         new Problem(
                             ProblemCode.TooFewCopies,
                             "too few owners have accepted these rows: send them again"
@@ -174,12 +174,12 @@ internal static class PlacementRequests
     }
 
     // A null proposal means that nothing had to be written.
-    private static Result? Conclude(Proposal? proposal, Result done) =>
+    private static Result? ResultOfProposal(Proposal? proposal, Result done) =>
         proposal switch
         {
             null or Proposal.Done => done,
             Proposal.NotLeader => null,
-            _ => new Result.Refused(Rejections.OfProposal(proposal, isRetryable: true)!),
+            _ => new Result.Rejected(Rejections.OfProposal(proposal, isRetryable: true)!),
         };
 
     private static Problem? CheckPlaced(string name, Table? table) =>

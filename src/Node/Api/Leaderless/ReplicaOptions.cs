@@ -34,7 +34,7 @@ internal sealed class ReplicaOptions(string first)
     public static Problem? OfRead(RequestContext request, Table table, int? n, out RowOptions rowOptions)
     {
         var options = request.Options;
-        var replicas = request.Options.Copies;
+        var replicas = request.Options.Replicas;
         // An explicit request for a linearizable read overrides the table's defaults.
         var isStrict =
             replicas?.R is null && options.SpecifiesConsistency && options.Consistency == ReadConsistency.Linearizable;
@@ -75,7 +75,7 @@ internal sealed class ReplicaOptions(string first)
     public static Problem? OfWrite(RequestContext request, Table table, int? n, out RowOptions rowOptions)
     {
         var options = request.Options;
-        var replicas = request.Options.Copies;
+        var replicas = request.Options.Replicas;
 
         // An explicit durability overrides the table's defaults.
         var isStrict = replicas?.W is null && options.SpecifiesDurability;

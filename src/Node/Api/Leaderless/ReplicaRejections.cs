@@ -32,7 +32,7 @@ internal static class ReplicaRejections
             {
                 Retryable = true,
             },
-            RowOutcome.NotRepeated { IsOvertaken: true } => new Problem(
+            RowOutcome.RetryRejected { IsOvertaken: true } => new Problem(
                 ProblemCode.CopiesTimeout,
                 "the row was written after the first attempt began, so this one did nothing. That later write has "
                     + "replaced whatever an earlier attempt wrote",
@@ -49,14 +49,14 @@ internal static class ReplicaRejections
             {
                 Outcome = ProblemOutcome.Unknown,
             },
-            RowOutcome.GivenUp => new Problem(
+            RowOutcome.DiskAbandoned => new Problem(
                 ProblemCode.TooFewCopies,
                 "the table has continued without this node's disk, whose rows are now set aside; nothing was done. Retry"
             )
             {
                 Retryable = true,
             },
-            RowOutcome.NotRepeated => new Problem(
+            RowOutcome.RetryRejected => new Problem(
                 ProblemCode.CopiesTimeout,
                 "an earlier attempt may have been applied, and a second one could count twice or undo a later write, so "
                     + "this one did nothing. Read the row before you write it again"
@@ -69,7 +69,7 @@ internal static class ReplicaRejections
                 "the stored row can't be read. Retry with r=all, since another replica may be sound; a PUT or a DELETE "
                     + "replaces it"
             ),
-            RowOutcome.TooFewCopies few => new Problem(
+            RowOutcome.TooFewReplicas few => new Problem(
                 ProblemCode.TooFewCopies,
                 $"{few.Responded} of {few.Total} replicas respond and are complete, and {few.Needed} are needed; nothing was done. "
                     + "Smaller numbers, w=1 and r=1, use the available replicas, with weaker guarantees"
@@ -113,11 +113,11 @@ internal static class ReplicaRejections
                 HeaderNames.Resolve,
                 "Raft-Resolve holds no context of this row: send back the context from the response to its GET; nothing was done"
             ),
-            RowOutcome.BeyondCopies beyond => Problem.Malformed(
+            RowOutcome.QuorumTooLarge beyond => Problem.Malformed(
                 beyond.Option,
                 $"{beyond.Option} requests more replicas than there are: the table has {beyond.Total}; nothing was done"
             ),
-            RowOutcome.OtherCopies other => Problem.Malformed(
+            RowOutcome.WrongReplicaCount other => Problem.Malformed(
                 "n",
                 $"n is {other.Total}: the table has that many replicas, where later requests look for a row. "
                     + "Choose with w and r how many a request waits for; nothing was done"
@@ -222,7 +222,7 @@ internal static class ReplicaRejections
 
     /// <summary>Rejects a context that comes with a patch; null when there is none.</summary>
     public static Problem? OfContext(RequestContext request) =>
-        request.Options.Copies?.Resolve is null
+        request.Options.Replicas?.Resolve is null
             ? null
             : Problem.Malformed(
                 HeaderNames.Resolve,

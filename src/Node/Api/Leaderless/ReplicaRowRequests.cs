@@ -34,7 +34,7 @@ internal static class ReplicaRowRequests
         var outcome = await request.Node.Leaderless!.Rows.ReadAsync(table, key, options, deadline.Token);
         if (outcome is not RowOutcome.Found found)
         {
-            await request.RespondAsync(new Result.Refused(ReplicaRejections.Of(outcome)));
+            await request.RespondAsync(new Result.Rejected(ReplicaRejections.Of(outcome)));
         }
         else if (allVersions)
         {
@@ -43,7 +43,7 @@ internal static class ReplicaRowRequests
         }
         else
         {
-            await request.RespondAsync(new Result.CopyFound(table, found));
+            await request.RespondAsync(new Result.ReplicaRowFound(table, found));
         }
     }
 
@@ -54,7 +54,7 @@ internal static class ReplicaRowRequests
         byte[]? key,
         JsonElement value,
         long? ttlMs,
-        Repetition? retry,
+        RetryInfo? retry,
         RowOptions options,
         bool isImport = false
     )
@@ -65,16 +65,16 @@ internal static class ReplicaRowRequests
         }
 
         // With a context, a put adds its difference to each sum column, so a duplicate would count twice.
-        var hasSums =
-            request.Options.Copies?.Resolve is not null
+        var addsToSums =
+            request.Options.Replicas?.Resolve is not null
             && table.Definition.Forms.Values.Any(static form => form.Rule == ColumnRule.Sum);
-        if (hasSums && CheckIdempotencyKey(request, retry) is { } rejected)
+        if (addsToSums && CheckIdempotencyKey(request, retry) is { } rejected)
         {
             return request.RejectAsync(rejected);
         }
 
         var now = request.Node.Time.GetUtcNow();
-        if (RowInput.Read(table.Definition, value, new Moment(now), out var row) is { } fault)
+        if (RowInput.Read(table.Definition, value, new DefaultsContext(now), out var row) is { } fault)
         {
             return request.RejectAsync(Rejections.OfInput(fault));
         }
@@ -91,7 +91,7 @@ internal static class ReplicaRowRequests
         }
 
         var generatedKey = key is null ? Guid.CreateVersion7(now).ToString() : null;
-        var write = new WantedWrite
+        var write = new RequestedWrite
         {
             Value = row,
             TtlMs = ttlMs,
@@ -116,7 +116,7 @@ internal static class ReplicaRowRequests
         byte[] key,
         JsonElement patch,
         long? ttlMs,
-        Repetition? retry,
+        RetryInfo? retry,
         RowOptions options
     )
     {
@@ -146,9 +146,9 @@ internal static class ReplicaRowRequests
         RequestContext request,
         Table table,
         byte[] key,
-        Repetition? retry,
+        RetryInfo? retry,
         RowOptions options
-    ) => WriteAndRespondAsync(request, table, key, new WantedWrite { Retry = retry }, options);
+    ) => WriteAndRespondAsync(request, table, key, new RequestedWrite { Retry = retry }, options);
 
     /// <summary>
     /// Changes when a row expires: <paramref name="ttlMs"/> from now, never for 0, or after the table's default TTL for
@@ -159,7 +159,7 @@ internal static class ReplicaRowRequests
         Table table,
         byte[] key,
         long? ttlMs,
-        Repetition? retry,
+        RetryInfo? retry,
         RowOptions options
     )
     {
@@ -169,10 +169,10 @@ internal static class ReplicaRowRequests
             RequestAccess.CheckKeys(request, TouchedKeys.Row(table.Name, key, writes: true))
             ?? (ttlMs is null && ttl == 0 ? ReplicaRejections.NoTtl(table) : null)
             ?? ReplicaRejections.OfContext(request);
-        var early = problem is not null ? new Result.Refused(problem) : await RaiseStateVersionAsync(request, deadline);
-        if (early is not null)
+        var earlyResponse = problem is not null ? new Result.Rejected(problem) : await RaiseStateVersionAsync(request, deadline);
+        if (earlyResponse is not null)
         {
-            await request.RespondAsync(early);
+            await request.RespondAsync(earlyResponse);
             return;
         }
 
@@ -188,16 +188,16 @@ internal static class ReplicaRowRequests
     }
 
     /// <summary>Returns the error for options that can't be combined with these steps; null if there is none.</summary>
-    public static Problem? CheckSteps(RequestContext request, List<RowStep> steps, Repetition? retry) =>
+    public static Problem? CheckSteps(RequestContext request, List<RowStep> steps, RetryInfo? retry) =>
         (steps.Exists(static step => step.Kind == StepKind.Add) ? CheckIdempotencyKey(request, retry) : null)
         ?? ReplicaRejections.OfContext(request);
 
     /// <summary>Builds the write that applies the steps.</summary>
-    public static WantedWrite BuildWrite(RequestContext request, Table table, List<RowStep> steps) =>
+    public static RequestedWrite BuildWrite(RequestContext request, Table table, List<RowStep> steps) =>
         new()
         {
             Steps = steps,
-            Defaults = RowSteps.DefaultsFor(table.Definition, steps, new Moment(request.Node.Time.GetUtcNow())),
+            Defaults = RowSteps.DefaultsFor(table.Definition, steps, new DefaultsContext(request.Node.Time.GetUtcNow())),
             MaxValueLength = request.Node.Options.MaxValue,
         };
 
@@ -209,7 +209,7 @@ internal static class ReplicaRowRequests
         RequestContext request,
         Table table,
         byte[] key,
-        WantedWrite write,
+        RequestedWrite write,
         RowOptions options
     )
     {
@@ -226,7 +226,7 @@ internal static class ReplicaRowRequests
         RequestContext request,
         Table table,
         byte[] key,
-        WantedWrite write,
+        RequestedWrite write,
         RowOptions options,
         Deadline deadline
     )
@@ -247,7 +247,7 @@ internal static class ReplicaRowRequests
     /// Rejects an idempotency key unless the client marks its retries. Such a client would rely on deduplication, which
     /// these tables can't provide for sums.
     /// </summary>
-    private static Problem? CheckIdempotencyKey(RequestContext request, Repetition? retry) =>
+    private static Problem? CheckIdempotencyKey(RequestContext request, RetryInfo? retry) =>
         request.Options.IdempotencyKey is null || retry is not null
             ? null
             : Problem.Malformed(
@@ -262,18 +262,18 @@ internal static class ReplicaRowRequests
         RequestContext request,
         Table table,
         byte[] key,
-        Repetition? retry,
+        RetryInfo? retry,
         RowOptions options
     ) => options with { Attempt = WriteAttempt.Of(table.Created, key, request.Options.IdempotencyKey, retry) };
 
     // Adds what the request says about the write, and whether all nodes can read the newer form of merged rows, with
     // branches.
-    private static WantedWrite WithRequestOptions(RequestContext request, Table table, WantedWrite write) =>
+    private static RequestedWrite WithRequestOptions(RequestContext request, Table table, RequestedWrite write) =>
         write with
         {
-            Context = request.Options.Copies?.Resolve,
+            Context = request.Options.Replicas?.Resolve,
             Abandoned = request.Options.IdempotencyKey is null ? default : request.Aborted,
-            MayBranch =
+            MayUseBranches =
                 table.Definition.Conflicts == ConflictRule.Merge
                 && request.Node.Consensus.StateVersion >= EntryFormats.OfBranches,
         };
@@ -282,7 +282,7 @@ internal static class ReplicaRowRequests
         RequestContext request,
         Table table,
         byte[] key,
-        WantedWrite write,
+        RequestedWrite write,
         RowOptions options,
         string? generatedKey = null
     )
@@ -297,15 +297,15 @@ internal static class ReplicaRowRequests
         await request.RespondAsync(ResultOf(table, outcome, write.Retry, generatedKey));
     }
 
-    private static Result ResultOf(Table table, RowOutcome outcome, Repetition? retry, string? generatedKey = null) =>
+    private static Result ResultOf(Table table, RowOutcome outcome, RetryInfo? retry, string? generatedKey = null) =>
         outcome switch
         {
-            RowOutcome.Written written => new Result.CopyWritten(table.Name, generatedKey, written),
-            RowOutcome.Removed removed => new Result.CopyRemoved(removed),
-            RowOutcome.Absent when retry is { MayBeRetry: true } => new Result.Refused(
+            RowOutcome.Written written => new Result.ReplicaRowWritten(table.Name, generatedKey, written),
+            RowOutcome.Removed removed => new Result.ReplicaRowRemoved(removed),
+            RowOutcome.Absent when retry is { MayBeRetry: true } => new Result.Rejected(
                 ReplicaRejections.AbsentAfterAttempt()
             ),
-            _ => new Result.Refused(ReplicaRejections.Of(outcome)),
+            _ => new Result.Rejected(ReplicaRejections.Of(outcome)),
         };
 
     /// <summary>
@@ -332,8 +332,8 @@ internal static class ReplicaRowRequests
         {
             null => result,
             Proposal.Done => null,
-            Proposal.TooNew => new Result.Refused(Rejections.OfProposal(proposal, isRetryable: true)!),
-            _ => new Result.Refused(
+            Proposal.TooNew => new Result.Rejected(Rejections.OfProposal(proposal, isRetryable: true)!),
+            _ => new Result.Rejected(
                 new Problem(
                     ProblemCode.NoLeader,
                     $"the first move of an expiry needs a leader, which raises the state version to "

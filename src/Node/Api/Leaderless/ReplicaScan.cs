@@ -51,7 +51,7 @@ internal sealed class ReplicaScan(
         await (
             problem is not null
                 ? request.RejectAsync(problem)
-                : request.RespondAsync(new Result.CopyRange(table, query, scan))
+                : request.RespondAsync(new Result.ReplicaRange(table, query, scan))
         );
     }
 
@@ -92,8 +92,8 @@ internal sealed class ReplicaScan(
                 return false;
             }
 
-            var shown = new Row(key, row.Value, SystemTables.ContentType, row.Revision, row.Created, row.Version);
-            if (output?.Write(shown, row.TtlMs, row.Conflicts) == false)
+            var responseRow = new Row(key, row.Value, SystemTables.ContentType, row.Revision, row.Created, row.Version);
+            if (output?.Write(responseRow, row.TtlMs, row.Conflicts) == false)
             {
                 // The output has no space for this row. After it was sent, the next page starts with this row again.
                 var remaining = query.Descending

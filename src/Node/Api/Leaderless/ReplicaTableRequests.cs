@@ -10,13 +10,13 @@ namespace RaftCluster.Node.Api;
 internal static class ReplicaTableRequests
 {
     /// <summary>Responds with the state of each node's replica.</summary>
-    public static ValueTask SurveyAsync(RequestContext request, string name) =>
+    public static ValueTask ListAsync(RequestContext request, string name) =>
         RunAsync(
             request,
             Right.Read,
             name,
             async (node, table) =>
-                new Result.CopiesListed(
+                new Result.ReplicasListed(
                     name,
                     node.PendingHints,
                     await node.Admin.GetStatisticsAsync(table, request.Aborted)
@@ -40,7 +40,7 @@ internal static class ReplicaTableRequests
             Right.Admin,
             name,
             async (node, table) =>
-                new Result.CopiesCompared(
+                new Result.ReplicasCompared(
                     name,
                     await (
                         acceptsLoss && !Partitions.ArePlaced(table)
@@ -67,8 +67,8 @@ internal static class ReplicaTableRequests
         await request.RespondAsync(
             (RequestRouter.Leaderless(request.Node, name) ?? await RequestRouter.FindNewestAsync(request, name)) switch
             {
-                null => new Result.Refused(TableChecks.Absent(name)),
-                { Definition.Leaderless: null } => new Result.Refused(
+                null => new Result.Rejected(TableChecks.Absent(name)),
+                { Definition.Leaderless: null } => new Result.Rejected(
                     Problem.Malformed(
                         "table",
                         $"{name} has a leader, whose log makes all replicas the same: only tables without one have replicas that can differ"

@@ -32,14 +32,14 @@ internal static class ReplicaTransaction
         Table table,
         TransactionInput input,
         byte[] body,
-        Repetition? retry
+        RetryInfo? retry
     )
     {
         var adds = input.Then.Select(static one => (Operation.Add)one.Parsed).ToList();
         var steps = adds.ConvertAll(static add => new RowStep(StepKind.Add, add.Column ?? "", add.Amount));
         var fault = steps
             .Select((step, at) => RowSteps.Check(table.Definition, step)?.In(input.Then[at].Path))
-            .OfType<Fault>()
+            .OfType<ValidationError>()
             .FirstOrDefault();
         RowOptions options = default;
         var problem =
@@ -70,7 +70,7 @@ internal static class ReplicaTransaction
                         [.. sums.Select(sum => new OperationResult.Added(sum, version))]
                     )
                 )
-                : new Result.Refused(ReplicaRejections.Of(outcome))
+                : new Result.Rejected(ReplicaRejections.Of(outcome))
         );
     }
 }

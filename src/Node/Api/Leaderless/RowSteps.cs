@@ -22,7 +22,7 @@ internal static class RowSteps
     /// Converts the body of a patch to steps, and returns the validation error or null. An object is a single merge
     /// patch.
     /// </summary>
-    public static Fault? Read(TableDefinition definition, JsonElement json, out List<RowStep> steps)
+    public static ValidationError? Read(TableDefinition definition, JsonElement json, out List<RowStep> steps)
     {
         steps = [];
         if (json.ValueKind != JsonValueKind.Array)
@@ -34,7 +34,7 @@ internal static class RowSteps
 
         if (json.GetArrayLength() is 0 or > Transaction.MaximumOperations)
         {
-            return new Fault("", $"has {json.GetArrayLength()} steps: a list has 1 to {Transaction.MaximumOperations}");
+            return new ValidationError("", $"has {json.GetArrayLength()} steps: a list has 1 to {Transaction.MaximumOperations}");
         }
 
         foreach (var item in json.EnumerateArray())
@@ -51,7 +51,7 @@ internal static class RowSteps
     }
 
     /// <summary>Checks that the step's column exists and has the merge rule that the step needs.</summary>
-    public static Fault? Check(TableDefinition definition, RowStep step)
+    public static ValidationError? Check(TableDefinition definition, RowStep step)
     {
         var rule = step.Kind == StepKind.Add ? ColumnRule.Sum : ColumnRule.Set;
         if (!definition.IsFree && definition.IndexOf(step.Column) < 0)
@@ -61,7 +61,7 @@ internal static class RowSteps
 
         if (definition.Forms.GetValueOrDefault(step.Column).Rule != rule)
         {
-            return new Fault(
+            return new ValidationError(
                 "column",
                 $"'{step.Column}' is no column with \"merge\":\"{rule.Name()}\", so two writers could undo each "
                     + $"other's changes"
@@ -70,13 +70,13 @@ internal static class RowSteps
 
         return rule != ColumnRule.Sum || SumParts.IsWithinLimits(step.Json.Span)
             ? null
-            : new Fault("by", "is a number with at most 1,000 digits before and after the point");
+            : new ValidationError("by", "is a number with at most 1,000 digits before and after the point");
     }
 
     /// <summary>
     /// Returns the default row that additions start from if the row is missing; null if the row must exist.
     /// </summary>
-    public static ReadOnlyMemory<byte>? DefaultsFor(TableDefinition definition, List<RowStep> steps, Moment moment)
+    public static ReadOnlyMemory<byte>? DefaultsFor(TableDefinition definition, List<RowStep> steps, DefaultsContext moment)
     {
         if (!steps.Exists(static step => step.Kind is StepKind.Add or StepKind.AddElement))
         {
@@ -114,7 +114,7 @@ internal static class RowSteps
             : (ReadOnlyMemory<byte>?)null;
     }
 
-    private static Fault? Read(TableDefinition definition, ObjectReader reader, out RowStep step)
+    private static ValidationError? Read(TableDefinition definition, ObjectReader reader, out RowStep step)
     {
         step = default;
         var name = reader.Text("op");
@@ -122,7 +122,7 @@ internal static class RowSteps
         if (at < 0)
         {
             return reader.Fault
-                ?? new Fault("op", $"is one of {string.Join(", ", Names)}{NearestName.Hint(name ?? "", Names)}");
+                ?? new ValidationError("op", $"is one of {string.Join(", ", Names)}{NearestName.Hint(name ?? "", Names)}");
         }
 
         var kind = (StepKind)at;
@@ -131,11 +131,11 @@ internal static class RowSteps
         reader.End();
         if (reader.Fault is not null || column is null)
         {
-            return reader.Fault ?? new Fault("column", "is missing");
+            return reader.Fault ?? new ValidationError("column", "is missing");
         }
 
         // An addition without "by" adds 1.
-        step = new RowStep(kind, column, value is { } stated ? JsonText.Of(stated) : "1"u8.ToArray());
+        step = new RowStep(kind, column, value is { } specified ? JsonText.Of(specified) : "1"u8.ToArray());
         return kind == StepKind.Patch
             ? PatchInput.Read(definition, value!.Value, out _)?.In("value")
             : Check(definition, step);

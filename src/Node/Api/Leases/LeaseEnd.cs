@@ -21,7 +21,7 @@ internal sealed class LeaseEnd(long id) : Write
     public override Result Conclude(RequestContext request, Outcome outcome) =>
         outcome switch
         {
-            Outcome.Transacted { Results: [OperationResult.LeasesEnded { Leases: 0 }] } => new Result.Refused(
+            Outcome.Transacted { Results: [OperationResult.LeasesEnded { Leases: 0 }] } => new Result.Rejected(
                 LeaseChecks.Absent(id) with
                 {
                     Revision = outcome.Revision,

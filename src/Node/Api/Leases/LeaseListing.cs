@@ -50,7 +50,7 @@ internal static class LeaseListing
     )
     {
         // No lease has the id 0. Looking it up only confirms that this node leads.
-        if (await request.Node.Leases.GetAsync(0, cancellation) is LeaseAnswer.NotLeader)
+        if (await request.Node.Leases.GetAsync(0, cancellation) is LeaseResponse.NotLeader)
         {
             return null;
         }

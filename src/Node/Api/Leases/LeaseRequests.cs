@@ -34,17 +34,17 @@ internal static class LeaseRequests
             );
 
     /// <summary>Renews a lease on the leader, and moves the deadline of its shared rows at all sites.</summary>
-    public static async ValueTask<LeaseAnswer> RenewAsync(NodeServices node, long id, CancellationToken cancellation)
+    public static async ValueTask<LeaseResponse> RenewAsync(NodeServices node, long id, CancellationToken cancellation)
     {
         var response = await node.Leases.KeepAliveAsync(id, cancellation);
         // In a site, the renewal may write shared rows, which needs the site's name to be settled on this leader.
-        if (response is LeaseAnswer.Alive && node.Sites is { } sites && !await sites.WaitForNameAsync(cancellation))
+        if (response is LeaseResponse.Alive && node.Sites is { } sites && !await sites.WaitForIdentityAsync(cancellation))
         {
-            return new LeaseAnswer.NotLeader();
+            return new LeaseResponse.NotLeader();
         }
 
         if (
-            response is not LeaseAnswer.Alive
+            response is not LeaseResponse.Alive
             || SharedLeases.RenewalOf(node.Store, node.Definitions, id) is not { } entry
         )
         {
@@ -54,14 +54,14 @@ internal static class LeaseRequests
         return await node.Consensus.ProposeAsync(entry, Durability.Quorum, cancellation) switch
         {
             Proposal.Done => response,
-            Proposal.NoRoom full => new LeaseAnswer.NoRoom(DiskSpaceChecks.RejectionOf(full).Detail),
-            _ => new LeaseAnswer.NotLeader(),
+            Proposal.NoSpace full => new LeaseResponse.NoSpace(DiskSpaceChecks.RejectionOf(full).Detail),
+            _ => new LeaseResponse.NotLeader(),
         };
     }
 
     /// <summary>The error for a keep-alive that can't be stored because the disk is full.</summary>
-    public static Result Reject(LeaseAnswer.NoRoom full) =>
-        new Result.Refused(new Problem(ProblemCode.DiskFull, full.Why) { Retryable = true });
+    public static Result Reject(LeaseResponse.NoSpace full) =>
+        new Result.Rejected(new Problem(ProblemCode.DiskFull, full.Why) { Retryable = true });
 
     private static async ValueTask<Result?> KeepAliveOnLeaderAsync(
         RequestContext request,
@@ -69,24 +69,24 @@ internal static class LeaseRequests
         CancellationToken cancellation
     ) => KeepAliveResult(request, id, await RenewAsync(request.Node, id, cancellation));
 
-    private static Result? KeepAliveResult(RequestContext request, long id, LeaseAnswer response)
+    private static Result? KeepAliveResult(RequestContext request, long id, LeaseResponse response)
     {
-        request.IsFresh = response is not LeaseAnswer.NotLeader;
+        request.IsFresh = response is not LeaseResponse.NotLeader;
         return response switch
         {
-            LeaseAnswer.NotLeader => null,
-            LeaseAnswer.Alive alive => new Result.LeaseKept(id, alive.Ttl, alive.Remaining),
-            LeaseAnswer.NoRoom full => Reject(full),
-            LeaseAnswer.Ending => new Result.Refused(
+            LeaseResponse.NotLeader => null,
+            LeaseResponse.Alive alive => new Result.LeaseTime(id, alive.Ttl, alive.Remaining),
+            LeaseResponse.NoSpace full => Reject(full),
+            LeaseResponse.Ending => new Result.Rejected(
                 LeaseChecks.Absent(id, "its time was over, and its end is under way")
             ),
-            _ => new Result.Refused(LeaseChecks.Absent(id)),
+            _ => new Result.Rejected(LeaseChecks.Absent(id)),
         };
     }
 
-    private static Result? ReadResult(RequestContext request, long id, LeaseAnswer response)
+    private static Result? ReadResult(RequestContext request, long id, LeaseResponse response)
     {
-        if (response is LeaseAnswer.NotLeader)
+        if (response is LeaseResponse.NotLeader)
         {
             return null;
         }
@@ -94,23 +94,23 @@ internal static class LeaseRequests
         request.IsFresh = true;
         if (RequestAccess.CheckLeaseUse(request, LeaseUse.Read, id) is { } forbidden)
         {
-            return new Result.Refused(forbidden);
+            return new Result.Rejected(forbidden);
         }
 
         using var view = request.Node.Store.Read();
         var position = view.Position;
         var key = LeaseRecord.KeyOf(id);
         // A lease whose end is only proposed is still there.
-        if (response is LeaseAnswer.Absent || view.Get(SystemTables.Leases, key, position.Revision) is not { } row)
+        if (response is LeaseResponse.Absent || view.Get(SystemTables.Leases, key, position.Revision) is not { } row)
         {
-            return new Result.Refused(LeaseChecks.Absent(id) with { Revision = position.Revision });
+            return new Result.Rejected(LeaseChecks.Absent(id) with { Revision = position.Revision });
         }
 
         var rows = view.RowsOfLease(id)
             .Where(leased => RequestAccess.MayListLeaseRow(request, leased))
             .Take(MaxRows + 1)
             .ToList();
-        var remaining = (response as LeaseAnswer.Alive)?.Remaining ?? TimeSpan.Zero;
+        var remaining = (response as LeaseResponse.Alive)?.Remaining ?? TimeSpan.Zero;
         return new Result.LeaseFound(
             position.Revision,
             id,

@@ -29,7 +29,7 @@ internal sealed class LeaseTimes
     private static readonly TimeSpan _staleReadTimeout = TimeSpan.FromMilliseconds(250);
 
     private readonly ConcurrentDictionary<long, (long Ms, long At)> _cache = new();
-    private volatile Silence? _silence;
+    private volatile FailedQuery? _lastFailure;
 
     /// <summary>
     /// Returns, by lease id, a lower bound of the remaining milliseconds. Leases whose time is unknown are omitted.
@@ -46,9 +46,9 @@ internal sealed class LeaseTimes
     )
     {
         var node = request.Node;
-        if (GetIfLeader(node, ids, revision) is { } counted)
+        if (GetIfLeader(node, ids, revision) is { } localTimes)
         {
-            return counted;
+            return localTimes;
         }
 
         var times = new Dictionary<long, long>();
@@ -64,7 +64,7 @@ internal sealed class LeaseTimes
         if (
             needed.Count > 0
             && node.Consensus.Leadership.Leader is { } leader
-            && !(mayBeStale && IsSilent(node.Time, leader))
+            && !(mayBeStale && FailedRecently(node.Time, leader))
         )
         {
             var started = node.Time.GetTimestamp();
@@ -159,13 +159,13 @@ internal sealed class LeaseTimes
             )
         {
             // A leader of an earlier version rejects the request, which is also handled here.
-            _silence = new Silence(leader.Id, time.GetTimestamp());
+            _lastFailure = new FailedQuery(leader.Id, time.GetTimestamp());
             return [];
         }
     }
 
-    private bool IsSilent(TimeProvider time, Member leader) =>
-        _silence is { } last && last.Leader == leader.Id && time.GetElapsedTime(last.At) < _cacheLifetime;
+    private bool FailedRecently(TimeProvider time, Member leader) =>
+        _lastFailure is { } last && last.Leader == leader.Id && time.GetElapsedTime(last.At) < _cacheLifetime;
 
     private long? FindCached(TimeProvider time, long id) =>
         _cache.TryGetValue(id, out var cached)
@@ -188,5 +188,5 @@ internal sealed class LeaseTimes
         }
     }
 
-    private sealed record Silence(string Leader, long At);
+    private sealed record FailedQuery(string Leader, long At);
 }

@@ -97,7 +97,7 @@ internal sealed class LockAcquisition : Write, IDisposable
                 return new Result.Pending(ConfirmAsync(held, outcome.Revision));
             case OperationResult.LockTaken taken:
                 _visit?.Responded();
-                return new Result.Refused(
+                return new Result.Rejected(
                     LeaseChecks.Held(
                         taken.Holder,
                         taken.Fence,
@@ -142,18 +142,18 @@ internal sealed class LockAcquisition : Write, IDisposable
         {
             switch (await Node.LockQueue.WaitAsync(_acquire.Name, _acquire.Owner, expiry.Token))
             {
-                case LockTurn.Holds turn when _request.Aborted.IsCancellationRequested:
-                    return Abandon(turn.Lease);
-                case LockTurn.Holds turn:
+                case LockWaitResult.Holds granted when _request.Aborted.IsCancellationRequested:
+                    return Abandon(granted.Lease);
+                case LockWaitResult.Holds granted:
                     _request.IsFresh = true;
                     return Held(
-                        new OperationResult.LockHeld(turn.Fence, turn.Lease, turn.Since),
-                        turn.Ttl,
-                        turn.Revision
+                        new OperationResult.LockHeld(granted.Fence, granted.Lease, granted.Since),
+                        granted.Ttl,
+                        granted.Revision
                     );
-                case LockTurn.Lost:
+                case LockWaitResult.Lost:
                     _visit?.Responded();
-                    return new Result.Refused(
+                    return new Result.Rejected(
                         LeaseChecks.Held(
                             queued.Holder,
                             queued.Fence,
@@ -187,10 +187,10 @@ internal sealed class LockAcquisition : Write, IDisposable
         return Retry();
     }
 
-    private Result.Again Retry()
+    private Result.Retry Retry()
     {
         NeedsAnotherAttempt = true;
-        return new Result.Again();
+        return new Result.Retry();
     }
 
     // Handles a wait that was cancelled: the client is gone, this node stops, or the time is up. The lock may have been
@@ -206,7 +206,7 @@ internal sealed class LockAcquisition : Write, IDisposable
         {
             // The owner keeps its position as long as its lease lives, and continues to wait at another node.
             _visit?.Responded();
-            return new Result.Refused(
+            return new Result.Rejected(
                 new Problem(
                     ProblemCode.CommitTimeout,
                     "this node stops; the owner keeps its position in the queue when it retries at another node under the same name"
@@ -229,7 +229,7 @@ internal sealed class LockAcquisition : Write, IDisposable
             case LockExit.Left left:
                 _visit?.Responded();
                 _request.IsFresh = true;
-                return new Result.Refused(
+                return new Result.Rejected(
                     LeaseChecks.Held(
                         queued.Holder,
                         queued.Fence,
@@ -243,7 +243,7 @@ internal sealed class LockAcquisition : Write, IDisposable
                 );
             default:
                 _visit?.Responded();
-                return new Result.Refused(
+                return new Result.Rejected(
                     new Problem(
                         ProblemCode.CommitTimeout,
                         "the wait timed out, but it is unknown whether the queue was left: the same owner may retry, or its lease ends"
@@ -273,7 +273,7 @@ internal sealed class LockAcquisition : Write, IDisposable
 
         using var deadline = Deadline.Start(Remaining, Node.Time);
         var response = await Node.Leases.KeepAliveAsync(held.Lease, deadline.Token);
-        if (response is LeaseAnswer.Ending)
+        if (response is LeaseResponse.Ending)
         {
             // The lease has expired and is being ended. Wait for that, and then try again.
             await Node
@@ -284,12 +284,12 @@ internal sealed class LockAcquisition : Write, IDisposable
 
         switch (response)
         {
-            case LeaseAnswer.Alive alive:
+            case LeaseResponse.Alive alive:
                 return Held(held, alive.Ttl, revision);
-            case LeaseAnswer.Absent when _request.IsReplayed:
+            case LeaseResponse.Absent when _request.IsReplayed:
                 return RejectLost(held.Fence);
             case var _ when deadline.IsExpired:
-                return new Result.Refused(
+                return new Result.Rejected(
                     new Problem(
                         ProblemCode.CommitTimeout,
                         "the node could not confirm in time that the lock is still held: the same owner may retry"
@@ -299,7 +299,7 @@ internal sealed class LockAcquisition : Write, IDisposable
                         Retryable = true,
                     }
                 );
-            case LeaseAnswer.NotLeader:
+            case LeaseResponse.NotLeader:
                 return RetryOnNewLeader();
             default:
                 return Retry();
@@ -319,7 +319,7 @@ internal sealed class LockAcquisition : Write, IDisposable
             // The token lost its rights during the wait. The fence is not revealed, and the lock passes to the next
             // owner.
             _visit?.Abandoned(held.Lease);
-            return new Result.Refused(Authenticator.NoLongerAuthorized);
+            return new Result.Rejected(Authenticator.NoLongerAuthorized);
         }
 
         _visit?.Responded();
@@ -330,7 +330,7 @@ internal sealed class LockAcquisition : Write, IDisposable
     /// Rejects a retry whose lock was acquired under its idempotency key and has since been lost. One key acquires a
     /// lock only once.
     /// </summary>
-    private Result.Refused RejectLost(long fence)
+    private Result.Rejected RejectLost(long fence)
     {
         _visit?.Responded();
         _request.IsReplayed = false;
@@ -340,6 +340,6 @@ internal sealed class LockAcquisition : Write, IDisposable
         var problem = row?.Holder is { } holder
             ? LeaseChecks.Held(holder.Owner, row.Fence, holder.Since, revision, lost)
             : new Problem(ProblemCode.Conflict, lost) { Revision = revision };
-        return new Result.Refused(problem with { Field = HeaderNames.IdempotencyKey });
+        return new Result.Rejected(problem with { Field = HeaderNames.IdempotencyKey });
     }
 }

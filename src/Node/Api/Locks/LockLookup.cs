@@ -15,7 +15,7 @@ internal sealed class LockLookup(string name) : Lookup
     protected override Result Find(RequestContext request, IRowReader view, long revision) =>
         view.Get(SystemTables.Locks, Encoding.UTF8.GetBytes(name), revision) is { } row
             ? new Result.LockFound(revision, name, LockRow.Read(row.Value.Span))
-            : new Result.Refused(
+            : new Result.Rejected(
                 new Problem(ProblemCode.Absent, "this lock is not held, and it guards nothing") { Revision = revision }
             );
 }

@@ -33,7 +33,7 @@ internal sealed class LockRelease(Operation.ReleaseLock release)
             case Outcome.Transacted { Results: [OperationResult.LockReleased { Released: true }] }:
                 return new Result.LockReleased(outcome.Revision);
             case Outcome.Transacted { Results: [OperationResult.LockReleased] }:
-                return new Result.Refused(
+                return new Result.Rejected(
                     new Problem(ProblemCode.Absent, "this lock is not held; nothing changed")
                     {
                         Revision = outcome.Revision,
@@ -43,7 +43,7 @@ internal sealed class LockRelease(Operation.ReleaseLock release)
                 when FindWaiterAt(request, outcome.Revision) is { } queued:
                 return new Result.Pending(LeaveAsync(request, queued));
             case Outcome.Transacted { Results: [OperationResult.LockTaken taken] }:
-                return new Result.Refused(
+                return new Result.Rejected(
                     LeaseChecks.Held(
                         taken.Holder,
                         taken.Fence,
@@ -74,7 +74,7 @@ internal sealed class LockRelease(Operation.ReleaseLock release)
             return new Result.LockReleased(done.Outcome.Revision);
         }
 
-        return new Result.Refused(
+        return new Result.Rejected(
             new Problem(ProblemCode.CommitTimeout, "it is unknown whether the queue was left")
             {
                 Outcome = ProblemOutcome.Unknown,

@@ -19,7 +19,7 @@ internal static class Forwarding
     /// </summary>
     private static readonly TimeSpan _minTimeForRetry = TimeSpan.FromMilliseconds(100);
 
-    private static readonly Result _responded = new Result.AnsweredElsewhere();
+    private static readonly Result _responded = new Result.RespondedElsewhere();
 
     /// <summary>
     /// Like <see cref="TryAsync"/>, for a write. A write that another node forwarded is not forwarded again, but it
@@ -65,7 +65,7 @@ internal static class Forwarding
         var isAbandoned = request.IsIdempotent && request.Aborted.IsCancellationRequested;
         if (tries > 0 && (isAbandoned || node.Health.Ending.IsCancellationRequested))
         {
-            return new Result.Refused(TimedOut(request));
+            return new Result.Rejected(TimedOut(request));
         }
 
         try
@@ -90,7 +90,7 @@ internal static class Forwarding
 
             if (tries > 0 && deadline.Remaining < _minTimeForRetry)
             {
-                return new Result.Refused(TimedOut(request));
+                return new Result.Rejected(TimedOut(request));
             }
 
             var proposed = proposal is null ? null : await proposal.TryAsync(request, leader, deadline);
@@ -114,7 +114,7 @@ internal static class Forwarding
                     tries,
                     deadline
                 ),
-                _ => new Result.Refused(
+                _ => new Result.Rejected(
                     new Problem(
                         ProblemCode.CommitTimeout,
                         $"no response came from the leader, {leader.Id}, after the write was sent to it"
@@ -128,7 +128,7 @@ internal static class Forwarding
         }
         catch (OperationCanceledException) when (deadline.IsExpired || node.Health.Ending.IsCancellationRequested)
         {
-            return new Result.Refused(TimedOut(request));
+            return new Result.Rejected(TimedOut(request));
         }
     }
 

@@ -30,10 +30,10 @@ internal static class ProposalPath
         var node = request.Node;
         var (_, tooLarge, isLarge) = removesMany
             ? await ExamineRemovalAsync(request, Plan.Propose(transaction), deadline)
-            : new Examined(default, node.WriteMemoryLimits.Reject(request, transaction.Span, mayRemove: true), false);
+            : new ExaminedWrite(default, node.WriteMemoryLimits.Reject(request, transaction.Span, mayRemove: true), false);
         if (tooLarge is not null)
         {
-            return conclude(request, null, new Result.Refused(tooLarge));
+            return conclude(request, null, new Result.Rejected(tooLarge));
         }
 
         for (var tries = 0; ; tries++)
@@ -42,14 +42,14 @@ internal static class ProposalPath
             if (leads)
             {
                 // The end of a lease may write shared rows, which needs the site's name.
-                if (node.Sites is { IsNamed: false } sites && !await sites.WaitForNameAsync(deadline.Token))
+                if (node.Sites is { HasIdentity: false } sites && !await sites.WaitForIdentityAsync(deadline.Token))
                 {
-                    return conclude(request, null, new Result.Refused(Forwarding.TimedOut(request)));
+                    return conclude(request, null, new Result.Rejected(Forwarding.TimedOut(request)));
                 }
 
                 if (DiskSpaceChecks.Reject(node, transaction.Span) is { } full)
                 {
-                    return conclude(request, null, new Result.Refused(full));
+                    return conclude(request, null, new Result.Rejected(full));
                 }
 
                 var proposal = isLarge
@@ -85,7 +85,7 @@ internal static class ProposalPath
         }
     }
 
-    private static ValueTask<Examined> ExamineRemovalAsync(RequestContext request, Plan plan, Deadline deadline) =>
+    private static ValueTask<ExaminedWrite> ExamineRemovalAsync(RequestContext request, Plan plan, Deadline deadline) =>
         WriteWorkLimits.ExamineRemovalAsync(
             request,
             () => request.Node.WriteMemoryLimits.ExamineRemoval(request, plan),

@@ -40,13 +40,13 @@ internal static class ReadPath
         var left = options.Wait;
         for (var tries = 0; ; tries++)
         {
-            var follows = mayForward && node.Consensus.Leadership.Role != Role.Leader;
-            var passage = await ReadAdmission.OpenAsync(
+            var isFollower = mayForward && node.Consensus.Leadership.Role != Role.Leader;
+            var gateResult = await ReadAdmission.OpenAsync(
                 request,
                 read,
-                follows ? Shorter(left / 2, _localWaitLimit) : left
+                isFollower ? Shorter(left / 2, _localWaitLimit) : left
             );
-            if (passage == ReadGateResult.Open)
+            if (gateResult == ReadGateResult.Open)
             {
                 await (
                     ReadAdmission.Admit(request, read) is { } futureRevision
@@ -59,18 +59,18 @@ internal static class ReadPath
             left = options.Wait - node.Time.GetElapsedTime(started);
             if (!mayForward || left <= TimeSpan.Zero)
             {
-                await request.RejectAsync(ReadAdmission.Rejection(passage, options));
+                await request.RejectAsync(ReadAdmission.Rejection(gateResult, options));
                 return;
             }
 
             // The deadline is created only now, because the gate has its own timer and most reads need no second one.
             using var deadline = Deadline.Start(left, node.Time);
-            if (await Forwarding.TryAsync(request, read.Body, deadline, tries, isRejectedHere: !follows) is { } result)
+            if (await Forwarding.TryAsync(request, read.Body, deadline, tries, isRejectedHere: !isFollower) is { } result)
             {
                 // If forwarding failed too, report why this node could not serve the read itself.
                 await (
-                    result is Result.Refused && passage == ReadGateResult.NotCaughtUp
-                        ? request.RejectAsync(ReadAdmission.Rejection(passage, options))
+                    result is Result.Rejected && gateResult == ReadGateResult.NotCaughtUp
+                        ? request.RejectAsync(ReadAdmission.Rejection(gateResult, options))
                         : request.RespondAsync(result)
                 );
                 return;

@@ -126,8 +126,8 @@ internal static class RequestRouter
         if (home == local?.Name)
         {
             // After a restore, a site blocks writes to its own rows from the moment that it leads.
-            var isHeld = definition.Sharing.IsHeld || local.Cluster != request.Node.Options.ClusterId;
-            return !isHeld
+            var isBlocked = definition.Sharing.IsHeld || local.Cluster != request.Node.Options.ClusterId;
+            return !isBlocked
                 ? route
                 : route with
                 {

@@ -65,7 +65,7 @@ internal static class WritePath
         result switch
         {
             Result.Pending pending => AwaitAsync(request, pending),
-            Result.Again => default,
+            Result.Retry => default,
             _ => request.RespondAsync(result),
         };
 

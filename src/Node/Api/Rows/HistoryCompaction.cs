@@ -15,7 +15,7 @@ namespace RaftCluster.Node.Api;
 internal sealed class HistoryCompaction(long revision, TimeSpan? age, bool raises, bool isForced) : Write
 {
     public const string Force = "force";
-    public const string Member = "revision";
+    public const string RevisionMember = "revision";
     public const string Raise = "raise";
     public const string Age = "olderThan";
 
@@ -25,7 +25,7 @@ internal sealed class HistoryCompaction(long revision, TimeSpan? age, bool raise
     /// Lowers the requested oldest revision so that the history which subscriptions hold stays. Other sites do not hold
     /// history against a client's request.
     /// </summary>
-    public static HeldHistory Hold(NodeServices node, IRowReader rows, long floor) =>
+    public static HeldHistory LimitByHolds(NodeServices node, IRowReader rows, long floor) =>
         HeldHistory.Of(
             rows,
             node.HistoryHolders,
@@ -34,7 +34,7 @@ internal sealed class HistoryCompaction(long revision, TimeSpan? age, bool raise
             HeldHistory.IsDiskLow(node.Consensus, node.Space?.GetRecent())
         );
 
-    /// <summary>Saves the positions of all readers, so that <see cref="Hold"/> sees how far they have read.</summary>
+    /// <summary>Saves the positions of all readers, so that <see cref="LimitByHolds"/> sees how far they have read.</summary>
     public static Task SavePositionsAsync(NodeServices node, CancellationToken cancellation) =>
         Task.WhenAll(node.HistoryHolders.Select(holder => holder.SavePositionsAsync(cancellation)));
 
@@ -42,13 +42,13 @@ internal sealed class HistoryCompaction(long revision, TimeSpan? age, bool raise
     public static Problem? Check(long revision, TimeSpan? age, bool raises) =>
         (revision > 0, age is not null) switch
         {
-            (false, true) when raises => Problem.Malformed(Raise, $"'{Raise}' goes with '{Member}'"),
+            (false, true) when raises => Problem.Malformed(Raise, $"'{Raise}' goes with '{RevisionMember}'"),
             (true, false) when raises && revision > Operation.Compact.HighestRaise => Problem.Malformed(
-                Member,
+                RevisionMember,
                 $"a revision can be raised to {Operation.Compact.HighestRaise} at most"
             ),
-            (true, true) => Problem.Malformed(Age, $"'{Member}' and '{Age}' can't both be specified"),
-            (false, false) => Problem.Malformed(Member, "revision is missing: the oldest one that stays readable"),
+            (true, true) => Problem.Malformed(Age, $"'{RevisionMember}' and '{Age}' can't both be specified"),
+            (false, false) => Problem.Malformed(RevisionMember, "revision is missing: the oldest one that stays readable"),
             _ => null,
         };
 
@@ -70,7 +70,7 @@ internal sealed class HistoryCompaction(long revision, TimeSpan? age, bool raise
         {
             return Plan.Reject(
                 Problem.Malformed(
-                    Member,
+                    RevisionMember,
                     $"revision {revision} has not happened yet; with \"{Raise}\":true it happens now"
                 )
             );
@@ -92,7 +92,7 @@ internal sealed class HistoryCompaction(long revision, TimeSpan? age, bool raise
             );
         }
 
-        (floor, _heldBy) = isForced ? new HeldHistory(floor, []) : Hold(request.Node, rows, floor);
+        (floor, _heldBy) = isForced ? new HeldHistory(floor, []) : LimitByHolds(request.Node, rows, floor);
         return Plan.Propose(EntryCodec.EncodeTransaction(Compaction.Of(Math.Max(1, floor), raises)));
     }
 

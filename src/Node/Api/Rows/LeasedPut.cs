@@ -32,7 +32,7 @@ internal sealed class LeasedPut(
             case Outcome.Transacted { Succeeded: true, Results: [OperationResult.Written written] }:
                 return new Result.Written(outcome.Revision, written.Version, written.Lease);
             case Outcome.Transacted { Succeeded: false, Results: [OperationResult.Ranged found] }:
-                return new Result.Refused(
+                return new Result.Rejected(
                     Rejections.Precondition(
                         request.Options,
                         outcome.Revision,

@@ -50,7 +50,7 @@ internal sealed class RangeWrite(string table, KeyRange range) : RangeRemoval(ta
         outcome switch
         {
             Outcome.Deleted deleted => new Result.RangeDeleted(deleted.Revision, deleted.Count),
-            Outcome.Transacted { Succeeded: false } none => new Result.Refused(
+            Outcome.Transacted { Succeeded: false } none => new Result.Rejected(
                 TableChecks.Absent(TableName) with
                 {
                     Revision = none.Revision,
@@ -58,7 +58,7 @@ internal sealed class RangeWrite(string table, KeyRange range) : RangeRemoval(ta
             ),
             // The table was created without a leader while this request was on its way, so its rows are not in the log.
             Outcome.Transacted { Results: [OperationResult.RangeDeleted { Count: 0 }] }
-                when RequestRouter.Leaderless(request.Node, TableName) is { } leaderless => new Result.Refused(
+                when RequestRouter.Leaderless(request.Node, TableName) is { } leaderless => new Result.Rejected(
                 ReplicaRejections.NoRangeDelete(leaderless)
             ),
             Outcome.Transacted { Results: [OperationResult.RangeDeleted deleted] } transacted =>

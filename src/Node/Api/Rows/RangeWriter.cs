@@ -9,10 +9,10 @@ namespace RaftCluster.Node.Api;
 /// <summary>Writes rows into a response, as one JSON object with a list, or as one object per line.</summary>
 internal sealed class RangeWriter(
     IBufferWriter<byte> output,
-    bool lines,
+    bool asLines,
     bool keysOnly,
     RowForm form,
-    ResponseSlice share
+    ResponseSlice budget
 ) : IDisposable
 {
     /// <summary>The approximate size of an item without its key and value.</summary>
@@ -40,7 +40,7 @@ internal sealed class RangeWriter(
     /// <summary>Begins the response.</summary>
     public void Begin(long revision)
     {
-        if (!lines)
+        if (!asLines)
         {
             _json.WriteStartObject();
             _json.WriteNumber("revision"u8, revision);
@@ -60,7 +60,7 @@ internal sealed class RangeWriter(
         var maxBytes =
             (ResponseSlice.MaxEscapedBytes * (ItemBytes + row.Key.Length + (row.ContentType?.Length ?? 0L)))
             + ((form.IsJson ? 1L : ResponseSlice.MaxEscapedBytes) * row.Value.Length);
-        if (!share.TryAdd(Written - _sliceStart - _pendingBytes + _pendingMaxBytes, maxBytes))
+        if (!budget.TryAdd(Written - _sliceStart - _pendingBytes + _pendingMaxBytes, maxBytes))
         {
             return false;
         }
@@ -95,7 +95,7 @@ internal sealed class RangeWriter(
     /// <param name="next">The token of the next page; null for none.</param>
     public void End(string? next)
     {
-        if (!lines)
+        if (!asLines)
         {
             _json.WriteEndArray();
             _json.WriteString("next"u8, next);
@@ -118,7 +118,7 @@ internal sealed class RangeWriter(
     private void WriteNow(Row row, long? ttlMs, int conflicts = 0)
     {
         ItemWriter.WriteFormatted(_json, row, form, keysOnly, ttlMs, conflicts);
-        if (lines)
+        if (asLines)
         {
             EndLine();
         }

@@ -26,7 +26,7 @@ internal sealed class RowPatch(string table, byte[] rowKey, JsonElement json) : 
     }
 
     /// <inheritdoc/>
-    protected override Plan Prepare(RequestContext request, Table found, Moment moment)
+    protected override Plan Prepare(RequestContext request, Table found, DefaultsContext moment)
     {
         if (json.ValueKind == JsonValueKind.Array && TableNames.HasObjects(found.Name))
         {
@@ -57,8 +57,8 @@ internal sealed class RowPatch(string table, byte[] rowKey, JsonElement json) : 
         {
             Outcome.Transacted { Succeeded: true, Results: [OperationResult.Patched { Found: true } patched] } done =>
                 new Result.Written(done.Revision, patched.Version),
-            Outcome.Transacted { Succeeded: true } absent => new Result.Refused(Rejections.Absent(absent.Revision)),
-            Outcome.Transacted { Succeeded: false } rejected => new Result.Refused(
+            Outcome.Transacted { Succeeded: true } absent => new Result.Rejected(Rejections.Absent(absent.Revision)),
+            Outcome.Transacted { Succeeded: false } rejected => new Result.Rejected(
                 Rejections.Precondition(request.Options, rejected.Revision, RowRevisionOf(rejected))
             ),
             _ => throw new InvariantException($"no answer for {outcome}"),

@@ -16,7 +16,7 @@ internal sealed class RowPost(string table, JsonElement json, LeaseChoice lease)
         caller.Require(Right.Write) ?? RequestAccess.CheckRows(request, caller, TableName, KeyRange.All, lease.Id);
 
     /// <inheritdoc/>
-    protected override Plan Prepare(RequestContext request, Table found, Moment moment)
+    protected override Plan Prepare(RequestContext request, Table found, DefaultsContext moment)
     {
         if (RowInput.Read(found.Definition, json, moment, out var row) is { } fault)
         {
@@ -65,7 +65,7 @@ internal sealed class ValuePost(string table, byte[] value, string? contentType,
         caller.Require(Right.Write) ?? RequestAccess.CheckRows(request, caller, TableName, KeyRange.All, lease.Id);
 
     /// <inheritdoc/>
-    protected override Plan Prepare(RequestContext request, Table found, Moment moment)
+    protected override Plan Prepare(RequestContext request, Table found, DefaultsContext moment)
     {
         var key = Encoding.ASCII.GetBytes(moment.NewUuid());
         return Propose(found, key, [], new Operation.Put(found.Name, key, value, contentType, lease));

@@ -22,7 +22,7 @@ internal sealed class RowPut(string table, byte[] key, JsonElement json, LeaseCh
         caller.Require(Right.Write) ?? RequestAccess.CheckRow(request, caller, TableName, key, lease.Id);
 
     /// <inheritdoc/>
-    protected override Plan Prepare(RequestContext request, Table found, Moment moment)
+    protected override Plan Prepare(RequestContext request, Table found, DefaultsContext moment)
     {
         if (RowInput.Read(found.Definition, json, moment, out var row) is { } fault)
         {
@@ -57,7 +57,7 @@ internal sealed class RowPut(string table, byte[] key, JsonElement json, LeaseCh
             case Outcome.Transacted { Succeeded: false } rejected:
                 var currentRevision = RowRevisionOf(rejected);
                 // If the caller's own condition holds, it was the condition that the row must exist that failed.
-                return new Result.Refused(
+                return new Result.Rejected(
                     request.Options.When.Accepts(currentRevision)
                         ? new Problem(
                             ProblemCode.Absent,

@@ -30,8 +30,8 @@ internal sealed class RowWrite(byte[] key, byte[] transaction) : Write
         {
             Outcome.Written written => new Result.Written(written.Revision, written.Version),
             Outcome.Deleted deleted => new Result.Deleted(deleted.Revision),
-            Outcome.Absent absent => new Result.Refused(Rejections.Absent(absent.Revision)),
-            Outcome.Refused rejected => new Result.Refused(
+            Outcome.Absent absent => new Result.Rejected(Rejections.Absent(absent.Revision)),
+            Outcome.Rejected rejected => new Result.Rejected(
                 Rejections.Precondition(request.Options, rejected.Revision, rejected.RowRevision)
             ),
             _ => throw new InvariantException($"no answer for {outcome}"),

@@ -49,12 +49,12 @@ internal sealed class SharedRangeSteps(string table, KeyRange range)
             var step = new RangeWrite(table, rest with { End = end ?? rest.End });
             var decision = await Proposals.DecideAsync(request, step, end is null ? key : null, limit);
             var result = step.ResultOf(request, decision);
-            if (result is Result.Refused { Problem: var problem })
+            if (result is Result.Rejected { Problem: var problem })
             {
                 // After the first step some rows are gone, so the error must not claim that nothing was done.
                 return isFirst || problem.Outcome == ProblemOutcome.Applied
                     ? decision
-                    : new Decision(null, Stopped(problem));
+                    : new Decision(null, PartlyRemoved(problem));
             }
 
             if (end is null)
@@ -67,7 +67,7 @@ internal sealed class SharedRangeSteps(string table, KeyRange range)
         }
     }
 
-    private Problem Stopped(Problem why) =>
+    private Problem PartlyRemoved(Problem why) =>
         why with
         {
             Outcome = ProblemOutcome.Unknown,

@@ -31,7 +31,7 @@ internal sealed class TableRowDelete(string table, RowWrite delete) : Write
 
     /// <inheritdoc/>
     public override ReadOnlyMemory<byte> PrepareOnFollower(RequestContext request) =>
-        HasLeader(request) == true && request.Node.Sites?.IsNamed != false
+        HasLeader(request) == true && request.Node.Sites?.HasIdentity != false
             ? delete.PrepareOnFollower(request)
             : default;
 
@@ -63,11 +63,11 @@ internal sealed class TableRowDelete(string table, RowWrite delete) : Write
     public override Result Conclude(RequestContext request, Outcome outcome) =>
         // A new leader may have applied the definition only just before this entry.
         FoundNoRow(outcome) && Prepare(request).Rejection is { } rejection
-            ? new Result.Refused(rejection)
+            ? new Result.Rejected(rejection)
             : delete.Conclude(request, outcome);
 
     private static bool FoundNoRow(Outcome outcome) =>
-        ((outcome as Outcome.Replayed)?.First ?? outcome) is Outcome.Absent or Outcome.Refused { RowRevision: 0 };
+        ((outcome as Outcome.Replayed)?.First ?? outcome) is Outcome.Absent or Outcome.Rejected { RowRevision: 0 };
 
     /// <summary>Whether the table has a leader; null when this node does not know the table.</summary>
     private bool? HasLeader(RequestContext request)

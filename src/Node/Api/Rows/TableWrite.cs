@@ -32,7 +32,7 @@ internal abstract class TableWrite(string table) : Write
     /// <param name="request">The request.</param>
     /// <param name="found">The table, as this node has it.</param>
     /// <param name="moment">The time that default values are computed from.</param>
-    protected abstract Plan Prepare(RequestContext request, Table found, Moment moment);
+    protected abstract Plan Prepare(RequestContext request, Table found, DefaultsContext moment);
 
     /// <summary>
     /// Builds a transaction that requires an unchanged table definition, and applies one operation if the conditions

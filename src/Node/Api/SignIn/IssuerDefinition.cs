@@ -34,7 +34,7 @@ internal sealed record IssuerDefinition(
     private static readonly string[] _readOnlyMembers = ["name", "keyIds", "error", "revision"];
 
     /// <summary>Parses a definition.</summary>
-    public static Fault? Parse(JsonElement json, out IssuerDefinition definition)
+    public static ValidationError? Parse(JsonElement json, out IssuerDefinition definition)
     {
         json = json.Clone();
         var reader = new ObjectReader(json);

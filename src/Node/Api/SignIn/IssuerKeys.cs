@@ -54,7 +54,7 @@ internal sealed class IssuerKeys(
         {
             if (issuers.Current.Named(name) is not { } issuer)
             {
-                return new Result.Refused(Issuer.Absent(name));
+                return new Result.Rejected(Issuer.Absent(name));
             }
 
             var fetched = await fetcher.FetchAsync(issuer.Definition, timeout, cancellation);
@@ -148,7 +148,7 @@ internal sealed class IssuerKeys(
 
     private static Result.IssuerFound Found(Issuer issuer) => new(issuer.Revision, issuer);
 
-    private static Result.Refused Unavailable(string reason) =>
+    private static Result.Rejected Unavailable(string reason) =>
         new(new Problem(ProblemCode.IssuerUnavailable, $"{reason}; the known keys stay") { Retryable = true });
 
     private sealed record Attempt(long Started, TimeSpan Pause, Task<bool> Result);

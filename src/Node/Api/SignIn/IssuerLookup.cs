@@ -10,7 +10,7 @@ internal sealed class IssuerLookup(string name) : Lookup
     protected override Result Find(RequestContext request, IRowReader view, long revision) =>
         view.Get(SystemTables.Issuers, Encoding.UTF8.GetBytes(name), revision) is { } row
             ? new Result.IssuerFound(revision, Issuer.Read(row))
-            : new Result.Refused(Issuer.Absent(name) with { Revision = revision });
+            : new Result.Rejected(Issuer.Absent(name) with { Revision = revision });
 }
 
 /// <summary>Lists all issuers.</summary>

@@ -24,7 +24,7 @@ internal sealed record IssuerRule(
         );
 
     /// <summary>Parses a rule.</summary>
-    public static Fault? Parse(JsonElement json, out IssuerRule rule)
+    public static ValidationError? Parse(JsonElement json, out IssuerRule rule)
     {
         var reader = new ObjectReader(json);
         var role = reader.Text("role");
@@ -46,19 +46,19 @@ internal sealed record IssuerRule(
         return reader.Fault;
     }
 
-    private static Fault? ParseTemplate(JsonElement json, out ScopeTemplate template)
+    private static ValidationError? ParseTemplate(JsonElement json, out ScopeTemplate template)
     {
         template = null!;
         return ObjectReader.ParseText(json, out var text)
-            ?? (ScopeTemplate.Read(text, out template) is { } error ? new Fault("", error) : null);
+            ?? (ScopeTemplate.Read(text, out template) is { } error ? new ValidationError("", error) : null);
     }
 
-    private static Fault? ParseConditions(JsonElement json, out ImmutableArray<(ClaimPointer, JsonElement)> conditions)
+    private static ValidationError? ParseConditions(JsonElement json, out ImmutableArray<(ClaimPointer, JsonElement)> conditions)
     {
         conditions = [];
         if (json.ValueKind != JsonValueKind.Object)
         {
-            return new Fault("", $"is {ColumnTypes.Describe(json)}: an object of claims and values is expected");
+            return new ValidationError("", $"is {ColumnTypes.Describe(json)}: an object of claims and values is expected");
         }
 
         foreach (var member in json.EnumerateObject())
@@ -66,12 +66,12 @@ internal sealed record IssuerRule(
             var path = JsonPaths.Member("", member.Name);
             if (ClaimPointer.Parse(member.Name) is not { } claim)
             {
-                return new Fault(path, $"names no claim: a claim is {ClaimPointer.Form}");
+                return new ValidationError(path, $"names no claim: a claim is {ClaimPointer.Form}");
             }
 
             if (member.Value.ValueKind is JsonValueKind.Object or JsonValueKind.Array or JsonValueKind.Null)
             {
-                return new Fault(path, "is not a string, a number, true or false: write one rule for each value");
+                return new ValidationError(path, "is not a string, a number, true or false: write one rule for each value");
             }
 
             conditions = conditions.Add((claim, member.Value));

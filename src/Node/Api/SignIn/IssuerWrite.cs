@@ -77,7 +77,7 @@ internal sealed class IssuerDeletion(string name)
             Outcome.Transacted { Results: [OperationResult.Deleted { Existed: true }] } => new Result.Deleted(
                 outcome.Revision
             ),
-            Outcome.Transacted => new Result.Refused(Issuer.Absent(name) with { Revision = outcome.Revision }),
+            Outcome.Transacted => new Result.Rejected(Issuer.Absent(name) with { Revision = outcome.Revision }),
             _ => throw new InvariantException($"no answer for {outcome}"),
         };
 }

@@ -36,12 +36,12 @@ internal sealed record KeySet(ImmutableArray<SigningKey> Keys, string? Error)
     public static KeySet Empty { get; } = new([], null);
 
     /// <summary>Parses a JWKS.</summary>
-    public static Fault? Parse(JsonElement json, out KeySet set)
+    public static ValidationError? Parse(JsonElement json, out KeySet set)
     {
         set = Empty;
         if (json.Member("keys") is not { ValueKind: JsonValueKind.Array } list)
         {
-            return new Fault("", "is not a JWKS: an object with the array \"keys\" is expected");
+            return new ValidationError("", "is not a JWKS: an object with the array \"keys\" is expected");
         }
 
         List<SigningKey> keys = [];
@@ -50,7 +50,7 @@ internal sealed record KeySet(ImmutableArray<SigningKey> Keys, string? Error)
         {
             if (IsSecret(jwk))
             {
-                return new Fault("", "has a private or symmetric key: only public keys belong here");
+                return new ValidationError("", "has a private or symmetric key: only public keys belong here");
             }
 
             // Providers list their keys for encryption too, which is no error.

@@ -32,7 +32,7 @@ internal sealed class HomeWrite(RequestContext request, HomeRoute route, IHomeCh
 
     private HomeRoute _route = route;
 
-    private bool HasTags => request.Options.When.Kind is PreconditionKind.RevisionIn or PreconditionKind.RevisionNotIn;
+    private bool HasEntityTags => request.Options.When.Kind is PreconditionKind.RevisionIn or PreconditionKind.RevisionNotIn;
 
     /// <summary>The error for a home that can't serve the request now.</summary>
     public static Problem HomeUnavailable(string why) => new(ProblemCode.NotHome, why) { Retryable = true };
@@ -70,7 +70,7 @@ internal sealed class HomeWrite(RequestContext request, HomeRoute route, IHomeCh
 
     /// <summary>Serves a write.</summary>
     /// <param name="keys">Its idempotency keys; null for none.</param>
-    public async ValueTask WriteAsync(HomeKeys? keys)
+    public async ValueTask WriteAsync(HomeIdempotencyKeys? keys)
     {
         using var deadline = request.StartDeadline();
         await WaitForCatchUpAsync(deadline);
@@ -83,7 +83,7 @@ internal sealed class HomeWrite(RequestContext request, HomeRoute route, IHomeCh
         }
 
         // A marker from an earlier attempt means that the write may have been applied at a site that was the home then.
-        var (earlier, rejection) = keys is null
+        var (markerRevision, rejection) = keys is null
             ? default
             : await keys.FindOrStoreMarkerAsync(request, _route, deadline);
         if (rejection is not null)
@@ -92,14 +92,14 @@ internal sealed class HomeWrite(RequestContext request, HomeRoute route, IHomeCh
             return;
         }
 
-        if (earlier is { } since && await TryFormerHomesAsync(since, deadline))
+        if (markerRevision is { } since && await TryFormerHomesAsync(since, deadline))
         {
             return;
         }
 
         if (_route.Site is { } site)
         {
-            await WriteAtHomeAsync(site, isRetry: earlier is not null, deadline);
+            await WriteAtHomeAsync(site, isRetry: markerRevision is not null, deadline);
         }
         else
         {
@@ -181,7 +181,7 @@ internal sealed class HomeWrite(RequestContext request, HomeRoute route, IHomeCh
     /// <returns>Whether a response was sent.</returns>
     private async ValueTask<bool> TryFormerHomesAsync(long since, Deadline deadline)
     {
-        foreach (var name in HomeKeys.FormerHomes(request.Node, _route, since))
+        foreach (var name in HomeIdempotencyKeys.FormerHomes(request.Node, _route, since))
         {
             var sent = $"an earlier try of the write was sent to the site {name}";
             if (FindSite(name) is not { } site)
@@ -190,7 +190,7 @@ internal sealed class HomeWrite(RequestContext request, HomeRoute route, IHomeCh
                 return true;
             }
 
-            var reply = await channel.SendAsync(site, HasTags ? _impossibleCondition : request.Options.When, deadline);
+            var reply = await channel.SendAsync(site, HasEntityTags ? _impossibleCondition : request.Options.When, deadline);
             if (reply.Outcome is HomeOutcome.Unsent or HomeOutcome.Unanswered or HomeOutcome.Unavailable)
             {
                 await request.RejectAsync(OutcomeUnknown($"{sent}, {reply.Why}", isRetryable: true));
@@ -220,7 +220,7 @@ internal sealed class HomeWrite(RequestContext request, HomeRoute route, IHomeCh
             return;
         }
 
-        var (when, rejection) = HasTags ? await TranslateConditionAsync(site, deadline) : (request.Options.When, null);
+        var (when, rejection) = HasEntityTags ? await TranslateConditionAsync(site, deadline) : (request.Options.When, null);
         var lease = 0L;
         if (rejection is null && channel.Lease != 0)
         {
@@ -333,7 +333,7 @@ internal sealed class HomeWrite(RequestContext request, HomeRoute route, IHomeCh
                         request.Options.IsRetryable
                     )
                 ),
-                HomeOutcome.KeyReused when HasTags && site.Format < PageFormats.Second => request.RejectAsync(
+                HomeOutcome.KeyReused when HasEntityTags && site.Format < PageFormats.Second => request.RejectAsync(
                     OutcomeUnknown(
                         $"the site {site.Name} knows the write's key, and its version can't report the outcome",
                         isRetryable: false
@@ -352,7 +352,7 @@ internal sealed class HomeWrite(RequestContext request, HomeRoute route, IHomeCh
             reply.WrittenRevision == 0
                 ? request.Node.Store.Applied.Revision
                 : await WaitForReplicationAsync(site, reply.WrittenRevision, deadline);
-        if (replicated is not { } arrived)
+        if (replicated is not { } arrivedRevision)
         {
             await request.RejectAsync(
                 new Problem(
@@ -371,7 +371,7 @@ internal sealed class HomeWrite(RequestContext request, HomeRoute route, IHomeCh
         // not read.
         var row = FindRow(reply.GeneratedKey ?? _route.Key);
         var isFromThisWrite = row is not null && await IsFromThisWriteAsync(site, reply, row, before, deadline);
-        await channel.RespondToWriteAsync(reply, isFromThisWrite ? row!.Revision : arrived, row);
+        await channel.RespondToWriteAsync(reply, isFromThisWrite ? row!.Revision : arrivedRevision, row);
     }
 
     /// <summary>Whether the row here is the one that this request wrote, and not that of a later writer.</summary>

@@ -20,7 +20,7 @@ internal sealed class SharedResolution(string table, byte[] key, JsonElement? va
         caller.Require(Right.Write) ?? RequestAccess.CheckRow(request, caller, TableName, key);
 
     /// <inheritdoc/>
-    protected override Plan Prepare(RequestContext request, Table found, Moment moment)
+    protected override Plan Prepare(RequestContext request, Table found, DefaultsContext moment)
     {
         var row = Array.Empty<byte>();
         if (value is { } json && RowInput.Read(found.Definition, json, moment, out row) is { } fault)
@@ -80,7 +80,7 @@ internal sealed class SharedResolution(string table, byte[] key, JsonElement? va
     {
         if (outcome is Outcome.Transacted { Succeeded: false, Results: [OperationResult.Ranged current] })
         {
-            return new Result.Refused(
+            return new Result.Rejected(
                 Rejections.Precondition(request.Options, outcome.Revision, current.Rows is [var row] ? row.Revision : 0)
             );
         }

@@ -26,19 +26,19 @@ internal static class SharedTransactionSize
         var tablesBySite = tables
             .SelectMany(static table => table.Definition.Sites, static (table, site) => (table.Name, Site: site))
             .GroupBy(static one => one.Site, static one => one.Name);
-        foreach (var shared in tablesBySite)
+        foreach (var siteTables in tablesBySite)
         {
-            if (node.Sites?.LinkOf(shared.Key)?.MaxWeight is not { } reported)
+            if (node.Sites?.LinkOf(siteTables.Key)?.MaxWeight is not { } reported)
             {
                 continue;
             }
 
             var maximum = Math.Max(reported, AlwaysAccepted);
-            if (Exceeds(rows, transaction.Then, shared, maximum) || Exceeds(rows, transaction.Else, shared, maximum))
+            if (Exceeds(rows, transaction.Then, siteTables, maximum) || Exceeds(rows, transaction.Else, siteTables, maximum))
             {
                 return new Problem(
                     ProblemCode.DiskFull,
-                    $"the disks of the site {shared.Key} can accept a transaction of {ByteSize.Format(maximum)} with the "
+                    $"the disks of the site {siteTables.Key} can accept a transaction of {ByteSize.Format(maximum)} with the "
                         + "rows that it replaces, and this one is longer; nothing was done: split it, or give that site's "
                         + "disks more space"
                 );

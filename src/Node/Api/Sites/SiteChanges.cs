@@ -37,13 +37,13 @@ internal sealed class SiteChanges(
         SitePage? page = null;
 
         // The revision may be one that another node has applied, and this one has not yet.
-        var problem = request.Node.Store.Applied.Revision < revision ? await ConfirmAsync() : null;
+        var problem = request.Node.Store.Applied.Revision < revision ? await ConfirmUpToDateAsync() : null;
         if (problem is null && request.Node.Store.Applied.Revision < revision)
         {
             problem = Problem.Malformed("at", "at is a revision that has happened");
         }
 
-        problem ??= Read(changes => page = changes.Copy(table, revision, after, withLost: !isDigest));
+        problem ??= BuildPage(changes => page = changes.Copy(table, revision, after, withLost: !isDigest));
         await (
             page is null
                 ? request.RejectAsync(problem ?? TableChecks.Absent(table, "copy"))
@@ -64,15 +64,15 @@ internal sealed class SiteChanges(
         );
         var isLastPoll = request.Options.Wait == TimeSpan.Zero;
         var moved = false;
-        var first = from;
+        var firstRequested = from;
         var before = (HistoryMark?)null;
         while (true)
         {
             // A node that is cut off from its cluster must not say that there is nothing new.
             SitePage page = null!;
             SitePageBuilder read = null!;
-            var problem = isLastPoll ? await ConfirmAsync() : null;
-            problem ??= Read(changes =>
+            var problem = isLastPoll ? await ConfirmUpToDateAsync() : null;
+            problem ??= BuildPage(changes =>
             {
                 page = changes.Follow(from);
                 read = changes;
@@ -86,13 +86,13 @@ internal sealed class SiteChanges(
             // The response covers all polls: it reports whether any of them passed a real write, and the transaction
             // before the first requested one.
             moved |= page.Head.Moved;
-            before = from == first ? page.Head.Before : before;
-            var hasNews = read.MetDefinition || !page.Changes.IsEmpty;
+            before = from == firstRequested ? page.Head.Before : before;
+            var hasNews = read.SawDefinitionChange || !page.Changes.IsEmpty;
             var hasMoreRevisions = page.Head.Next <= page.Head.Revision;
             if (isLastPoll || hasNews || hasMoreRevisions)
             {
                 page = page with { Head = page.Head with { Moved = moved, Before = before } };
-                await (read.HasRest ? RespondInChunksAsync(page, read) : RespondAsync(page));
+                await (read.HasMoreChunks ? RespondInChunksAsync(page, read) : RespondAsync(page));
                 return;
             }
 
@@ -111,7 +111,7 @@ internal sealed class SiteChanges(
 
     // Waits until the leader confirms that this node has applied all committed changes; returns the error if it does
     // not.
-    private async ValueTask<Problem?> ConfirmAsync()
+    private async ValueTask<Problem?> ConfirmUpToDateAsync()
     {
         using var limit = new CancellationTokenSource(_confirmationTimeout, request.Node.Time);
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(
@@ -129,7 +129,7 @@ internal sealed class SiteChanges(
 
     // Checks that the requesting site is the linked one and may be served, and then calls the action with a page
     // builder.
-    private Problem? Read(Action<SitePageBuilder> read)
+    private Problem? BuildPage(Action<SitePageBuilder> read)
     {
         using var rows = request.Node.Store.Read();
         if (OwnSite.Read(rows) is not { } localSite || SiteRow.Read(rows, name) is not { } site)
@@ -185,8 +185,8 @@ internal sealed class SiteChanges(
         };
         var rest = changes.ReadRest(request.Node.Store);
         // A site of an older version must see in the first byte whether it can read the complete page.
-        var isTooNew = Format < PageFormats.Second && rest.Any(_ => changes.NeedsFormat > Format);
-        return isTooNew ? RespondAsync(page with { Format = changes.NeedsFormat }) : RespondAsync(page, rest);
+        var isTooNew = Format < PageFormats.Second && rest.Any(_ => changes.RequiredFormat > Format);
+        return isTooNew ? RespondAsync(page with { Format = changes.RequiredFormat }) : RespondAsync(page, rest);
     }
 
     private ValueTask RespondAsync(SitePage page, IEnumerable<ReadOnlyMemory<byte>>? rest = null)
@@ -194,7 +194,7 @@ internal sealed class SiteChanges(
         // Omit the tables that the site has cached, and tell it how large a transaction this site's disks can take.
         var head =
             accepted.List is { } known && request.Node.Sites is { } sites
-                ? sites.SentTableLists.Shorten(name, known, page.Head)
+                ? sites.SentTableLists.ToDelta(name, known, page.Head)
                 : page.Head;
         head = Format >= PageFormats.Third ? head with { MaxWeight = DiskSpaceChecks.MaxMerge(request.Node) } : head;
         return request.RespondAsync(

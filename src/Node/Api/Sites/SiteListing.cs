@@ -23,15 +23,15 @@ internal static class SiteListing
             request,
             async (request, cancellation) =>
             {
-                if (!request.Node.Sites!.IsNamed)
+                if (!request.Node.Sites!.HasIdentity)
                 {
-                    await request.Node.Sites.WaitForNameAsync(cancellation);
+                    await request.Node.Sites.WaitForIdentityAsync(cancellation);
                 }
 
                 using var rows = request.Node.Store.Read();
-                if (compared is not null && !request.Node.Sites!.Compare(rows, compared))
+                if (compared is not null && !request.Node.Sites!.RequestComparison(rows, compared))
                 {
-                    return new Result.Refused(SiteRemoval.Absent(compared));
+                    return new Result.Rejected(SiteRemoval.Absent(compared));
                 }
 
                 var localSite = OwnSite.Read(rows);

@@ -11,8 +11,8 @@ internal sealed class SiteRemoval(string name)
         EntryCodec.EncodeTransaction(
             Transaction.Of(
                 new Operation.Delete(SystemTables.Sites, Encoding.UTF8.GetBytes(name)),
-                new Operation.Delete(SystemTables.Sites, SiteRow.KeyOfLeaderlessRow(name)),
-                StagedParts.Drop(name)
+                new Operation.Delete(SystemTables.Sites, SiteRow.KeyOfCopiedList(name)),
+                StagedChunks.Drop(name)
             )
         )
     )
@@ -25,7 +25,7 @@ internal sealed class SiteRemoval(string name)
                 request,
                 done
             ),
-            Outcome.Transacted absent => new Result.Refused(Absent(name) with { Revision = absent.Revision }),
+            Outcome.Transacted absent => new Result.Rejected(Absent(name) with { Revision = absent.Revision }),
             _ => throw new InvariantException($"no answer for {outcome}"),
         };
 

@@ -61,7 +61,7 @@ internal sealed class TableJoin(string site, string table) : Write
         {
             Outcome.Transacted { Succeeded: true, Results: [OperationResult.Written written] } done =>
                 new Result.Written(done.Revision, written.Version, Existed: true),
-            Outcome.Transacted => new Result.Refused(
+            Outcome.Transacted => new Result.Rejected(
                 new Problem(
                     ProblemCode.Conflict,
                     $"{table} has joined another site's table meanwhile; nothing was done"

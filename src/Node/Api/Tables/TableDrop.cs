@@ -51,13 +51,13 @@ internal sealed class TableDrop(string table, Precondition when) : RangeRemoval(
                 Succeeded: true,
                 Results: [OperationResult.Deleted { Existed: true }, OperationResult.RangeDeleted rows]
             } done => AfterReplicasKnow(request, new Result.Dropped(done.Revision, rows.Count)),
-            Outcome.Transacted { Succeeded: true } absent => new Result.Refused(
+            Outcome.Transacted { Succeeded: true } absent => new Result.Rejected(
                 TableChecks.Absent(TableName) with
                 {
                     Revision = absent.Revision,
                 }
             ),
-            Outcome.Transacted { Succeeded: false } rejected => new Result.Refused(
+            Outcome.Transacted { Succeeded: false } rejected => new Result.Rejected(
                 TableRejection.Of(request, rejected)
             ),
             _ => throw new InvariantException($"no answer for {outcome}"),
@@ -97,7 +97,7 @@ internal sealed class TableDrop(string table, Precondition when) : RangeRemoval(
         var waitForAll = TimeSpan.FromTicks(Math.Min(_maxWaitForAllReplicas.Ticks, deadline.Remaining.Ticks / 2));
         return await request.Node.Leaderless!.Drops.WaitAsync(created, layout, waitForAll, deadline.Token)
             ? dropped
-            : new Result.Refused(
+            : new Result.Rejected(
                 new Problem(
                     ProblemCode.DurabilityTimeout,
                     "the table is dropped, but too few of its replicas know that yet"

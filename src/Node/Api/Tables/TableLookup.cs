@@ -17,12 +17,12 @@ internal sealed class TableLookup(string table) : Lookup
         var newest = view.Position.Revision;
         if (Rejections.OfIfMatch(request.Options, found?.Revision ?? 0, newest) is { } rejected)
         {
-            return new Result.Refused(rejected);
+            return new Result.Rejected(rejected);
         }
 
         if (found is null)
         {
-            return new Result.Refused(TableChecks.Absent(table) with { Revision = newest });
+            return new Result.Rejected(TableChecks.Absent(table) with { Revision = newest });
         }
 
         return new Result.TableFound(newest, found, found.IsBuiltIn ? SizeIn(view, table) : null);

@@ -14,7 +14,7 @@ namespace RaftCluster.Node.Api;
 /// Creates a table, or changes its definition. The leader merges the requested definition with the stored one, decides
 /// its sharing and its placement, and proposes the result on condition that the stored one is unchanged.
 /// </summary>
-internal sealed class TablePut(string table, StatedDefinition specified, bool isForced) : Write
+internal sealed class TablePut(string table, RequestedDefinition specified, bool isForced) : Write
 {
     private const string PlacedAtVoters =
         "n is the number of voters, and the table is placed, so a read replica that joins later gets rows unless it "
@@ -79,7 +79,7 @@ internal sealed class TablePut(string table, StatedDefinition specified, bool is
         if (
             found is not null
             && KeepsSharing(request, found.Definition)
-            && SharingChange.Complete(found.Definition, ref requested) is { } sharingError
+            && SharingChange.InheritSharing(found.Definition, ref requested) is { } sharingError
         )
         {
             return Plan.Reject(
@@ -104,7 +104,7 @@ internal sealed class TablePut(string table, StatedDefinition specified, bool is
             return Plan.Reject(placementProblem);
         }
 
-        if (SharingChange.Decide(rows, found, isForced, ref after) is { } sharingConflict)
+        if (SharingChange.ValidateAndApply(rows, found, isForced, ref after) is { } sharingConflict)
         {
             return Plan.Reject(
                 new Problem(
@@ -115,7 +115,7 @@ internal sealed class TablePut(string table, StatedDefinition specified, bool is
             );
         }
 
-        after = SharingChange.KeepRules(rows, found?.Definition, after);
+        after = SharingChange.RetainMergeRules(rows, found?.Definition, after);
         _endsSharing = found is { Definition.Sites.IsEmpty: false } && after.Sites.IsEmpty;
         _isPlacedAtVoters =
             found is null
@@ -257,7 +257,7 @@ internal sealed class TablePut(string table, StatedDefinition specified, bool is
                 done.Revision,
                 written.Version
             ),
-            Outcome.Transacted { Succeeded: false } rejected => new Result.Refused(
+            Outcome.Transacted { Succeeded: false } rejected => new Result.Rejected(
                 TableRejection.Of(request, rejected)
             ),
             _ => throw new InvariantException($"no answer for {outcome}"),

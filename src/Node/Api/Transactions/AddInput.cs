@@ -30,7 +30,7 @@ internal sealed class AddInput(OperationHead head, Operation.Add parsed) : Opera
     }
 
     /// <inheritdoc/>
-    public override Fault? Bind(Table table, Moment moment, out Operation bound)
+    public override ValidationError? Bind(Table table, DefaultsContext moment, out Operation bound)
     {
         bound = parsed;
         if (parsed.Column is not { } column || table.Definition.IsFree)
@@ -41,12 +41,12 @@ internal sealed class AddInput(OperationHead head, Operation.Add parsed) : Opera
         // A row may hold a value from a dropped column of the same name, which reads hide. Only a newer entry format
         // makes an add ignore it too. Use that format only if the cluster has it already, because an add must not raise
         // the state version.
-        var knowsHidden = moment.StateVersion >= EntryFormats.OfHiddenSummands;
+        var supportsHiddenValues = moment.StateVersion >= EntryFormats.OfHiddenSummands;
         bound = parsed with
         {
             MustExist = !table.Definition.MayHaveOnly(column),
             Missing = table.Definition.EarlierOf(column),
-            Hides = knowsHidden ? HiddenIn(table.Definition, column) : HiddenValues.None,
+            Hides = supportsHiddenValues ? HiddenIn(table.Definition, column) : HiddenValues.None,
         };
         return CheckSummand(table.Definition, column);
     }
@@ -83,11 +83,11 @@ internal sealed class AddInput(OperationHead head, Operation.Add parsed) : Opera
         (definition.IndexOf(column) is >= 0 and var at ? definition.Columns[at] : null) switch
         {
             { Type: ColumnType.Number, Nullable: true } => HiddenValues.OtherTypes,
-            { Type: ColumnType.Number, Earlier: not null } => HiddenValues.OtherTypesAndNull,
+            { Type: ColumnType.Number, ValueInOlderRows: not null } => HiddenValues.OtherTypesAndNull,
             _ => HiddenValues.None,
         };
 
-    private static Fault? CheckSummand(TableDefinition definition, string column)
+    private static ValidationError? CheckSummand(TableDefinition definition, string column)
     {
         var at = definition.IndexOf(column);
         if (at < 0)
@@ -100,7 +100,7 @@ internal sealed class AddInput(OperationHead head, Operation.Add parsed) : Opera
             return null;
         }
 
-        return new Fault(
+        return new ValidationError(
             "column",
             $"'{column}' is of type {definition.Columns[at].Type.Name()}: nothing can be added to it"
         );

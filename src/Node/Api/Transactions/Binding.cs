@@ -9,14 +9,14 @@ namespace RaftCluster.Node.Api;
 /// <param name="moment">The time that default values are computed from.</param>
 /// <param name="bound">The form that is proposed.</param>
 /// <returns>The error; null if it is valid for this table.</returns>
-internal delegate Fault? Binding<T>(Table table, Moment moment, out T bound);
+internal delegate ValidationError? Binding<T>(Table table, DefaultsContext moment, out T bound);
 
 /// <summary>Bindings that need no table.</summary>
 internal static class Binding
 {
     /// <summary>A binding that always returns the same value.</summary>
     public static Binding<T> Always<T>(T value) =>
-        (Table _, Moment _, out T bound) =>
+        (Table _, DefaultsContext _, out T bound) =>
         {
             bound = value;
             return null;

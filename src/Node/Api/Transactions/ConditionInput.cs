@@ -33,7 +33,7 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
     public bool ComparesHistory { get; private init; }
 
     /// <summary>Reads a condition.</summary>
-    public static Fault? Read(JsonElement json, string path, out ConditionInput condition)
+    public static ValidationError? Read(JsonElement json, string path, out ConditionInput condition)
     {
         var reader = new ObjectReader(json);
         var table = TableOf(reader);
@@ -172,7 +172,7 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
         }
 
         var value = reader.Optional("value");
-        return (Table table, Moment _, out IReadOnlyList<Condition> bound) =>
+        return (Table table, DefaultsContext _, out IReadOnlyList<Condition> bound) =>
         {
             bound = [Of(table, key, column, comparison, value!.Value)];
             return !table.Definition.IsFree && table.Definition.IndexOf(column) < 0
@@ -198,12 +198,12 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
         }
 
         var value = reader.Optional("value") ?? default;
-        return (Table table, Moment _, out IReadOnlyList<Condition> bound) =>
+        return (Table table, DefaultsContext _, out IReadOnlyList<Condition> bound) =>
         {
             bound = [];
             if (table.Definition.IsFree)
             {
-                return new Fault(
+                return new ValidationError(
                     "value",
                     "can't be compared where rows have no columns: compare members one by one, with column"
                 );
@@ -215,7 +215,7 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
         };
     }
 
-    private static Fault? CheckColumns(TableDefinition definition, JsonElement row)
+    private static ValidationError? CheckColumns(TableDefinition definition, JsonElement row)
     {
         foreach (var member in row.EnumerateObject())
         {
@@ -262,7 +262,7 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
         );
 
     /// <summary>Rejects a comparison with a value of the wrong type, which is surely a mistake.</summary>
-    private static Fault? CheckType(TableDefinition definition, string column, JsonElement value)
+    private static ValidationError? CheckType(TableDefinition definition, string column, JsonElement value)
     {
         if (definition.IsFree || value.ValueKind == JsonValueKind.Null)
         {
@@ -272,6 +272,6 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
         var type = definition.Columns[definition.IndexOf(column)].Type;
         return type.Accepts(value)
             ? null
-            : new Fault("", $"is {ColumnTypes.Describe(value)}, but the column '{column}' is of type {type.Name()}");
+            : new ValidationError("", $"is {ColumnTypes.Describe(value)}, but the column '{column}' is of type {type.Name()}");
     }
 }

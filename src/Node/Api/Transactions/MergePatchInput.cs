@@ -20,7 +20,7 @@ internal sealed class MergePatchInput(OperationHead head, Operation.Patch parsed
         );
 
     /// <inheritdoc/>
-    public override Fault? Bind(Table table, Moment moment, out Operation bound)
+    public override ValidationError? Bind(Table table, DefaultsContext moment, out Operation bound)
     {
         var patch = parsed;
         var fault = PatchInput.Bind(table.Definition, value, moment, ref patch);

@@ -40,7 +40,7 @@ internal static class OpaqueValue
     }
 
     /// <summary>The error for a value that exceeds the node's limit.</summary>
-    public static Fault TooLong(int maxLength) =>
+    public static ValidationError TooLong(int maxLength) =>
         new(
             "value",
             string.Create(CultureInfo.InvariantCulture, $"has more than {maxLength} bytes"),

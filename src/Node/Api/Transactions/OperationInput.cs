@@ -39,7 +39,7 @@ internal abstract class OperationInput(OperationHead head)
     /// <param name="path">Its path in the request body, for errors.</param>
     /// <param name="maxValueLength">The maximum length of a value, in bytes.</param>
     /// <param name="operation">The operation; meaningless after an error.</param>
-    public static Fault? Read(ObjectReader reader, string path, int maxValueLength, out OperationInput operation)
+    public static ValidationError? Read(ObjectReader reader, string path, int maxValueLength, out OperationInput operation)
     {
         operation = null!;
         var form = OperationForm.ReadOp(reader);
@@ -59,7 +59,7 @@ internal abstract class OperationInput(OperationHead head)
     }
 
     /// <inheritdoc cref="Binding{T}"/>
-    public virtual Fault? Bind(Table table, Moment moment, out Operation bound)
+    public virtual ValidationError? Bind(Table table, DefaultsContext moment, out Operation bound)
     {
         bound = Parsed;
         return null;

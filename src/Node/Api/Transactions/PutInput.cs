@@ -45,7 +45,7 @@ internal sealed class PutInput(OperationHead head, Operation.Put parsed, JsonEle
     }
 
     /// <inheritdoc/>
-    public override Fault? Bind(Table table, Moment moment, out Operation bound)
+    public override ValidationError? Bind(Table table, DefaultsContext moment, out Operation bound)
     {
         bound = parsed;
         // A value of kv is opaque, so there is nothing to check against a definition.
@@ -58,7 +58,7 @@ internal sealed class PutInput(OperationHead head, Operation.Put parsed, JsonEle
         var isRevision = table.Definition.Key == TableKey.Revision;
         if (isRevision && !GeneratesKey)
         {
-            return new Fault("key", $"can't be given: {table.Name} makes its keys itself; to change a row, patch it");
+            return new ValidationError("key", $"can't be given: {table.Name} makes its keys itself; to change a row, patch it");
         }
 
         if (RowInput.Read(table.Definition, row.Value, moment, out var value) is { } fault)
@@ -91,7 +91,7 @@ internal sealed class PutInput(OperationHead head, Operation.Put parsed, JsonEle
         }
     }
 
-    private static byte[] NewKey(Moment moment) => Encoding.ASCII.GetBytes(moment.NewUuid());
+    private static byte[] NewKey(DefaultsContext moment) => Encoding.ASCII.GetBytes(moment.NewUuid());
 
     private static LeaseChoice ReadLease(ObjectReader reader)
     {

@@ -14,10 +14,10 @@ internal sealed class ResponseRows
 {
     private readonly List<Gap> _gaps = [];
     private int _next;
-    private int _frameAt;
+    private int _skeletonOffset;
 
     /// <summary>The response without its rows.</summary>
-    public byte[] Frame { get; set; } = [];
+    public byte[] Skeleton { get; set; } = [];
 
     /// <summary>Whether the response has no rows.</summary>
     public bool IsEmpty => _gaps.Count == 0;
@@ -45,15 +45,15 @@ internal sealed class ResponseRows
             }
 
             var (at, row, form, keysOnly) = _gaps[_next];
-            output.Write(Frame.AsSpan(_frameAt..at));
+            output.Write(Skeleton.AsSpan(_skeletonOffset..at));
             ItemWriter.Write(json, row, form, keysOnly);
             json.Flush();
             written = written + json.BytesCommitted;
-            _frameAt = at + 1;
+            _skeletonOffset = at + 1;
             json.Reset();
         }
 
-        output.Write(Frame.AsSpan(_frameAt));
+        output.Write(Skeleton.AsSpan(_skeletonOffset));
         return true;
     }
 

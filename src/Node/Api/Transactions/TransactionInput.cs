@@ -22,7 +22,7 @@ internal sealed record TransactionInput(
     public static long MaxRowBytes { get; } = MemoryPlan.OfProcess.TransactionRows;
 
     /// <summary>Parses a transaction from JSON that was already checked to be strict.</summary>
-    public static Fault? Read(JsonElement json, int maxValueLength, out TransactionInput transaction) =>
+    public static ValidationError? Read(JsonElement json, int maxValueLength, out TransactionInput transaction) =>
         Read(new ObjectReader(json), maxValueLength, out transaction);
 
     /// <summary>Parses a transaction from the unread members of an object.</summary>
@@ -30,7 +30,7 @@ internal sealed record TransactionInput(
     /// <param name="maxValueLength">The maximum length of a value, in bytes.</param>
     /// <param name="transaction">The parsed result.</param>
     /// <param name="path">Its path in the request body; empty when it is the whole body.</param>
-    public static Fault? Read(
+    public static ValidationError? Read(
         ObjectReader reader,
         int maxValueLength,
         out TransactionInput transaction,
@@ -94,7 +94,7 @@ internal sealed record TransactionInput(
             .DistinctBy(named => named.Item1);
 
     /// <summary>Builds the transaction to propose, from the definitions of its tables.</summary>
-    public Fault? Bind(IReadOnlyDictionary<string, Table> tables, Moment moment, out Transaction transaction)
+    public ValidationError? Bind(IReadOnlyDictionary<string, Table> tables, DefaultsContext moment, out Transaction transaction)
     {
         transaction = Transaction.Of();
         var conditions = ImmutableArray.CreateBuilder<Condition>();
@@ -110,7 +110,7 @@ internal sealed record TransactionInput(
 
         if (conditions.Count > Transaction.MaximumOperations)
         {
-            return new Fault(
+            return new ValidationError(
                 PathOf("if"),
                 $"compares more than {Transaction.MaximumOperations} columns and other things"
             );
@@ -131,10 +131,10 @@ internal sealed record TransactionInput(
         return null;
     }
 
-    private static Fault? Bind(
+    private static ValidationError? Bind(
         ImmutableArray<OperationInput> operations,
         IReadOnlyDictionary<string, Table> tables,
-        Moment moment,
+        DefaultsContext moment,
         out ImmutableArray<Operation> bound
     )
     {
@@ -152,7 +152,7 @@ internal sealed record TransactionInput(
             if (bytes > MaxRowBytes)
             {
                 var detail = $"makes the rows, with their defaults, longer than {MaxRowBytes} bytes together";
-                return new Fault(operation.Path, detail, ValidationErrorKind.TooLong);
+                return new ValidationError(operation.Path, detail, ValidationErrorKind.TooLong);
             }
 
             builder.Add(one);
@@ -165,7 +165,7 @@ internal sealed record TransactionInput(
     /// <summary>
     /// Rejects two inserts into a table whose keys are revisions, because both rows would get the same key.
     /// </summary>
-    private static Fault? CheckRevisionKeys(
+    private static ValidationError? CheckRevisionKeys(
         ImmutableArray<OperationInput> operations,
         IReadOnlyDictionary<string, Table> tables
     )
@@ -177,38 +177,38 @@ internal sealed record TransactionInput(
             .FirstOrDefault(operation => operation is not null);
         return second is null
             ? null
-            : new Fault(
+            : new ValidationError(
                 $"{second.Path}.table",
                 $"{second.Table} uses revisions as keys, so a transaction can insert only one row into it"
             );
     }
 
-    private Fault? CheckLimits()
+    private ValidationError? CheckLimits()
     {
         if (If.Length > Transaction.MaximumOperations)
         {
-            return new Fault(PathOf("if"), $"has more than {Transaction.MaximumOperations} conditions");
+            return new ValidationError(PathOf("if"), $"has more than {Transaction.MaximumOperations} conditions");
         }
 
         if (Then.Length + Else.Length > Transaction.MaximumOperations)
         {
-            return new Fault(
+            return new ValidationError(
                 PathOf(Then.Length >= Else.Length ? "then" : "else"),
                 $"makes the operations more than {Transaction.MaximumOperations}, those of both branches together"
             );
         }
 
         // A transaction creates at most one lease, so all of its puts with a TTL must have the same one.
-        var times = Then.Concat(Else).Where(operation => operation.Lease.TtlMs > 0).ToList();
-        var other = times.Find(operation => operation.Lease.TtlMs != times[0].Lease.TtlMs);
+        var withTtl = Then.Concat(Else).Where(operation => operation.Lease.TtlMs > 0).ToList();
+        var other = withTtl.Find(operation => operation.Lease.TtlMs != withTtl[0].Lease.TtlMs);
         return other is null
             ? null
-            : new Fault($"{other.Path}.ttl", "differs from that of an earlier put: a transaction creates one lease");
+            : new ValidationError($"{other.Path}.ttl", "differs from that of an earlier put: a transaction creates one lease");
     }
 
-    private delegate Fault? ReadItem<T>(JsonElement json, string path, out T item);
+    private delegate ValidationError? ReadItem<T>(JsonElement json, string path, out T item);
 
-    private static Fault? ReadList<T>(string name, JsonElement? json, ReadItem<T> read, out ImmutableArray<T> items)
+    private static ValidationError? ReadList<T>(string name, JsonElement? json, ReadItem<T> read, out ImmutableArray<T> items)
     {
         items = [];
         if (json is not { } list)
@@ -218,7 +218,7 @@ internal sealed record TransactionInput(
 
         if (list.ValueKind != JsonValueKind.Array)
         {
-            return new Fault(name, $"is {ColumnTypes.Describe(list)}: an array is expected");
+            return new ValidationError(name, $"is {ColumnTypes.Describe(list)}: an array is expected");
         }
 
         var builder = ImmutableArray.CreateBuilder<T>(list.GetArrayLength());

@@ -47,7 +47,7 @@ internal static class TransactionQuery
         var bindError = TransactionWrite.Bind(request, input, view, out var transaction);
         if ((bindError ?? Rejections.OfWaitingRows(request.Node)) is { } problem)
         {
-            return new Result.Refused(problem);
+            return new Result.Rejected(problem);
         }
 
         var read = new ReadTransaction(transaction, request.Options.Fences, view);
@@ -64,7 +64,7 @@ internal static class TransactionQuery
         meter.Bytes = BytesRead(read);
         return read.Outcome is Outcome.Transacted transacted
             ? new Result.Transacted(input, transacted)
-            : new Result.Refused(
+            : new Result.Rejected(
                 Rejections.Of(read.Outcome, new TransactionWrite(input), request.Options, request.Caller)!
             );
     }

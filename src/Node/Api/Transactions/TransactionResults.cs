@@ -24,7 +24,7 @@ internal static class TransactionResults
             ?? (LeasesOf(outcome) is { } leases ? LeaseTimes.GetIfLeader(node, leases, outcome.Revision) : null);
         var response = new ResponseRows();
         var operations = outcome.Succeeded ? input.Then : input.Else;
-        response.Frame = ResultWriter.ToJson(
+        response.Skeleton = ResultWriter.ToJson(
             outcome,
             operations,
             (json, table, read, keysOnly) =>

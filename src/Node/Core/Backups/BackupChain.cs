@@ -27,7 +27,7 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
     /// <summary>
     /// Whether <see cref="Assemble"/> leaves the file with the rows of tables without a leader empty.
     /// </summary>
-    public bool SkipsCopies { get; set; }
+    public bool SkipsLeaderlessRows { get; set; }
 
     /// <summary>
     /// The full backup and the increments that were read. The last one has supplied the rows of tables without a
@@ -250,7 +250,7 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
     private Stream Open(string folder, BackupFile file, FileMode mode)
     {
         var stream = new FileStream(Path.Combine(folder, file.Name), mode, FileAccess.Write);
-        if (SkipsCopies && file.Name == CopiesFile.Name)
+        if (SkipsLeaderlessRows && file.Name == ReplicasFile.Name)
         {
             stream.Dispose();
             return Stream.Null;
@@ -261,15 +261,15 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
 
     private void Apply(string name, BackupReader reader, string folder, HistoryReplay store)
     {
-        var copies = Path.Combine(folder, CopiesFile.Name);
+        var copies = Path.Combine(folder, ReplicasFile.Name);
         if (!reader.Header.IsSegment && target.Excludes(reader.Header) && File.Exists(copies))
         {
             // Keep the earlier rows too, because the increment lacks the tables that were dropped after the target.
-            File.Move(copies, Path.Combine(folder, CopiesFile.Earlier));
+            File.Move(copies, Path.Combine(folder, ReplicasFile.Earlier));
         }
 
         // An increment has all rows of tables without a leader, so it overwrites the earlier file.
-        reader.Copies = file => Open(folder, file, FileMode.Create);
+        reader.OpenLeaderlessTarget = file => Open(folder, file, FileMode.Create);
         try
         {
             using var tolerance = Invariant.Tolerate();

@@ -13,25 +13,25 @@ internal static class BackupContent
     /// <param name="header">The backup's header.</param>
     /// <param name="folder">The checkpoint's folder, with the files that the header lists.</param>
     /// <param name="token">Ends it early.</param>
-    /// <param name="copies">The source of the rows of tables without a leader; null for none.</param>
+    /// <param name="leaderlessRows">The source of the rows of tables without a leader; null for none.</param>
     /// <returns>The SHA-256 of the whole backup.</returns>
     public static async Task<byte[]> WriteFullAsync(
         BackupWriter writer,
         BackupHeader header,
         string folder,
         CancellationToken token,
-        BackupReplicas? copies = null
+        BackupReplicas? leaderlessRows = null
     )
     {
         await writer.BeginAsync(header, token).ConfigureAwait(false);
-        foreach (var file in header.Files.Where(file => file.Name != CopiesFile.Name))
+        foreach (var file in header.Files.Where(file => file.Name != ReplicasFile.Name))
         {
             await writer.WriteFileAsync(file, Path.Combine(folder, file.Name), token).ConfigureAwait(false);
         }
 
-        if (copies is not null)
+        if (leaderlessRows is not null)
         {
-            await copies.WriteAsync(writer, token).ConfigureAwait(false);
+            await leaderlessRows.WriteAsync(writer, token).ConfigureAwait(false);
         }
 
         return await writer.EndAsync(token).ConfigureAwait(false);
@@ -42,21 +42,21 @@ internal static class BackupContent
     /// <param name="header">The backup's header. Its base revision must be 0 or still in the view's history.</param>
     /// <param name="view">A view at the header's position.</param>
     /// <param name="token">Ends it early.</param>
-    /// <param name="copies">The source of the rows of tables without a leader; null for none.</param>
+    /// <param name="leaderlessRows">The source of the rows of tables without a leader; null for none.</param>
     /// <returns>The SHA-256 of the whole backup.</returns>
     public static async Task<byte[]> WriteIncrementAsync(
         BackupWriter writer,
         BackupHeader header,
         IRowReader view,
         CancellationToken token,
-        BackupReplicas? copies = null
+        BackupReplicas? leaderlessRows = null
     )
     {
         await writer.BeginAsync(header, token).ConfigureAwait(false);
         var encoder = new IncrementEncoder();
         var outcomesSince = 0L;
         // 1. The transactions after the base revision, each with its changes.
-        using (var changes = view.Changes(new ChangePlace(Math.Max(1, header.Since!.Value))))
+        using (var changes = view.Changes(new ChangePosition(Math.Max(1, header.Since!.Value))))
         {
             changes.ShowsRanges = true;
             while (changes.NextTransaction())
@@ -110,7 +110,7 @@ internal static class BackupContent
         }
 
         // 4. The oldest outcome that is still stored, so that a restore discards those before it.
-        KeptOutcomeRecord? first = null;
+        StoredOutcomeRecord? first = null;
         foreach (var outcome in view.OutcomesStoredSince(0))
         {
             first = outcome;
@@ -124,9 +124,9 @@ internal static class BackupContent
             await writer.WritePieceAsync(piece, token).ConfigureAwait(false);
         }
 
-        if (copies is not null)
+        if (leaderlessRows is not null)
         {
-            await copies.WriteAsync(writer, token).ConfigureAwait(false);
+            await leaderlessRows.WriteAsync(writer, token).ConfigureAwait(false);
         }
 
         return await writer.EndAsync(token).ConfigureAwait(false);

@@ -23,7 +23,7 @@ internal static class BackupFormat
     public const int Version = 3;
 
     /// <summary>The format that has those rows as a file.</summary>
-    public const int WithCopiesFile = 2;
+    public const int WithLeaderlessFile = 2;
 
     /// <summary>The format without rows of tables without a leader.</summary>
     public const int Plain = 1;
@@ -38,7 +38,7 @@ internal static class BackupFormat
     public const byte End = 0;
     public const byte File = 1;
     public const byte Piece = 2;
-    public const byte CopiesPiece = 3;
+    public const byte LeaderlessPiece = 3;
 
     /// <summary>The file extension of backups.</summary>
     public const string Suffix = ".raftbackup";

@@ -107,7 +107,7 @@ internal sealed record BackupHeader
 
     /// <summary>Whether it has the rows of tables without a leader.</summary>
     [JsonIgnore]
-    public bool HasReplicas => Format is BackupFormat.WithCopiesFile or BackupFormat.Version;
+    public bool HasReplicas => Format is BackupFormat.WithLeaderlessFile or BackupFormat.Version;
 
     /// <summary>The oldest format that can represent this backup.</summary>
     [JsonIgnore]
@@ -116,7 +116,7 @@ internal sealed record BackupHeader
         {
             { IsSegment: true } => BackupFormat.OfSegments,
             { Leaderless.IsDefault: false } => BackupFormat.Version,
-            _ when !Files.IsDefaultOrEmpty && Files[^1].Name == CopiesFile.Name => BackupFormat.WithCopiesFile,
+            _ when !Files.IsDefaultOrEmpty && Files[^1].Name == ReplicasFile.Name => BackupFormat.WithLeaderlessFile,
             _ => BackupFormat.Plain,
         };
 
@@ -192,7 +192,7 @@ internal sealed record BackupHeader
                     out _
                 ) => throw new JsonException("a state hash that is none"),
             { Files.IsDefault: false }
-                when header.Files.FirstOrDefault(file => file.Length < 0 || !SnapshotManifest.IsPlain(file.Name))
+                when header.Files.FirstOrDefault(file => file.Length < 0 || !SnapshotManifest.IsSafeFileName(file.Name))
                     is { } invalid => throw new JsonException(
                 $"a file named '{invalid.Name}' of {invalid.Length} bytes"
             ),

@@ -16,7 +16,7 @@ internal sealed class BackupReader : IDisposable
     private readonly IncrementalHash _totalHash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
     private readonly byte[] _chunk = new byte[ChunkBytes];
     private int _files;
-    private Stream? _copies;
+    private Stream? _leaderlessTarget;
 
     private BackupReader(Stream source, string name)
     {
@@ -64,9 +64,9 @@ internal sealed class BackupReader : IDisposable
     {
         while (NextPart() is { } kind)
         {
-            if (kind == BackupFormat.CopiesPiece)
+            if (kind == BackupFormat.LeaderlessPiece)
             {
-                ReadCopies(open);
+                ReadLeaderlessPiece(open);
                 continue;
             }
 
@@ -85,16 +85,16 @@ internal sealed class BackupReader : IDisposable
     }
 
     /// <summary>Opens the target for an increment's rows of tables without a leader.</summary>
-    public Func<BackupFile, Stream> Copies { get; set; } = static _ => Stream.Null;
+    public Func<BackupFile, Stream> OpenLeaderlessTarget { get; set; } = static _ => Stream.Null;
 
     /// <summary>Reads and verifies the next piece of an increment.</summary>
     /// <returns>Null at the verified end of the backup.</returns>
     public byte[]? NextPiece()
     {
         var kind = IsAtEnd ? null : NextPart();
-        while (kind == BackupFormat.CopiesPiece)
+        while (kind == BackupFormat.LeaderlessPiece)
         {
-            ReadCopies(Copies);
+            ReadLeaderlessPiece(OpenLeaderlessTarget);
             kind = NextPart();
         }
 
@@ -103,9 +103,9 @@ internal sealed class BackupReader : IDisposable
             return null;
         }
 
-        if (kind == BackupFormat.File && Header.Format == BackupFormat.WithCopiesFile && _files == 0)
+        if (kind == BackupFormat.File && Header.Format == BackupFormat.WithLeaderlessFile && _files == 0)
         {
-            ReadFile(Copies);
+            ReadFile(OpenLeaderlessTarget);
             return NextPiece();
         }
 
@@ -117,15 +117,15 @@ internal sealed class BackupReader : IDisposable
         return ReadPiece(minLength: 1);
     }
 
-    private void ReadCopies(Func<BackupFile, Stream> open)
+    private void ReadLeaderlessPiece(Func<BackupFile, Stream> open)
     {
         if (Header.Format != BackupFormat.Version)
         {
             throw DamageError(Offset - 1, "an unexpected section starts here");
         }
 
-        _copies ??= open(new BackupFile(CopiesFile.Name, 0));
-        _copies.Write(ReadPiece(minLength: 0));
+        _leaderlessTarget ??= open(new BackupFile(ReplicasFile.Name, 0));
+        _leaderlessTarget.Write(ReadPiece(minLength: 0));
     }
 
     private byte[] ReadPiece(int minLength)
@@ -151,7 +151,7 @@ internal sealed class BackupReader : IDisposable
     /// <inheritdoc/>
     public void Dispose()
     {
-        _copies?.Dispose();
+        _leaderlessTarget?.Dispose();
         _source.Dispose();
         _totalHash.Dispose();
     }

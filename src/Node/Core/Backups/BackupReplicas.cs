@@ -8,7 +8,7 @@ internal readonly record struct CopyBackupOptions(bool IsLocal = false, bool AsF
 /// <summary>The part of a backup that has the rows of tables without a leader.</summary>
 /// <param name="rows">The rows.</param>
 /// <param name="file">The same rows in a file, for format 2; null to stream them.</param>
-internal sealed class BackupReplicas(IReplicaRows rows, CopiesFile? file) : IDisposable
+internal sealed class BackupReplicas(IReplicaRows rows, ReplicasFile? file) : IDisposable
 {
     /// <summary>Returns the header with this part added.</summary>
     public BackupHeader AddTo(BackupHeader header) =>
@@ -24,7 +24,7 @@ internal sealed class BackupReplicas(IReplicaRows rows, CopiesFile? file) : IDis
 
     /// <summary>Writes the part.</summary>
     public ValueTask WriteAsync(BackupWriter writer, CancellationToken token) =>
-        file is null ? writer.CopiesAsync(rows, token) : writer.WriteFileAsync(file.File, file.Path, token);
+        file is null ? writer.WriteLeaderlessRowsAsync(rows, token) : writer.WriteFileAsync(file.File, file.Path, token);
 
     /// <inheritdoc/>
     public void Dispose() => file?.Dispose();

@@ -35,7 +35,7 @@ public sealed class BackupSource(
     internal long Revision => store.Applied.Revision;
 
     /// <summary>Gathers the rows of tables without a leader; null where there can be none.</summary>
-    internal Func<bool, CancellationToken, Task<IReplicaRows?>>? GatherCopies { get; set; }
+    internal Func<bool, CancellationToken, Task<IReplicaRows?>>? GatherLeaderlessRows { get; set; }
 
     /// <summary>The node and history that these backups belong to.</summary>
     internal BackupOwner Owner =>
@@ -93,7 +93,7 @@ public sealed class BackupSource(
         BackupReplicas? leaderlessRows = null;
         try
         {
-            leaderlessRows = await CopiesAsync(token, replicaOptions).ConfigureAwait(false);
+            leaderlessRows = await GatherLeaderlessRowsAsync(token, replicaOptions).ConfigureAwait(false);
             var header = Header(BackupHeader.Full).At(copy.Position, RowStore.OldestRevisionOf(copy.Folder)) with
             {
                 Files = [.. copy.Files.Select(file => new BackupFile(file.Name, file.Length))],
@@ -117,24 +117,24 @@ public sealed class BackupSource(
     /// <summary>Takes a view, and prepares an increment up to its revision.</summary>
     /// <param name="since">The base revision: 0, or one that is still readable.</param>
     /// <param name="leaderlessRows">
-    /// The rows of tables without a leader, from <see cref="CopiesAsync"/>. This method takes ownership of them.
+    /// The rows of tables without a leader, from <see cref="GatherLeaderlessRowsAsync"/>. This method takes ownership of them.
     /// </param>
     /// <param name="rejection">Why no increment is possible, if the result is null.</param>
     internal PreparedBackup? PrepareIncrement(
         long since,
         BackupReplicas? leaderlessRows,
-        out IncrementRefusal? rejection
+        out IncrementRejection? rejection
     ) => PrepareChanges(since, () => Header(BackupHeader.Increment), leaderlessRows, out rejection);
 
-    private static IncrementRefusal? RejectionOf(long since, IRowReader view)
+    private static IncrementRejection? RejectionOf(long since, IRowReader view)
     {
         if (since > view.Position.Revision)
         {
-            return new IncrementRefusal(view.Position.Revision, null);
+            return new IncrementRejection(view.Position.Revision, null);
         }
 
         return since < view.OldestRevision && (since > 0 || view.OldestRevision > 1)
-            ? new IncrementRefusal(view.Position.Revision, view.OldestRevision)
+            ? new IncrementRejection(view.Position.Revision, view.OldestRevision)
             : null;
     }
 
@@ -142,7 +142,7 @@ public sealed class BackupSource(
         long since,
         Func<BackupHeader> createHeader,
         BackupReplicas? leaderlessRows,
-        out IncrementRefusal? rejection
+        out IncrementRejection? rejection
     )
     {
         var view = store.Read();
@@ -169,17 +169,17 @@ public sealed class BackupSource(
     /// history.
     /// </summary>
     /// <returns>Null when there are no such tables.</returns>
-    internal async Task<BackupReplicas?> CopiesAsync(
+    internal async Task<BackupReplicas?> GatherLeaderlessRowsAsync(
         CancellationToken token,
         CopyBackupOptions replicaOptions = default
     )
     {
-        if (GatherCopies is null)
+        if (GatherLeaderlessRows is null)
         {
             return null;
         }
 
-        var rows = await GatherCopies(replicaOptions.IsLocal, token).ConfigureAwait(false);
+        var rows = await GatherLeaderlessRows(replicaOptions.IsLocal, token).ConfigureAwait(false);
         if (rows is null)
         {
             return null;
@@ -241,4 +241,4 @@ public sealed class BackupSource(
 /// <param name="Oldest">
 /// The oldest possible base revision, if the requested one was compacted; null if the requested one is in the future.
 /// </param>
-internal sealed record IncrementRefusal(long Revision, long? Oldest);
+internal sealed record IncrementRejection(long Revision, long? Oldest);

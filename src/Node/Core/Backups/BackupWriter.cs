@@ -70,14 +70,14 @@ internal sealed class BackupWriter(Stream target, TokenBucket? rate = null) : ID
     /// <summary>
     /// Writes the rows of tables without a leader. An empty page gives an empty piece, so the reader sees progress.
     /// </summary>
-    public async ValueTask CopiesAsync(IReplicaRows rows, CancellationToken token)
+    public async ValueTask WriteLeaderlessRowsAsync(IReplicaRows rows, CancellationToken token)
     {
         await foreach (var page in rows.ReadAsync(token).ConfigureAwait(false))
         {
             for (var at = 0; at < Math.Max(1, page.Length); at += BackupFormat.PieceBytes)
             {
                 var piece = page.Slice(at, Math.Min(BackupFormat.PieceBytes, page.Length - at));
-                await WritePieceAsync(BackupFormat.CopiesPiece, piece, token).ConfigureAwait(false);
+                await WritePieceAsync(BackupFormat.LeaderlessPiece, piece, token).ConfigureAwait(false);
             }
         }
     }

@@ -19,5 +19,5 @@ internal interface IReplicaRows
 
     /// <summary>Writes all rows into a file in the data folder, for a format that states their length first.</summary>
     /// <exception cref="IOException">They can't be read, or the disk has too little free space for them.</exception>
-    Task<CopiesFile> SaveAsync(CancellationToken stop);
+    Task<ReplicasFile> SaveAsync(CancellationToken stop);
 }

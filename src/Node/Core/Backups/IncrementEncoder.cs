@@ -90,7 +90,7 @@ internal sealed class IncrementEncoder
     }
 
     /// <summary>Adds an outcome that is stored under an idempotency key.</summary>
-    public void Add(in KeptOutcomeRecord outcome)
+    public void Add(in StoredOutcomeRecord outcome)
     {
         DiscardTaken();
         U8(Outcome);
@@ -112,7 +112,7 @@ internal sealed class IncrementEncoder
     }
 
     /// <summary>Ends the content with the oldest outcome that is still stored.</summary>
-    public void End(KeptOutcomeRecord? first)
+    public void End(StoredOutcomeRecord? first)
     {
         DiscardTaken();
         U8(first is null ? NoOutcome : FirstOutcome);

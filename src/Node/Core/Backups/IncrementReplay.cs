@@ -42,7 +42,7 @@ internal sealed class IncrementReplay(BackupReader source, HistoryReplay? target
                     );
                     break;
                 case IncrementEncoder.Outcome:
-                    var outcome = new KeptOutcomeRecord(Int64(), Key(), Bytes(UInt32()));
+                    var outcome = new StoredOutcomeRecord(Int64(), Key(), Bytes(UInt32()));
                     target?.StoreOutcome(outcome);
                     break;
                 case IncrementEncoder.Progress:
@@ -52,7 +52,7 @@ internal sealed class IncrementReplay(BackupReader source, HistoryReplay? target
                     target?.StoreProgress(name, part, ProgressRecord.Read(record), isAtEnd: isWithinTarget);
                     break;
                 case IncrementEncoder.FirstOutcome:
-                    var first = new KeptOutcomeRecord(Int64(), Key(), default);
+                    var first = new StoredOutcomeRecord(Int64(), Key(), default);
                     End(reached, isWithinTarget, first);
                     return;
                 case IncrementEncoder.NoOutcome:
@@ -64,7 +64,7 @@ internal sealed class IncrementReplay(BackupReader source, HistoryReplay? target
         }
     }
 
-    private void End(long reached, bool isWithinTarget, KeptOutcomeRecord? first)
+    private void End(long reached, bool isWithinTarget, StoredOutcomeRecord? first)
     {
         var header = source.Header;
         if (reached != header.Revision || _at < _piece.Length || source.NextPiece() is not null)

@@ -35,11 +35,11 @@ internal sealed class ChangeCursor : IDisposable
     private readonly ChangeHub _hub;
     private readonly Subscriber _subscriber;
     private readonly List<long> _marked = new(Subscriber.MaxExactMarks);
-    private ChangePlace _resumeAt;
+    private ChangePosition _resumeAt;
     private long _scanBudget;
     private bool _hasJoined;
-    private bool _keptUp;
-    private bool _hasRemainder;
+    private bool _hasBeenLive;
+    private bool _hasUnreadMarks;
     private volatile bool _isAtEnd;
 
     /// <param name="hub">The node's changes.</param>
@@ -122,7 +122,7 @@ internal sealed class ChangeCursor : IDisposable
         _hub.Unsubscribe(_subscriber);
         _hasJoined = false;
         IsLive = false;
-        _hasRemainder = false;
+        _hasUnreadMarks = false;
         _isAtEnd = false;
     }
 
@@ -158,7 +158,7 @@ internal sealed class ChangeCursor : IDisposable
             // Revisions applied since that view must still be read from the log. The hub marks the later ones.
             _hub.Dropped.Add(this);
             _hub.Subscribe(_subscriber, Next);
-            _hasJoined = _keptUp = true;
+            _hasJoined = _hasBeenLive = true;
         }
 
         IsLive = Next >= _subscriber.Start;
@@ -178,10 +178,10 @@ internal sealed class ChangeCursor : IDisposable
         var first = _subscriber.TakeMarks(reached, _marked);
         // The last slice took marks that it did not finish. Which ones is not recorded, so read every revision from
         // there on.
-        if (_hasRemainder)
+        if (_hasUnreadMarks)
         {
             first = Next;
-            _hasRemainder = false;
+            _hasUnreadMarks = false;
             _marked.Clear();
         }
 
@@ -214,7 +214,7 @@ internal sealed class ChangeCursor : IDisposable
             Next = _marked.Count > 0 ? _marked[(int)at] : first + at;
             if (receiver.IsFull)
             {
-                _hasRemainder = true;
+                _hasUnreadMarks = true;
                 return FeedStep.More;
             }
 
@@ -232,7 +232,7 @@ internal sealed class ChangeCursor : IDisposable
 #endif
             if (rendered is { IsTooLarge: false } && !receiver.Receive(rendered))
             {
-                _hasRemainder = true;
+                _hasUnreadMarks = true;
                 return FeedStep.More;
             }
 
@@ -286,7 +286,7 @@ internal sealed class ChangeCursor : IDisposable
     private IRowReader? OpenView()
     {
         // A reader that has been live may use a view that was retained from before a compaction.
-        var view = _keptUp ? _hub.Dropped.Read(Next) : _hub.Store.Read();
+        var view = _hasBeenLive ? _hub.Dropped.Read(Next) : _hub.Store.Read();
         if (Next >= view.OldestRevision)
         {
             return view;
@@ -309,7 +309,7 @@ internal sealed class ChangeCursor : IDisposable
             return Next > last;
         }
 
-        using var iterator = view.Changes(IsInsideTransaction ? _resumeAt : new ChangePlace(Next));
+        using var iterator = view.Changes(IsInsideTransaction ? _resumeAt : new ChangePosition(Next));
         iterator.Narrow(_subscriber.Filter.Table, Keys);
         while (Next <= end && _scanBudget > 0 && (IsInsideTransaction || !receiver.IsFull))
         {

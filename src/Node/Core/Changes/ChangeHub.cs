@@ -23,9 +23,9 @@ internal sealed partial class ChangeHub : IAsyncDisposable
     private readonly Lock _gate = new();
     private readonly Interests _interests = new();
     private readonly List<Subscriber> _found = [];
-    private readonly List<Subscriber> _touched = [];
+    private readonly List<Subscriber> _toWake = [];
     private readonly RenderedEvent.Renderer _renderer;
-    private readonly SemaphoreSlim _slices = new(Math.Max(1, Environment.ProcessorCount / 2));
+    private readonly SemaphoreSlim _readPermits = new(Math.Max(1, Environment.ProcessorCount / 2));
     private readonly Task _running;
     private TaskCompletionSource _joined = New();
 
@@ -34,7 +34,7 @@ internal sealed partial class ChangeHub : IAsyncDisposable
 
     // The last revision whose readers were marked, and the last one that was published to them, which is never higher.
     // The hub's task reads both without the lock, because only it writes them unless it is idle.
-    private long _matched;
+    private long _lastMarked;
     private long _reached;
     private long _batch = 1;
     private long _pass;
@@ -44,15 +44,15 @@ internal sealed partial class ChangeHub : IAsyncDisposable
     /// <param name="store">The rows and the change log.</param>
     /// <param name="limits">The limits for readers.</param>
     /// <param name="time">The clock.</param>
-    /// <param name="mark">The suffix of a revision in a cursor, which identifies the history.</param>
-    public ChangeHub(IConsensus consensus, IStateMachine store, FeedLimits limits, TimeProvider time, string mark = "")
+    /// <param name="cursorSuffix">The suffix of a revision in a cursor, which identifies the history.</param>
+    public ChangeHub(IConsensus consensus, IStateMachine store, FeedLimits limits, TimeProvider time, string cursorSuffix = "")
     {
         _consensus = consensus;
         Store = store;
         Limits = limits;
         Time = time;
-        Mark = mark;
-        _renderer = new RenderedEvent.Renderer(mark, Tables);
+        CursorSuffix = cursorSuffix;
+        _renderer = new RenderedEvent.Renderer(cursorSuffix, Tables);
         Recent = new RecentEvents(limits.RecentBytes);
         Dropped = new DroppedHistory(this);
 
@@ -75,7 +75,7 @@ internal sealed partial class ChangeHub : IAsyncDisposable
     public TimeProvider Time { get; }
 
     /// <summary>The suffix of a revision in a cursor, which identifies the history.</summary>
-    public string Mark { get; }
+    public string CursorSuffix { get; }
 
     /// <summary>The node's table definitions, by which rows are formatted.</summary>
     public Definitions Tables { get; } = new();
@@ -104,8 +104,8 @@ internal sealed partial class ChangeHub : IAsyncDisposable
     /// </summary>
     public async ValueTask<ReadPermit> AcquirePermitAsync(CancellationToken cancellation)
     {
-        await _slices.WaitAsync(cancellation);
-        return new ReadPermit(_slices);
+        await _readPermits.WaitAsync(cancellation);
+        return new ReadPermit(_readPermits);
     }
 
     /// <summary>Registers a reader, which is notified of relevant revisions from now on.</summary>
@@ -125,7 +125,7 @@ internal sealed partial class ChangeHub : IAsyncDisposable
                 _joined.TrySetResult();
             }
 
-            reader.Begin(Math.Max(next, _matched + 1));
+            reader.Begin(Math.Max(next, _lastMarked + 1));
             _interests.Add(reader);
         }
     }
@@ -162,7 +162,7 @@ internal sealed partial class ChangeHub : IAsyncDisposable
         await _running;
         Dropped.Dispose();
         _renderer.Dispose();
-        _slices.Dispose();
+        _readPermits.Dispose();
         _stop.Dispose();
     }
 
@@ -177,7 +177,7 @@ internal sealed partial class ChangeHub : IAsyncDisposable
             while (true)
             {
                 await WaitForReaderAsync().WaitAsync(_stop.Token);
-                await _consensus.WaitForRevisionAsync(_matched + 1, _stop.Token);
+                await _consensus.WaitForRevisionAsync(_lastMarked + 1, _stop.Token);
                 var started = Time.GetTimestamp();
                 var hasMore = ReadBatch();
                 for (var passes = 1; hasMore && passes < MaxBatches; passes++)
@@ -231,7 +231,7 @@ internal sealed partial class ChangeHub : IAsyncDisposable
     private bool ReadBatch()
     {
         bool hasMore;
-        using (var view = Dropped.Read(_matched + 1))
+        using (var view = Dropped.Read(_lastMarked + 1))
         {
             if (!CheckContinuity(view))
             {
@@ -241,18 +241,18 @@ internal sealed partial class ChangeHub : IAsyncDisposable
             hasMore = Read(view);
         }
 
-        Volatile.Write(ref _reached, _matched);
+        Volatile.Write(ref _reached, _lastMarked);
         return hasMore;
     }
 
     private void WakeTouched()
     {
-        foreach (var reader in _touched)
+        foreach (var reader in _toWake)
         {
             reader.Wake();
         }
 
-        _touched.Clear();
+        _toWake.Clear();
         _batch++;
     }
 
@@ -262,7 +262,7 @@ internal sealed partial class ChangeHub : IAsyncDisposable
     /// </summary>
     private bool CheckContinuity(IRowReader view)
     {
-        if (_matched + 1 >= view.OldestRevision)
+        if (_lastMarked + 1 >= view.OldestRevision)
         {
             return true;
         }
@@ -291,7 +291,7 @@ internal sealed partial class ChangeHub : IAsyncDisposable
 
     private bool Read(IRowReader view)
     {
-        using var iterator = view.Changes(new ChangePlace(_matched + 1));
+        using var iterator = view.Changes(new ChangePosition(_lastMarked + 1));
         var bytes = 0L;
         for (var count = 0; count < MaxTransactionsInBatch && bytes < MaxBytesInBatch; count++)
         {
@@ -339,14 +339,14 @@ internal sealed partial class ChangeHub : IAsyncDisposable
             }
 
             Deduplicate();
-            _matched = iterator.Revision;
+            _lastMarked = iterator.Revision;
             foreach (var reader in _found)
             {
                 reader.Mark(iterator.Revision);
                 if (reader.Batch != _batch)
                 {
                     reader.Batch = _batch;
-                    _touched.Add(reader);
+                    _toWake.Add(reader);
                 }
             }
         }
@@ -357,23 +357,23 @@ internal sealed partial class ChangeHub : IAsyncDisposable
     /// <summary>Removes duplicates from the found readers, and readers that start at a later revision.</summary>
     private void Deduplicate()
     {
-        var kept = 0;
+        var count = 0;
         var pass = ++_pass;
         for (var at = 0; at < _found.Count; at++)
         {
-            if (_found[at].Pass != pass && _found[at].Start <= _matched + 1)
+            if (_found[at].Pass != pass && _found[at].Start <= _lastMarked + 1)
             {
                 _found[at].Pass = pass;
-                _found[kept++] = _found[at];
+                _found[count++] = _found[at];
             }
         }
 
-        _found.RemoveRange(kept, _found.Count - kept);
+        _found.RemoveRange(count, _found.Count - count);
     }
 
     private void Restart(long reached)
     {
-        _matched = reached;
+        _lastMarked = reached;
         Volatile.Write(ref _reached, reached);
         Recent.Restart(reached + 1);
     }

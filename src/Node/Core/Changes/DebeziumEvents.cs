@@ -24,10 +24,10 @@ internal sealed class DebeziumEvents(ChangeFilter filter, DebeziumJson envelope,
     private (long Revision, long Time)? _waiting;
 
     // Some changes of a transaction are written, and there is no memory for the next one.
-    private bool _isCut;
+    private bool _isInterrupted;
 
     /// <inheritdoc/>
-    public bool IsInsideTransaction => _waiting is not null || _isCut;
+    public bool IsInsideTransaction => _waiting is not null || _isInterrupted;
 
     /// <inheritdoc/>
     public bool LacksMemory => _output.LacksMemory;
@@ -50,7 +50,7 @@ internal sealed class DebeziumEvents(ChangeFilter filter, DebeziumJson envelope,
             return !IsFull;
         }
 
-        _isCut = IsInsideTransaction;
+        _isInterrupted = IsInsideTransaction;
         WriteWaiting(isLast: false);
         var (before, after) = shaper.Read(change);
         if (!_output.TryReserve(ChangeJson.MaxLengthOf(before, after)))
@@ -60,7 +60,7 @@ internal sealed class DebeziumEvents(ChangeFilter filter, DebeziumJson envelope,
 
         _json.WriteChange(_change, change, (before, after));
         _waiting = (change.Revision, change.Time);
-        _isCut = false;
+        _isInterrupted = false;
         _output.PendingBytes = _change.WrittenCount;
         return !IsFull;
     }

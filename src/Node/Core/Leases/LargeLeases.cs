@@ -21,7 +21,7 @@ internal sealed class LargeLeases(IProposer consensus, IStateMachine store, long
     public static long DefaultBudget => MemoryPlan.OfProcess.Consensus;
 
     /// <summary>The memory for the keys of one step, and of leases that end together.</summary>
-    public static long Step => LeaseRecord.MaximumRows * RemovalMemory.OfLeasedRow(0);
+    public static long StepMemory => LeaseRecord.MaximumRows * RemovalMemory.OfLeasedRow(0);
 
     /// <summary>The fences of the request, which each step must pass.</summary>
     public ImmutableArray<Fence> Fences { get; init; } = [];
@@ -41,7 +41,7 @@ internal sealed class LargeLeases(IProposer consensus, IStateMachine store, long
     {
         // Concurrent puts can take a lease slightly beyond the budget.
         var maxMemory = budget + (budget / 8);
-        for (; NextStep(id, term, maxMemory, maxCost) is { } step; maxMemory = Math.Min(budget, Step))
+        for (; NextStep(id, term, maxMemory, maxCost) is { } step; maxMemory = Math.Min(budget, StepMemory))
         {
             var entry = EntryCodec.EncodeTransaction(Transaction.Of(step));
             entry = Fences.IsEmpty ? entry : EntryCodec.EncodeFramed(null, Fences.AsSpan(), entry);
@@ -59,7 +59,7 @@ internal sealed class LargeLeases(IProposer consensus, IStateMachine store, long
                 case Proposal.TooNew:
                     // A member of version 0.2.0 can't apply steps.
                     return null;
-                case Proposal.NoRoom when term > 0:
+                case Proposal.NoSpace when term > 0:
                     // No client waits for an expiry, and the lease service resumes it later.
                     return response;
                 default:
@@ -107,7 +107,7 @@ internal sealed class LargeLeases(IProposer consensus, IStateMachine store, long
                     : null;
             }
 
-            if (memory <= Step || rows.Count == 0)
+            if (memory <= StepMemory || rows.Count == 0)
             {
                 rows.Add(row);
             }

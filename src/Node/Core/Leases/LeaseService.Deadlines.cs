@@ -21,7 +21,7 @@ public sealed partial class LeaseService
     {
         lock (_gate)
         {
-            return _tenure?.Book.IsKeptAlive(id, Now) == true;
+            return _tenure?.Expiries.IsKeptAlive(id, Now) == true;
         }
     }
 
@@ -37,15 +37,15 @@ public sealed partial class LeaseService
             // Another site decides when this row expires, so its lease must not expire here.
             if (leftMs == ExpiryLeases.Unlimited)
             {
-                _tenure?.Book.Add(id, created, ttl, Now);
-                _tenure?.Book.Pin(id, created);
+                _tenure?.Expiries.Add(id, created, ttl, Now);
+                _tenure?.Expiries.Pin(id, created);
             }
             else
             {
-                _tenure?.Book.Renew(id, created, ttl, Now + TimeSpan.FromMilliseconds(leftMs));
+                _tenure?.Expiries.Renew(id, created, ttl, Now + TimeSpan.FromMilliseconds(leftMs));
             }
 
-            Arm();
+            ScheduleTimer();
         }
     }
 
@@ -71,13 +71,13 @@ public sealed partial class LeaseService
         }
 
         using var view = _store.Read();
-        foreach (var (id, created, deadline) in ExpiryLeases.Replicated(view).TakeWhile(_ => !tenure.HasEnded))
+        foreach (var (id, created, deadline) in ExpiryLeases.WithReplicatedDeadline(view).TakeWhile(_ => !tenure.HasEnded))
         {
             var left = TimeSpan.FromMicroseconds(deadline) - (_consensus.Clock.GetUtcNow() - DateTimeOffset.UnixEpoch);
             lock (_gate)
             {
-                tenure.Book.Shorten(id, created, Now + (left > _grace ? left : _grace));
-                Arm();
+                tenure.Expiries.Shorten(id, created, Now + (left > _grace ? left : _grace));
+                ScheduleTimer();
             }
         }
     }

@@ -14,7 +14,7 @@ public sealed partial class LeaseService
             await tenure.WaitForDueAsync().ConfigureAwait(false);
             while (TakeDue(tenure) is { Count: > 0 } due)
             {
-                foreach (var together in due.Count == 1 ? [due] : Divide(due))
+                foreach (var together in due.Count == 1 ? [due] : GroupByMemory(due))
                 {
                     await EndAsync(tenure, together).ConfigureAwait(false);
                 }
@@ -34,7 +34,7 @@ public sealed partial class LeaseService
             for (var maxCost = long.MaxValue; IsEnding(tenure, lease); )
             {
                 var response = await TryEndAsync(tenure, [lease], steps, maxCost).ConfigureAwait(false);
-                if (response is Proposal.NoRoom { MaxCost: { } allowedCost } && allowedCost / 2 < maxCost)
+                if (response is Proposal.NoSpace { MaxCost: { } allowedCost } && allowedCost / 2 < maxCost)
                 {
                     // Use half of it, because each step leaves less space.
                     maxCost = allowedCost / 2;
@@ -52,7 +52,7 @@ public sealed partial class LeaseService
     {
         lock (_gate)
         {
-            return !tenure.HasEnded && tenure.Book.IsEnding(lease);
+            return !tenure.HasEnded && tenure.Expiries.IsEnding(lease);
         }
     }
 
@@ -60,8 +60,8 @@ public sealed partial class LeaseService
     {
         lock (_gate)
         {
-            var due = tenure.HasEnded ? [] : tenure.Book.TakeDue(Now, MaxLeasesPerEntry);
-            Arm();
+            var due = tenure.HasEnded ? [] : tenure.Expiries.TakeDue(Now, MaxLeasesPerEntry);
+            ScheduleTimer();
             return due;
         }
     }
@@ -70,7 +70,7 @@ public sealed partial class LeaseService
     /// Splits leases into groups of at most <see cref="LeaseRecord.MaximumRows"/> rows. A single lease may exceed that.
     /// </summary>
     /// <remarks>Rows count by the memory that their removal takes, so a long key counts as several.</remarks>
-    private List<List<DueLease>> Divide(List<DueLease> leases)
+    private List<List<DueLease>> GroupByMemory(List<DueLease> leases)
     {
         var groups = new List<List<DueLease>>();
         var memory = 0L;
@@ -80,7 +80,7 @@ public sealed partial class LeaseService
             var leaseMemory = view.RowsOfLease(lease.Id)
                 .Take(LeaseRecord.MaximumRows)
                 .Sum(static row => RemovalMemory.OfLeasedRow(row.Key.Length));
-            if (groups.Count == 0 || memory + leaseMemory > LargeLeases.Step)
+            if (groups.Count == 0 || memory + leaseMemory > LargeLeases.StepMemory)
             {
                 groups.Add([]);
                 memory = 0;
@@ -103,11 +103,11 @@ public sealed partial class LeaseService
             {
                 case Proposal.Done:
                     return;
-                case Proposal.NoRoom when leases is [var alone]:
+                case Proposal.NoSpace when leases is [var alone]:
                     _ = tenure.Postponed.Writer.TryWrite(alone);
                     return;
                 // Together they need too much disk space, so end each half separately.
-                case Proposal.NoRoom:
+                case Proposal.NoSpace:
                     await EndAsync(tenure, leases[..(leases.Count / 2)]).ConfigureAwait(false);
                     leases = leases[(leases.Count / 2)..];
                     break;
@@ -115,8 +115,8 @@ public sealed partial class LeaseService
                     // The end is certainly in no log, so a keep-alive still counts until the next attempt.
                     lock (_gate)
                     {
-                        tenure.Book.PutBack(leases, Now + Pause);
-                        Arm();
+                        tenure.Expiries.PutBack(leases, Now + Pause);
+                        ScheduleTimer();
                     }
 
                     return;
@@ -124,7 +124,7 @@ public sealed partial class LeaseService
                     await Task.Delay(Pause, _time, tenure.Cancellation).ConfigureAwait(false);
                     lock (_gate)
                     {
-                        leases.RemoveAll(lease => !tenure.Book.IsEnding(lease));
+                        leases.RemoveAll(lease => !tenure.Expiries.IsEnding(lease));
                     }
 
                     break;
@@ -154,6 +154,6 @@ public sealed partial class LeaseService
             }
         }
 
-        return response is Proposal.NoRoom ? response : steps.Conclude(response);
+        return response is Proposal.NoSpace ? response : steps.Conclude(response);
     }
 }

@@ -11,7 +11,7 @@ public sealed partial class LeaseService
         lock (_gate)
         {
             var now = Now;
-            if (_tenure?.Book.Find(id, now) is not { } lease)
+            if (_tenure?.Expiries.Find(id, now) is not { } lease)
             {
                 return null;
             }

@@ -89,38 +89,38 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
     /// </summary>
     /// <param name="id">The lease.</param>
     /// <param name="cancellation">Cancelled when the caller waits no longer.</param>
-    public async ValueTask<LeaseAnswer> KeepAliveAsync(long id, CancellationToken cancellation)
+    public async ValueTask<LeaseResponse> KeepAliveAsync(long id, CancellationToken cancellation)
     {
         var from = Now;
         if (await WaitForReadIndexAsync(cancellation).ConfigureAwait(false) is not { } tenure)
         {
-            return new LeaseAnswer.NotLeader();
+            return new LeaseResponse.NotLeader();
         }
 
         lock (_gate)
         {
             if (!Leads(tenure))
             {
-                return new LeaseAnswer.NotLeader();
+                return new LeaseResponse.NotLeader();
             }
 
-            return tenure.Book.KeepAlive(id, from) ? Describe(tenure, id) : Missing(tenure, id);
+            return tenure.Expiries.KeepAlive(id, from) ? Describe(tenure, id) : Missing(tenure, id);
         }
     }
 
     /// <summary>
     /// Returns a lease's remaining time, confirmed in the same way as by <see cref="KeepAliveAsync"/>.
     /// </summary>
-    public async ValueTask<LeaseAnswer> GetAsync(long id, CancellationToken cancellation)
+    public async ValueTask<LeaseResponse> GetAsync(long id, CancellationToken cancellation)
     {
         if (await WaitForReadIndexAsync(cancellation).ConfigureAwait(false) is not { } tenure)
         {
-            return new LeaseAnswer.NotLeader();
+            return new LeaseResponse.NotLeader();
         }
 
         lock (_gate)
         {
-            return Leads(tenure) ? Describe(tenure, id) : new LeaseAnswer.NotLeader();
+            return Leads(tenure) ? Describe(tenure, id) : new LeaseResponse.NotLeader();
         }
     }
 
@@ -137,7 +137,7 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
 
         lock (_gate)
         {
-            return tenure.Book.Hold(id) ? new LeaseHold(this, tenure, id) : null;
+            return tenure.Expiries.Hold(id) ? new LeaseHold(this, tenure, id) : null;
         }
     }
 
@@ -162,8 +162,8 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
     {
         lock (_gate)
         {
-            _tenure?.Book.Add(id, created, TimeSpan.FromMilliseconds(ttlMs), Now);
-            Arm();
+            _tenure?.Expiries.Add(id, created, TimeSpan.FromMilliseconds(ttlMs), Now);
+            ScheduleTimer();
         }
     }
 
@@ -227,19 +227,19 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
     private void Load(Tenure tenure)
     {
         List<(long, long, TimeSpan)> leases;
-        List<(long Id, long Created, Expiry Expiry)> proxies;
+        List<(long Id, long Created, Expiry Expiry)> remoteLeases;
         using (var view = _store.Read())
         {
             leases = LeaseRecord.AllTtls(view);
-            proxies = [.. ExpiryLeases.Proxies(view)];
+            remoteLeases = [.. ExpiryLeases.Proxies(view)];
         }
 
         lock (_gate)
         {
             tenure.Load(leases, Now);
             // Another site decides when these rows expire, so their leases must not expire here.
-            proxies.ForEach(proxy => tenure.Book.Pin(proxy.Id, proxy.Created));
-            Arm();
+            remoteLeases.ForEach(proxy => tenure.Expiries.Pin(proxy.Id, proxy.Created));
+            ScheduleTimer();
         }
     }
 
@@ -293,13 +293,13 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
     /// </summary>
     private bool Leads(Tenure tenure) => _tenure == tenure && _consensus.LedTerm == tenure.Term;
 
-    private LeaseAnswer Describe(Tenure tenure, long id) =>
-        tenure.Book.Find(id, Now) is { IsEnding: false } lease
-            ? new LeaseAnswer.Alive(lease.Term, lease.Ends > Now ? lease.Ends - Now : TimeSpan.Zero)
+    private LeaseResponse Describe(Tenure tenure, long id) =>
+        tenure.Expiries.Find(id, Now) is { IsEnding: false } lease
+            ? new LeaseResponse.Alive(lease.Term, lease.Ends > Now ? lease.Ends - Now : TimeSpan.Zero)
             : Missing(tenure, id);
 
-    private static LeaseAnswer Missing(Tenure tenure, long id) =>
-        tenure.Book.IsEnding(id) ? new LeaseAnswer.Ending() : new LeaseAnswer.Absent();
+    private static LeaseResponse Missing(Tenure tenure, long id) =>
+        tenure.Expiries.IsEnding(id) ? new LeaseResponse.Ending() : new LeaseResponse.Absent();
 
     private void SetTenure(Tenure? next)
     {
@@ -311,16 +311,16 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
     }
 
     /// <summary>Sets the timer to when the next lease may be due, if it is not set to an earlier moment.</summary>
-    private void Arm()
+    private void ScheduleTimer()
     {
-        if (_tenure is not { Loaded.IsCompleted: true } tenure || tenure.Book.Next is not { } next)
+        if (_tenure is not { Loaded.IsCompleted: true } tenure || tenure.Expiries.Next is not { } next)
         {
             return;
         }
 
-        if (tenure.Armed is null || tenure.Armed > next)
+        if (tenure.TimerDueAt is null || tenure.TimerDueAt > next)
         {
-            tenure.Armed = next;
+            tenure.TimerDueAt = next;
             var wait = Math.Clamp((next - Now).TotalMilliseconds, 0, _maxWait.TotalMilliseconds);
             _timer.Change(TimeSpan.FromMilliseconds(wait), Timeout.InfiniteTimeSpan);
         }
@@ -338,7 +338,7 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
     {
         lock (_gate)
         {
-            tenure.Book.ReleaseHold(id, Now);
+            tenure.Expiries.ReleaseHold(id, Now);
         }
     }
 

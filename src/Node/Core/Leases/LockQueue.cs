@@ -5,9 +5,9 @@ using RaftCluster.StateMachine.Locks;
 namespace RaftCluster.Node.Core.Leases;
 
 /// <summary>The outcome of waiting for a lock.</summary>
-public abstract record LockTurn
+public abstract record LockWaitResult
 {
-    private LockTurn() { }
+    private LockWaitResult() { }
 
     /// <summary>It holds the lock now, and this node leads.</summary>
     /// <param name="Fence">The grant's fencing token.</param>
@@ -15,15 +15,15 @@ public abstract record LockTurn
     /// <param name="Ttl">The lease's TTL.</param>
     /// <param name="Since">Since when, in microseconds since 1970 (UTC).</param>
     /// <param name="Revision">The revision at which that is true.</param>
-    public sealed record Holds(long Fence, long Lease, TimeSpan Ttl, long Since, long Revision) : LockTurn;
+    public sealed record Holds(long Fence, long Lease, TimeSpan Ttl, long Since, long Revision) : LockWaitResult;
 
     /// <summary>
     /// It has lost its position in the queue: the lease was revoked, or expired under another leader.
     /// </summary>
-    public sealed record Lost : LockTurn;
+    public sealed record Lost : LockWaitResult;
 
     /// <summary>This node no longer leads. The position in the queue is kept, and the next leader serves it.</summary>
-    public sealed record NotLeader : LockTurn;
+    public sealed record NotLeader : LockWaitResult;
 }
 
 /// <summary>
@@ -40,7 +40,7 @@ public sealed class LockQueue(LeaseService leases, IStateMachine store)
     /// <exception cref="OperationCanceledException">
     /// The call was cancelled first. The position in the queue is kept for the lease's full TTL.
     /// </exception>
-    public async ValueTask<LockTurn> WaitAsync(string name, string owner, CancellationToken cancellation)
+    public async ValueTask<LockWaitResult> WaitAsync(string name, string owner, CancellationToken cancellation)
     {
         IDisposable? hold = null;
         try
@@ -56,7 +56,7 @@ public sealed class LockQueue(LeaseService leases, IStateMachine store)
 
                 if (row is null || PositionOf(row, owner) is not { } position)
                 {
-                    return new LockTurn.Lost();
+                    return new LockWaitResult.Lost();
                 }
 
                 var lease = row.Waiters[position].Lease;
@@ -69,7 +69,7 @@ public sealed class LockQueue(LeaseService leases, IStateMachine store)
                 await Task.Yield();
             }
 
-            return new LockTurn.NotLeader();
+            return new LockWaitResult.NotLeader();
         }
         finally
         {
@@ -90,7 +90,7 @@ public sealed class LockQueue(LeaseService leases, IStateMachine store)
     }
 
     /// <summary>Reports a grant only after a keep-alive has confirmed that it still holds.</summary>
-    private async ValueTask<LockTurn> ConfirmAsync(
+    private async ValueTask<LockWaitResult> ConfirmAsync(
         LockRow row,
         LockHolder holder,
         long revision,
@@ -98,9 +98,9 @@ public sealed class LockQueue(LeaseService leases, IStateMachine store)
     ) =>
         await leases.KeepAliveAsync(holder.Lease, cancellation).ConfigureAwait(false) switch
         {
-            LeaseAnswer.Alive alive => new LockTurn.Holds(row.Fence, holder.Lease, alive.Ttl, holder.Since, revision),
-            LeaseAnswer.NotLeader => new LockTurn.NotLeader(),
-            _ => new LockTurn.Lost(),
+            LeaseResponse.Alive alive => new LockWaitResult.Holds(row.Fence, holder.Lease, alive.Ttl, holder.Since, revision),
+            LeaseResponse.NotLeader => new LockWaitResult.NotLeader(),
+            _ => new LockWaitResult.Lost(),
         };
 
     private static int? PositionOf(LockRow row, string owner)

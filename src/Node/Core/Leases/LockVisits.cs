@@ -113,7 +113,7 @@ public sealed class LockVisits(IProposer consensus, LockQueue queue, TimeProvide
 
     private async Task RemoveAfterGraceAsync(Visitor visitor)
     {
-        if (await WaitForGrantAsync(visitor).ConfigureAwait(false) is LockTurn.NotLeader)
+        if (await WaitForGrantAsync(visitor).ConfigureAwait(false) is LockWaitResult.NotLeader)
         {
             // The owner may already have retried at the next leader.
             LeaveToLease(visitor);
@@ -138,7 +138,7 @@ public sealed class LockVisits(IProposer consensus, LockQueue queue, TimeProvide
     }
 
     /// <returns>Null when the grace period ends first.</returns>
-    private async Task<LockTurn?> WaitForGrantAsync(Visitor visitor)
+    private async Task<LockWaitResult?> WaitForGrantAsync(Visitor visitor)
     {
         using var grace = new CancellationTokenSource(Grace, time);
         try

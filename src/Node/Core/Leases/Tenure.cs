@@ -19,7 +19,7 @@ internal sealed class Tenure(long term)
     /// <summary>The term; an expiry that is decided in it has no effect in another.</summary>
     public long Term => term;
 
-    public LeaseBook Book { get; } = new();
+    public LeaseExpiries Expiries { get; } = new();
 
     /// <summary>The expired leases whose removal waits for disk space.</summary>
     public Channel<DueLease> Postponed { get; } = Channel.CreateUnbounded<DueLease>();
@@ -28,7 +28,7 @@ internal sealed class Tenure(long term)
     public Channel<bool> Recounts { get; } = Channel.CreateBounded<bool>(1);
 
     /// <summary>When the timer is set to go off; null when it is not set.</summary>
-    public TimeSpan? Armed { get; set; }
+    public TimeSpan? TimerDueAt { get; set; }
 
     /// <summary>Cancelled when the node no longer leads in this term.</summary>
     public CancellationToken Cancellation => _ended.Token;
@@ -49,7 +49,7 @@ internal sealed class Tenure(long term)
         {
             if (!_endedEarly!.Contains((id, created)))
             {
-                Book.Add(id, created, ttl, now);
+                Expiries.Add(id, created, ttl, now);
             }
         }
 
@@ -61,7 +61,7 @@ internal sealed class Tenure(long term)
     public void Ended(long id, long created)
     {
         _endedEarly?.Add((id, created));
-        if (Book.Remove(id, created) && _watched.Remove(id, out var watched))
+        if (Expiries.Remove(id, created) && _watched.Remove(id, out var watched))
         {
             watched.SetResult();
         }
@@ -70,7 +70,7 @@ internal sealed class Tenure(long term)
     /// <summary>Completes when a lease has ended, or the tenure has; at once when it is not there.</summary>
     public Task WhenEnded(long id)
     {
-        if (_ended.IsCancellationRequested || Book.Find(id, default) is null)
+        if (_ended.IsCancellationRequested || Expiries.Find(id, default) is null)
         {
             return Task.CompletedTask;
         }
@@ -86,7 +86,7 @@ internal sealed class Tenure(long term)
     /// <summary>Some lease may be due: wakes <see cref="WaitForDueAsync"/>.</summary>
     public void SignalDue()
     {
-        Armed = null;
+        TimerDueAt = null;
         if (_due.CurrentCount == 0)
         {
             _due.Release();

@@ -50,7 +50,7 @@ internal sealed partial class AddressAnnouncer : IAsyncDisposable
         try
         {
             string? lastReason = null;
-            for (var pause = _firstPause; Differs(options, consensus); pause = Backoff.Next(pause, _maxPause))
+            for (var pause = _firstPause; HasNewAddresses(options, consensus); pause = Backoff.Next(pause, _maxPause))
             {
                 var known = consensus
                     .Status.Members.Select(member => member.Member)
@@ -64,9 +64,9 @@ internal sealed partial class AddressAnnouncer : IAsyncDisposable
                         return;
                     }
 
-                    var why = reply is MembersReply.Refused rejected
+                    var why = reply is MembersReply.Rejected rejected
                         ? rejected.Reason
-                        : ((MembersReply.NotNow)reply).Reason;
+                        : ((MembersReply.Retryable)reply).Reason;
                     if (why != lastReason)
                     {
                         lastReason = why;
@@ -83,7 +83,7 @@ internal sealed partial class AddressAnnouncer : IAsyncDisposable
         }
     }
 
-    private static bool Differs(NodeOptions options, IClusterStatus consensus) =>
+    private static bool HasNewAddresses(NodeOptions options, IClusterStatus consensus) =>
         consensus.Status.Members.Select(member => member.Member).FirstOrDefault(member => member.Id == options.Node)
             is { } known
         && known != options.Self;

@@ -18,12 +18,12 @@ internal abstract record MembersReply
     public sealed record Done(MembersBody Members) : MembersReply;
 
     /// <summary>The request failed for now, and may be retried.</summary>
-    public sealed record NotNow(string Reason) : MembersReply;
+    public sealed record Retryable(string Reason) : MembersReply;
 
     /// <summary>The request was rejected.</summary>
     /// <param name="Reason">The reason.</param>
     /// <param name="ByNode">Whether a node rejected it, rather than an intermediary such as a proxy.</param>
-    public sealed record Refused(string Reason, bool ByNode = false) : MembersReply;
+    public sealed record Rejected(string Reason, bool ByNode = false) : MembersReply;
 }
 
 /// <summary>
@@ -120,7 +120,7 @@ internal sealed class MembersClient(NodeSecurity security, Func<IEnumerable<Memb
                 || (lost is OperationCanceledException && !token.IsCancellationRequested)
             )
         {
-            return new MembersReply.NotNow($"{Addresses.Format(url)} did not respond: {OneLine.Of(lost)}");
+            return new MembersReply.Retryable($"{Addresses.Format(url)} did not respond: {OneLine.Of(lost)}");
         }
     }
 
@@ -131,11 +131,11 @@ internal sealed class MembersClient(NodeSecurity security, Func<IEnumerable<Memb
             var members = JsonSerializer.Deserialize(bytes, MembersJson.Default.MembersBody);
             return members is { Id: not null }
                 ? new MembersReply.Done(members)
-                : new MembersReply.Refused("it does not respond like a RaftCluster node");
+                : new MembersReply.Rejected("it does not respond like a RaftCluster node");
         }
         catch (JsonException)
         {
-            return new MembersReply.Refused("it does not respond like a RaftCluster node");
+            return new MembersReply.Rejected("it does not respond like a RaftCluster node");
         }
     }
 
@@ -155,7 +155,7 @@ internal sealed class MembersClient(NodeSecurity security, Func<IEnumerable<Memb
 
         // An unknown outcome is retried too, because joining is idempotent.
         return (int)status >= 500 || problem is { Retryable: true }
-            ? new MembersReply.NotNow(why)
-            : new MembersReply.Refused(why, ByNode: problem?.Code is not null);
+            ? new MembersReply.Retryable(why)
+            : new MembersReply.Rejected(why, ByNode: problem?.Code is not null);
     }
 }

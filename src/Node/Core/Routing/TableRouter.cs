@@ -13,7 +13,7 @@ namespace RaftCluster.Node.Core.Routing;
 /// </summary>
 internal sealed class TableRouter(IStateMachine store)
 {
-    private Known _cache = new(-1, 0, FrozenDictionary<string, Table>.Empty, FrozenDictionary<long, Table>.Empty);
+    private CachedTables _cache = new(-1, 0, FrozenDictionary<string, Table>.Empty, FrozenDictionary<long, Table>.Empty);
     private ImmutableHashSet<long> _droppedElsewhere = [];
 
     /// <summary>The tables without a leader.</summary>
@@ -66,13 +66,13 @@ internal sealed class TableRouter(IStateMachine store)
         return rows.Range(SystemTables.Tables, KeyRange.All, rows.Position.Revision).Any(row => row.Created == created);
     }
 
-    private Known Newest()
+    private CachedTables Newest()
     {
         var cache = Volatile.Read(ref _cache);
         return cache.Version == store.DefinitionsVersion ? cache : Read();
     }
 
-    private Known Read()
+    private CachedTables Read()
     {
         // Read the version first, so that a later write causes another read.
         var version = store.DefinitionsVersion;
@@ -80,7 +80,7 @@ internal sealed class TableRouter(IStateMachine store)
         if (version == 0)
         {
             // Version 0 means that there is no table without a leader, so skip reading the definitions.
-            return _cache = new Known(0, rows.Position.Revision, _cache.ByName, _cache.ByRevision);
+            return _cache = new CachedTables(0, rows.Position.Revision, _cache.ByName, _cache.ByRevision);
         }
 
         var tables = rows.Range(SystemTables.Tables, KeyRange.All, rows.Position.Revision)
@@ -88,7 +88,7 @@ internal sealed class TableRouter(IStateMachine store)
             .Select(TableOf)
             .Where(table => table.Definition.Leaderless is not null)
             .ToArray();
-        var cache = new Known(
+        var cache = new CachedTables(
             version,
             rows.Position.Revision,
             tables.ToFrozenDictionary(table => table.Name, StringComparer.Ordinal),
@@ -103,7 +103,7 @@ internal sealed class TableRouter(IStateMachine store)
             ? table
             : Definitions.Read(Encoding.UTF8.GetString(row.Key.Span), row);
 
-    private sealed record Known(
+    private sealed record CachedTables(
         long Version,
         long Revision,
         FrozenDictionary<string, Table> ByName,

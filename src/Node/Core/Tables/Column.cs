@@ -8,11 +8,11 @@ namespace RaftCluster.Node.Core.Tables;
 /// <param name="Type">The type of its values.</param>
 /// <param name="Nullable">Whether a row may have no value in it.</param>
 /// <param name="Default">The value for a new row that omits the column; null for none.</param>
-/// <param name="Earlier">
+/// <param name="ValueInOlderRows">
 /// The JSON value that readers see in rows that are older than the column; null for none. It is fixed when the column
 /// is added, so that changing the default does not change old rows.
 /// </param>
-internal sealed record Column(string Name, ColumnType Type, bool Nullable, ColumnDefault? Default, byte[]? Earlier)
+internal sealed record Column(string Name, ColumnType Type, bool Nullable, ColumnDefault? Default, byte[]? ValueInOlderRows)
 {
     public const int MaxNameLength = 128;
 

@@ -50,7 +50,7 @@ internal static class DefaultMistakes
     /// <param name="stored">The table's current definition; null for a new table.</param>
     /// <param name="warnings">A warning for each suspicious word that is accepted.</param>
     /// <returns>The error for the first rejected word; null for none.</returns>
-    public static Fault? Find(JsonElement json, TableDefinition? stored, out ImmutableArray<string> warnings)
+    public static ValidationError? Find(JsonElement json, TableDefinition? stored, out ImmutableArray<string> warnings)
     {
         warnings = [];
         if (!json.TryGetProperty("columns", out var columns))
@@ -74,7 +74,7 @@ internal static class DefaultMistakes
             var path = JsonPaths.Member(JsonPaths.Item("columns", at), "default");
             if (_rejected.TryGetValue(Normalize(word), out var meant))
             {
-                return new Fault(path, $"would be {Describe(word, meant)}");
+                return new ValidationError(path, $"would be {Describe(word, meant)}");
             }
 
             if (_suspect.TryGetValue(Normalize(word), out meant))

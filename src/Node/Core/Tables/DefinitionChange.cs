@@ -16,12 +16,12 @@ internal static class DefinitionChange
     /// The definition to store: the requested one, plus the values that older rows show in the columns they lack.
     /// </param>
     /// <returns>Why the change is not possible; null if it is.</returns>
-    public static Fault? Decide(TableDefinition before, TableDefinition requested, out TableDefinition after)
+    public static ValidationError? Decide(TableDefinition before, TableDefinition requested, out TableDefinition after)
     {
         after = requested;
         if (before.Key != requested.Key)
         {
-            return new Fault("key", "can't change: the existing rows already have their keys");
+            return new ValidationError("key", "can't change: the existing rows already have their keys");
         }
 
         if (LeaderlessDefinition.CheckChange(before, requested) is { } leaderlessError)
@@ -31,7 +31,7 @@ internal static class DefinitionChange
 
         if (before.IsFree != requested.IsFree)
         {
-            return new Fault(
+            return new ValidationError(
                 "columns",
                 before.IsFree
                     ? "can't be given to a table whose rows are any JSON objects: make a new table"
@@ -68,23 +68,23 @@ internal static class DefinitionChange
         return null;
     }
 
-    private static Fault? Add(Column added, out Column result)
+    private static ValidationError? Add(Column added, out Column result)
     {
-        result = added with { Earlier = (added.Default as ColumnDefault.Constant)?.Json };
-        return result.Nullable || result.Earlier is not null
+        result = added with { ValueInOlderRows = (added.Default as ColumnDefault.Constant)?.Json };
+        return result.Nullable || result.ValueInOlderRows is not null
             ? null
-            : new Fault(
+            : new ValidationError(
                 "",
                 "is new and has no value for the existing rows: it must be nullable, or have a constant default"
             );
     }
 
-    private static Fault? Change(Column before, Column requested, bool storesByMergeRules, out Column result)
+    private static ValidationError? Change(Column before, Column requested, bool storesByMergeRules, out Column result)
     {
-        result = requested with { Earlier = before.Earlier };
+        result = requested with { ValueInOlderRows = before.ValueInOlderRows };
         if (before.Type != requested.Type && requested.Type != ColumnType.Any)
         {
-            return new Fault(
+            return new ValidationError(
                 "",
                 $"can't become {requested.Type.Name()}: it is {before.Type.Name()}, and can only become any"
             );
@@ -92,14 +92,14 @@ internal static class DefinitionChange
 
         if (before.Merge != requested.Merge && storesByMergeRules)
         {
-            return new Fault(
+            return new ValidationError(
                 "",
                 $"can't be merged as {requested.Merge.Name()}: it is {before.Merge.Name()}, and the rows are kept by that"
             );
         }
 
         return before.Nullable && !requested.Nullable
-            ? new Fault("", "must stay nullable: there may be rows without a value in it")
+            ? new ValidationError("", "must stay nullable: there may be rows without a value in it")
             : null;
     }
 }

@@ -17,13 +17,13 @@ internal sealed record DefinitionNotes(ImmutableArray<string> Kept, ImmutableArr
     /// <param name="request">The request.</param>
     /// <param name="before">The current definition; null for a new table.</param>
     /// <param name="after">The definition that is stored.</param>
-    public static DefinitionNotes Of(StatedDefinition request, TableDefinition? before, TableDefinition after)
+    public static DefinitionNotes Of(RequestedDefinition request, TableDefinition? before, TableDefinition after)
     {
-        var kept = ImmutableArray.CreateBuilder<string>();
+        var retained = ImmutableArray.CreateBuilder<string>();
         var warnings = request.Warnings.ToBuilder();
         if (!request.HasSites && !after.Sites.IsEmpty)
         {
-            kept.Add("sites");
+            retained.Add("sites");
             warnings.Add(
                 $"the table is still shared among {string.Join(", ", after.Sites)}, so its writes and deletes reach "
                     + "all of them. To end that, state \"sites\":[]"
@@ -37,12 +37,12 @@ internal sealed record DefinitionNotes(ImmutableArray<string> Kept, ImmutableArr
 
         if (request.Definition.Leaderless is not { } requested || after.Leaderless is not { } stored)
         {
-            return new DefinitionNotes(kept.ToImmutable(), warnings.ToImmutable());
+            return new DefinitionNotes(retained.ToImmutable(), warnings.ToImmutable());
         }
 
         if (stored.Partitions > 0 && requested.N != stored.N)
         {
-            kept.Add("leaderless.n");
+            retained.Add("leaderless.n");
         }
 
         if (before is null && requested.N > 0 && stored.Partitions == 0)
@@ -58,6 +58,6 @@ internal sealed record DefinitionNotes(ImmutableArray<string> Kept, ImmutableArr
             warnings.Add("the definition has no ttl, so the table's default ttl is removed, and new rows never expire");
         }
 
-        return new DefinitionNotes(kept.ToImmutable(), warnings.ToImmutable());
+        return new DefinitionNotes(retained.ToImmutable(), warnings.ToImmutable());
     }
 }

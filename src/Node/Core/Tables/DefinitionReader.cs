@@ -25,7 +25,7 @@ internal static class DefinitionReader
     /// <param name="json">The definition.</param>
     /// <param name="definition">What was read.</param>
     /// <returns>The validation error; null if there is none.</returns>
-    public static Fault? Read(string table, JsonElement json, out TableDefinition definition)
+    public static ValidationError? Read(string table, JsonElement json, out TableDefinition definition)
     {
         var reader = new ObjectReader(json, inTextOrder: true);
         foreach (var name in _notForKv.Where(name => table == TableNames.KeyValue && reader.Has(name)))
@@ -40,10 +40,10 @@ internal static class DefinitionReader
         if (reader.Has("history"))
         {
             const string Detail = "can't be specified for one table: a node's --keep-history is for all";
-            reader.Fail("history", new Fault("history", Detail, ValidationErrorKind.NotSupported));
+            reader.Fail("history", new ValidationError("history", Detail, ValidationErrorKind.NotSupported));
         }
 
-        if (reader.Text("name") is { } stated && stated != table)
+        if (reader.Text("name") is { } specified && specified != table)
         {
             reader.Fail("name", $"is not the name in the path, '{table}'");
         }
@@ -80,17 +80,17 @@ internal static class DefinitionReader
             _ => new ColumnDefault.Constant(JsonText.Of(json)),
         };
 
-    private static Fault? ReadColumns(JsonElement json, out ImmutableArray<Column> columns)
+    private static ValidationError? ReadColumns(JsonElement json, out ImmutableArray<Column> columns)
     {
         columns = [];
         if (json.ValueKind != JsonValueKind.Array)
         {
-            return new Fault("", "is an array: [{\"name\":\"age\",\"type\":\"number\"}]");
+            return new ValidationError("", "is an array: [{\"name\":\"age\",\"type\":\"number\"}]");
         }
 
         if (json.GetArrayLength() > TableDefinition.MaxColumns)
         {
-            return new Fault("", $"has more than {TableDefinition.MaxColumns} columns");
+            return new ValidationError("", $"has more than {TableDefinition.MaxColumns} columns");
         }
 
         var read = ImmutableArray.CreateBuilder<Column>(json.GetArrayLength());
@@ -105,7 +105,7 @@ internal static class DefinitionReader
 
             if (!names.Add(column.Name))
             {
-                return new Fault(JsonPaths.Member(path, "name"), $"'{column.Name}' is the name of two columns");
+                return new ValidationError(JsonPaths.Member(path, "name"), $"'{column.Name}' is the name of two columns");
             }
 
             read.Add(column);
@@ -115,7 +115,7 @@ internal static class DefinitionReader
         return null;
     }
 
-    private static Fault? ReadColumn(JsonElement json, out Column column)
+    private static ValidationError? ReadColumn(JsonElement json, out Column column)
     {
         var reader = new ObjectReader(json, inTextOrder: true);
         var name = reader.Parse<string?>("name", ReadName, null);
@@ -126,14 +126,14 @@ internal static class DefinitionReader
         reader.End();
         if (name is null || type is null)
         {
-            reader.Fail(new Fault(name is null ? "name" : "type", "is missing"));
+            reader.Fail(new ValidationError(name is null ? "name" : "type", "is missing"));
         }
 
         column = new Column(name ?? "", type ?? ColumnType.Any, nullable, defaultValue, null) { Merge = merge };
         return reader.Fault ?? MergeDefinition.Check(column) ?? CheckDefault(column);
     }
 
-    private static Fault? CheckDefault(Column column)
+    private static ValidationError? CheckDefault(Column column)
     {
         switch (column.Default)
         {
@@ -144,7 +144,7 @@ internal static class DefinitionReader
                 {
                     return column.Type.Accepts(value.RootElement)
                         ? null
-                        : new Fault(
+                        : new ValidationError(
                             "default",
                             $"is {ColumnTypes.Describe(value.RootElement)}, but the column is of type {column.Type.Name()}"
                         );
@@ -153,47 +153,47 @@ internal static class DefinitionReader
             default:
                 return column.Type is ColumnType.String or ColumnType.Any
                     ? null
-                    : new Fault("default", $"generates a string, but the column is of type {column.Type.Name()}");
+                    : new ValidationError("default", $"generates a string, but the column is of type {column.Type.Name()}");
         }
     }
 
-    private static Fault? ReadName(JsonElement json, out string? name)
+    private static ValidationError? ReadName(JsonElement json, out string? name)
     {
         name = json.ValueKind == JsonValueKind.String ? json.GetString() : null;
         if (name is null)
         {
-            return new Fault("", "is a string");
+            return new ValidationError("", "is a string");
         }
 
-        return Column.CheckName(name) is { } wrong ? new Fault("", wrong) : null;
+        return Column.CheckName(name) is { } wrong ? new ValidationError("", wrong) : null;
     }
 
-    private static Fault? ReadType(JsonElement json, out ColumnType? type)
+    private static ValidationError? ReadType(JsonElement json, out ColumnType? type)
     {
         var text = json.ValueKind == JsonValueKind.String ? json.GetString() : null;
         type = ColumnTypes.TryParse(text, out var known) ? known : null;
         return type is not null
             ? null
-            : new Fault(
+            : new ValidationError(
                 "",
                 $"is one of {string.Join(", ", ColumnTypes.Names)}{NearestName.Hint(text ?? "", ColumnTypes.Names)}"
             );
     }
 
-    private static Fault? ReadLimit(JsonElement json, out long? limit)
+    private static ValidationError? ReadLimit(JsonElement json, out long? limit)
     {
         limit = WholeNumber.Of(json);
         return json.ValueKind == JsonValueKind.Null || limit >= 0
             ? null
-            : new Fault("", "is an integer from 0, or null for no limit");
+            : new ValidationError("", "is an integer from 0, or null for no limit");
     }
 
-    private static Fault? ReadKey(JsonElement json, out TableKey key)
+    private static ValidationError? ReadKey(JsonElement json, out TableKey key)
     {
         var revision = json.ValueKind == JsonValueKind.String && json.ValueEquals("revision");
         key = revision ? TableKey.Revision : TableKey.Given;
         return revision || (json.ValueKind == JsonValueKind.String && json.ValueEquals("given"))
             ? null
-            : new Fault("", "is \"given\" or \"revision\"");
+            : new ValidationError("", "is \"given\" or \"revision\"");
     }
 }

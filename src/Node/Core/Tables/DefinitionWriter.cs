@@ -11,25 +11,25 @@ internal static class DefinitionWriter
 {
     private enum Form
     {
-        Shown,
-        Listed,
-        Told,
+        ForCaller,
+        ForList,
+        ForSites,
         Stored,
     }
 
     /// <summary>Writes the members that a caller sees into an open object.</summary>
-    public static void Write(Utf8JsonWriter json, TableDefinition definition) => Write(json, definition, Form.Shown);
+    public static void Write(Utf8JsonWriter json, TableDefinition definition) => Write(json, definition, Form.ForCaller);
 
     /// <summary>Writes the members for an item of the list of tables.</summary>
     public static void WriteListed(Utf8JsonWriter json, TableDefinition definition) =>
-        Write(json, definition, Form.Listed);
+        Write(json, definition, Form.ForList);
 
     /// <summary>The form that is sent to other sites.</summary>
-    public static byte[] Told(TableDefinition definition) =>
+    public static byte[] ForSites(TableDefinition definition) =>
         JsonText.Write(json =>
         {
             json.WriteStartObject();
-            Write(json, definition, Form.Told);
+            Write(json, definition, Form.ForSites);
             json.WriteEndObject();
         });
 
@@ -67,8 +67,8 @@ internal static class DefinitionWriter
         }
 
         SitesDefinition.Write(json, definition, form == Form.Stored);
-        LeaderlessDefinition.Write(json, definition, numbersOnly: form == Form.Listed);
-        HomeDefinition.Write(json, definition, form is Form.Told or Form.Stored);
+        LeaderlessDefinition.Write(json, definition, numbersOnly: form == Form.ForList);
+        HomeDefinition.Write(json, definition, form is Form.ForSites or Form.Stored);
     }
 
     private static void Write(Utf8JsonWriter json, Column column, Form form)
@@ -96,7 +96,7 @@ internal static class DefinitionWriter
                 break;
         }
 
-        if (form == Form.Stored && column.Earlier is { } earlier)
+        if (form == Form.Stored && column.ValueInOlderRows is { } earlier)
         {
             json.WritePropertyName(StoredDefinition.Earlier);
             json.WriteRawValue(earlier, skipInputValidation: true);
@@ -116,7 +116,7 @@ internal static class DefinitionWriter
             && read.Json.AsSpan().SequenceEqual(constant.Json);
         // A definition that a caller has read must be accepted for a new table too.
         var isRejected =
-            form is Form.Shown or Form.Listed
+            form is Form.ForCaller or Form.ForList
             && value.RootElement.ValueKind == JsonValueKind.String
             && DefaultMistakes.IsRejected(value.RootElement.GetString()!);
         if (isPlain && !isRejected)

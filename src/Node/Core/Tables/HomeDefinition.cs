@@ -29,12 +29,12 @@ internal static class HomeDefinition
     private const string AddForce = "add --force, or force=true over HTTP";
 
     /// <summary>Reads what a caller sent as <c>home</c>.</summary>
-    public static Fault? Read(JsonElement json, out ImmutableArray<TableHome> homes)
+    public static ValidationError? Read(JsonElement json, out ImmutableArray<TableHome> homes)
     {
         homes = [];
         if (json.ValueKind != JsonValueKind.Object || json.GetPropertyCount() is 0 or > MaxHomes)
         {
-            return new Fault(
+            return new ValidationError(
                 "",
                 $"is an object of up to {MaxHomes} beginnings of keys, each with its site: {{\"eu/\":\"eu\",\"\":\"us\"}}"
             );
@@ -56,7 +56,7 @@ internal static class HomeDefinition
 
             if (site.ValueKind != JsonValueKind.String || !NodeName.IsValid(site.GetString()!))
             {
-                return new Fault(JsonPaths.Member("", member.Name), $"is not a valid site name: {NodeName.Form}");
+                return new ValidationError(JsonPaths.Member("", member.Name), $"is not a valid site name: {NodeName.Form}");
             }
 
             read.Add(new TableHome(member.Name, site.GetString()!, turn, from));
@@ -68,11 +68,11 @@ internal static class HomeDefinition
     }
 
     /// <summary>Checks that homes are present and complete with the conflict rule home, and absent otherwise.</summary>
-    public static Fault? Check(TableDefinition definition)
+    public static ValidationError? Check(TableDefinition definition)
     {
         if (definition.Conflicts != ConflictRule.Home)
         {
-            return definition.Homes.IsEmpty ? null : new Fault("home", "goes with \"conflicts\":\"home\"");
+            return definition.Homes.IsEmpty ? null : new ValidationError("home", "goes with \"conflicts\":\"home\"");
         }
 
         if (definition.Leaderless is not null)
@@ -82,17 +82,17 @@ internal static class HomeDefinition
 
         if (definition.Sites.IsEmpty)
         {
-            return new Fault("conflicts", "can't be home in a table that is not shared: its leader orders all writes");
+            return new ValidationError("conflicts", "can't be home in a table that is not shared: its leader orders all writes");
         }
 
         if (definition.Homes.All(static home => home.Prefix.Length > 0))
         {
-            return new Fault("home", "names no site for the remaining keys: add \"\":\"SITE\"");
+            return new ValidationError("home", "names no site for the remaining keys: add \"\":\"SITE\"");
         }
 
         if (definition.Homes.FirstOrDefault(home => !definition.Sites.Contains(home.Site)) is { } unknownSite)
         {
-            return new Fault(
+            return new ValidationError(
                 JsonPaths.Member("home", unknownSite.Prefix),
                 $"is none of the table's sites: {string.Join(", ", definition.Sites)}"
             );
@@ -108,7 +108,7 @@ internal static class HomeDefinition
     /// <param name="isForced">Whether to take homes away from a lost site.</param>
     /// <param name="homes">The homes to store.</param>
     /// <returns>Why the change is not possible; null if it is.</returns>
-    public static Fault? Decide(
+    public static ValidationError? Decide(
         TableDefinition? before,
         TableDefinition requested,
         string? localSite,
@@ -125,7 +125,7 @@ internal static class HomeDefinition
         var known = before?.Homes ?? [];
         if (known.FirstOrDefault(home => requested.Homes.All(other => other.Prefix != home.Prefix)) is { } lacking)
         {
-            return new Fault("home", $"can't lose '{lacking.Prefix}': say where its rows are written from now on");
+            return new ValidationError("home", $"can't lose '{lacking.Prefix}': say where its rows are written from now on");
         }
 
         var decided = ImmutableArray.CreateBuilder<TableHome>();
@@ -142,7 +142,7 @@ internal static class HomeDefinition
             var currentSite = known.IsEmpty ? localSite : SiteOf(known, Encoding.UTF8.GetBytes(home.Prefix));
             if (currentSite == localSite && before is { Sharing.IsHeld: true } && !isForced)
             {
-                return new Fault(
+                return new ValidationError(
                     JsonPaths.Member("home", home.Prefix),
                     "can't move until this site has synchronized with all others. If they can't be reached, " + AddForce
                 );
@@ -150,7 +150,7 @@ internal static class HomeDefinition
 
             if (currentSite != localSite && !isForced)
             {
-                return new Fault(
+                return new ValidationError(
                     JsonPaths.Member("home", home.Prefix),
                     $"is written at {currentSite}, which alone can give it away: change it there. If that site is lost "
                         + $"for good, {AddForce}"
@@ -167,8 +167,8 @@ internal static class HomeDefinition
     }
 
     /// <summary>Merges the homes that another site reports into the local ones.</summary>
-    /// <param name="mine">The local homes.</param>
-    /// <param name="theirs">The other site's homes.</param>
+    /// <param name="local">The local homes.</param>
+    /// <param name="remote">The other site's homes.</param>
     /// <param name="localSite">This site.</param>
     /// <param name="reportingSite">
     /// The other site. Everything that it had written before this report has arrived here.
@@ -177,15 +177,15 @@ internal static class HomeDefinition
     /// The table's sites. No more writes arrive from a previous home that is not among them.
     /// </param>
     public static ImmutableArray<TableHome> Merge(
-        ImmutableArray<TableHome> mine,
-        ImmutableArray<TableHome> theirs,
+        ImmutableArray<TableHome> local,
+        ImmutableArray<TableHome> remote,
         string localSite,
         string reportingSite,
         IEnumerable<string>? sites = null
     )
     {
-        var merged = mine.ToDictionary(static home => home.Prefix, StringComparer.Ordinal);
-        foreach (var home in theirs)
+        var merged = local.ToDictionary(static home => home.Prefix, StringComparer.Ordinal);
+        foreach (var home in remote)
         {
             var isLater =
                 !merged.TryGetValue(home.Prefix, out var known)
@@ -210,9 +210,9 @@ internal static class HomeDefinition
     /// The initial homes of a site that has just learned of a table. A home that is being handed to it stays with the
     /// previous site for now.
     /// </summary>
-    public static ImmutableArray<TableHome> InitialHomes(ImmutableArray<TableHome> theirs, string localSite) =>
+    public static ImmutableArray<TableHome> InitialHomes(ImmutableArray<TableHome> remote, string localSite) =>
         [
-            .. theirs.Select(home =>
+            .. remote.Select(home =>
                 home.Site == localSite && home.From is { } from
                     ? new TableHome(home.Prefix, from, home.Turn - 1, null)
                     : home

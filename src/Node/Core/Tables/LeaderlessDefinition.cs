@@ -15,10 +15,10 @@ namespace RaftCluster.Node.Core.Tables;
 internal static class LeaderlessDefinition
 {
     /// <summary>Reads what a caller sent as <c>leaderless</c>.</summary>
-    public static Fault? Read(JsonElement json, out LeaderlessSettings? settings)
+    public static ValidationError? Read(JsonElement json, out LeaderlessSettings? settings)
     {
         var reader = new ObjectReader(json, inTextOrder: true);
-        var n = reader.Parse<int?>("n", PlacedDefinition.ReadCopies, null);
+        var n = reader.Parse<int?>("n", PlacedDefinition.ReadReplicaCount, null);
         var partitions = reader.Parse("partitions", PlacedDefinition.ReadPartitions, 0);
         var w = reader.Parse<int?>("w", ReadQuorum, null);
         var r = reader.Parse<int?>("r", ReadQuorum, null);
@@ -32,7 +32,7 @@ internal static class LeaderlessDefinition
     }
 
     /// <summary>Reads what a caller sent as <c>conflicts</c>.</summary>
-    public static Fault? Read(JsonElement json, out ConflictRule? rule)
+    public static ValidationError? Read(JsonElement json, out ConflictRule? rule)
     {
         rule = null;
         var name = json.ValueKind == JsonValueKind.String ? json.GetString() : null;
@@ -43,7 +43,7 @@ internal static class LeaderlessDefinition
             return null;
         }
 
-        return new Fault("", $"is one of {string.Join(", ", ConflictRules.Names)}");
+        return new ValidationError("", $"is one of {string.Join(", ", ConflictRules.Names)}");
     }
 
     /// <summary>
@@ -51,13 +51,13 @@ internal static class LeaderlessDefinition
     /// </summary>
     /// <param name="definition">The definition, as far as it was read.</param>
     /// <param name="conflicts">The specified conflict rule; null if omitted.</param>
-    public static Fault? Check(TableDefinition definition, ConflictRule? conflicts)
+    public static ValidationError? Check(TableDefinition definition, ConflictRule? conflicts)
     {
         if (definition.Leaderless is null)
         {
             return conflicts is null or ConflictRule.Merge || !definition.Sites.IsEmpty
                 ? null
-                : new Fault(
+                : new ValidationError(
                     "conflicts",
                     "is for tables without a leader, and for shared ones: add \"leaderless\":{} or \"sites\":[…]"
                 );
@@ -65,7 +65,7 @@ internal static class LeaderlessDefinition
 
         if (definition.Conflicts == ConflictRule.Home)
         {
-            return new Fault(
+            return new ValidationError(
                 "conflicts",
                 "can't be home, which needs one writing cluster: a table with a leader has that"
             );
@@ -73,7 +73,7 @@ internal static class LeaderlessDefinition
 
         if (definition.Key == TableKey.Revision)
         {
-            return new Fault(
+            return new ValidationError(
                 "key",
                 "can't be revision in a table without a leader, which has no order of writes: leave it out, and POST makes a UUID"
             );
@@ -81,12 +81,12 @@ internal static class LeaderlessDefinition
 
         if (definition.MaxRows is not null)
         {
-            return new Fault("maxRows", "can't be enforced in a table without a leader: no node knows all writes");
+            return new ValidationError("maxRows", "can't be enforced in a table without a leader: no node knows all writes");
         }
 
         if (definition.MaxBytes is not null)
         {
-            return new Fault("maxBytes", "can't be enforced in a table without a leader: no node knows all writes");
+            return new ValidationError("maxBytes", "can't be enforced in a table without a leader: no node knows all writes");
         }
 
         return null;
@@ -96,11 +96,11 @@ internal static class LeaderlessDefinition
     /// Rejects a change that adds or removes <c>leaderless</c>, or that changes a conflict rule on which the stored
     /// rows depend.
     /// </summary>
-    public static Fault? CheckChange(TableDefinition before, TableDefinition requested)
+    public static ValidationError? CheckChange(TableDefinition before, TableDefinition requested)
     {
         if ((before.Leaderless is null) != (requested.Leaderless is null))
         {
-            return new Fault(
+            return new ValidationError(
                 "leaderless",
                 before.Leaderless is null
                     ? "can't be added to a table whose rows the leader writes: make a new table"
@@ -112,7 +112,7 @@ internal static class LeaderlessDefinition
         var storesByConflictRule = staysShared || before.Leaderless is not null;
         if (before.Conflicts != requested.Conflicts && storesByConflictRule)
         {
-            return new Fault(
+            return new ValidationError(
                 "conflicts",
                 $"can't change: it is {before.Conflicts.Name()}, and the rows are kept by that"
             );
@@ -194,11 +194,11 @@ internal static class LeaderlessDefinition
         {
             { Partitions: > 0 } => EntryFormats.OfPlacement,
             { TtlMs: > 0 } => EntryFormats.OfDefaultTtl,
-            { W: LeaderlessSettings.All } or { R: LeaderlessSettings.All } => EntryFormats.OfAllCopies,
+            { W: LeaderlessSettings.All } or { R: LeaderlessSettings.All } => EntryFormats.OfAllReplicas,
             _ => EntryFormats.OfLeaderless,
         };
 
-    private static Fault? ReadTtl(JsonElement json, out long milliseconds)
+    private static ValidationError? ReadTtl(JsonElement json, out long milliseconds)
     {
         var read = json.ValueKind switch
         {
@@ -207,7 +207,7 @@ internal static class LeaderlessDefinition
             _ => null,
         };
         milliseconds = read ?? 0;
-        return read is null ? new Fault("", $"is {RowTtl.Form}") : null;
+        return read is null ? new ValidationError("", $"is {RowTtl.Form}") : null;
     }
 
     private static void WriteQuorum(Utf8JsonWriter json, string name, int? count, bool numbersOnly)
@@ -225,7 +225,7 @@ internal static class LeaderlessDefinition
     private static int StoredQuorum(JsonElement json) =>
         json.ValueKind == JsonValueKind.String ? LeaderlessSettings.All : json.GetInt32();
 
-    private static Fault? ReadQuorum(JsonElement json, out int? count)
+    private static ValidationError? ReadQuorum(JsonElement json, out int? count)
     {
         var word = json.ValueKind == JsonValueKind.String ? json.GetString()!.ToUpperInvariant() : null;
         if (word is "ALL" or "MAJORITY" or "QUORUM")
@@ -235,6 +235,6 @@ internal static class LeaderlessDefinition
         }
 
         count = WholeNumber.IntOf(json) is { } read && read is >= 1 or LeaderlessSettings.All ? read : null;
-        return count is not null ? null : new Fault("", "is a number of replicas from 1 on, \"majority\" or \"all\"");
+        return count is not null ? null : new ValidationError("", "is a number of replicas from 1 on, \"majority\" or \"all\"");
     }
 }

@@ -13,16 +13,16 @@ namespace RaftCluster.Node.Core.Tables;
 internal static class MergeDefinition
 {
     /// <summary>Reads what a caller sent as a column's <c>merge</c>.</summary>
-    public static Fault? Read(JsonElement json, out ColumnRule rule)
+    public static ValidationError? Read(JsonElement json, out ColumnRule rule)
     {
         rule = ColumnRule.Newest;
         return json.ValueKind == JsonValueKind.String && ColumnRules.TryParse(json.GetString(), out rule)
             ? null
-            : new Fault("", $"is one of {string.Join(", ", ColumnRules.Names)}");
+            : new ValidationError("", $"is one of {string.Join(", ", ColumnRules.Names)}");
     }
 
     /// <summary>Checks that a column's type and nullability suit its merge rule.</summary>
-    public static Fault? Check(Column column)
+    public static ValidationError? Check(Column column)
     {
         var type = column.Merge switch
         {
@@ -33,12 +33,12 @@ internal static class MergeDefinition
         };
         if (type != column.Type)
         {
-            return new Fault("merge", $"is {column.Merge.Name()}, and such a column is of type {type.Name()}");
+            return new ValidationError("merge", $"is {column.Merge.Name()}, and such a column is of type {type.Name()}");
         }
 
         if (column.Merge != ColumnRule.Newest && column.Nullable)
         {
-            return new Fault(
+            return new ValidationError(
                 "nullable",
                 $"can't be of a column that is merged as {column.Merge.Name()}: it always has a value"
             );
@@ -48,12 +48,12 @@ internal static class MergeDefinition
     }
 
     /// <summary>Checks that columns have merge rules only in a table whose conflict rule is merge.</summary>
-    public static Fault? Check(TableDefinition definition) =>
+    public static ValidationError? Check(TableDefinition definition) =>
         definition.IsFree
         || definition.Conflicts == ConflictRule.Merge
         || definition.Columns.All(static column => column.Merge == ColumnRule.Newest)
             ? null
-            : new Fault("columns", "say how they are merged, which goes with \"conflicts\":\"merge\"");
+            : new ValidationError("columns", "say how they are merged, which goes with \"conflicts\":\"merge\"");
 
     /// <summary>Whether any column has the merge rule sum.</summary>
     public static bool HasSums(TableDefinition definition) => RulesOf(definition).Values.Contains(ColumnRule.Sum);

@@ -8,7 +8,7 @@ using RaftCluster.Node.Platform.Configuration;
 namespace RaftCluster.Node.Core.Tables;
 
 /// <summary>Parses the value of one member. The path of an error is relative to that member.</summary>
-internal delegate Fault? ValueParser<T>(JsonElement json, out T value);
+internal delegate ValidationError? ValueParser<T>(JsonElement json, out T value);
 
 /// <summary>
 /// Reads and validates the members of a JSON object in a request, each at most once. It records the first error in
@@ -18,7 +18,7 @@ internal delegate Fault? ValueParser<T>(JsonElement json, out T value);
 internal sealed class ObjectReader
 {
     private readonly JsonElement _json;
-    private readonly List<string> _known = [];
+    private readonly List<string> _requestedNames = [];
     private readonly bool _inTextOrder;
     private int _readCount;
     private int _faultPosition;
@@ -33,7 +33,7 @@ internal sealed class ObjectReader
     {
         if (json.ValueKind != JsonValueKind.Object)
         {
-            Fault = new Fault("", $"is {ColumnTypes.Describe(json)}: an object is expected");
+            Fault = new ValidationError("", $"is {ColumnTypes.Describe(json)}: an object is expected");
             return;
         }
 
@@ -42,7 +42,7 @@ internal sealed class ObjectReader
     }
 
     /// <summary>The first error; null if there is none.</summary>
-    public Fault? Fault { get; private set; }
+    public ValidationError? Fault { get; private set; }
 
     /// <summary>Whether a member is present and has not been read yet.</summary>
     public bool Has(string name) => Find(name, out _);
@@ -51,13 +51,13 @@ internal sealed class ObjectReader
     public JsonValueKind Kind(string name) => Find(name, out var value) ? value.ValueKind : JsonValueKind.Undefined;
 
     /// <summary>Records an error about a member, unless there is an earlier one.</summary>
-    public void Fail(string name, string detail) => Fail(name, new Fault(name, detail));
+    public void Fail(string name, string detail) => Fail(name, new ValidationError(name, detail));
 
     /// <summary>Records an error, unless there is an earlier one.</summary>
-    public void Fail(Fault fault) => Fault ??= fault;
+    public void Fail(ValidationError fault) => Fault ??= fault;
 
     /// <summary>Records an error, and the member that determines its position in the text.</summary>
-    public void Fail(string name, Fault fault)
+    public void Fail(string name, ValidationError fault)
     {
         var position = _inTextOrder ? _json.EnumerateObject().TakeWhile(member => !member.NameEquals(name)).Count() : 0;
         if (Fault is null || position < _faultPosition)
@@ -113,18 +113,18 @@ internal sealed class ObjectReader
     }
 
     /// <summary>The parser for a string.</summary>
-    public static Fault? ParseText(JsonElement json, out string text)
+    public static ValidationError? ParseText(JsonElement json, out string text)
     {
         var isText = json.ValueKind == JsonValueKind.String;
         text = isText ? json.GetString()! : "";
-        return isText ? null : new Fault("", $"is {ColumnTypes.Describe(json)}: a string is expected");
+        return isText ? null : new ValidationError("", $"is {ColumnTypes.Describe(json)}: a string is expected");
     }
 
     /// <summary>Reads a value of any kind; null when the member is missing.</summary>
     public JsonElement? Optional(string name)
     {
         var isPresent = Find(name, out var value);
-        _known.Add(name);
+        _requestedNames.Add(name);
         if (!isPresent)
         {
             return null;
@@ -225,17 +225,17 @@ internal sealed class ObjectReader
             return;
         }
 
-        var unseen = _known.ToHashSet();
+        var unseen = _requestedNames.ToHashSet();
         var name = _json.EnumerateObject().First(member => !unseen.Remove(member.Name)).Name;
-        var detail = _known.Contains(name) ? "is specified twice" : $"is unknown here{NearestName.Hint(name, _known)}";
-        Fail(name, new Fault(JsonPaths.Member("", name), detail));
+        var detail = _requestedNames.Contains(name) ? "is specified twice" : $"is unknown here{NearestName.Hint(name, _requestedNames)}";
+        Fail(name, new ValidationError(JsonPaths.Member("", name), detail));
     }
 
     private bool Find(string name, out JsonElement value)
     {
         value = default;
         return _json.ValueKind == JsonValueKind.Object
-            && !_known.Contains(name)
+            && !_requestedNames.Contains(name)
             && _json.TryGetProperty(name, out value);
     }
 

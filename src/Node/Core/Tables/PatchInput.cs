@@ -15,7 +15,7 @@ internal static class PatchInput
     /// <param name="json">The caller's patch, which is already known to be strict JSON.</param>
     /// <param name="patch">The patch to propose.</param>
     /// <returns>The validation error, with the column's name as its path; null if there is none.</returns>
-    public static Fault? Read(TableDefinition definition, JsonElement json, out byte[] patch)
+    public static ValidationError? Read(TableDefinition definition, JsonElement json, out byte[] patch)
     {
         patch = [];
         if (RowInput.CheckObject(json) is { } wrong)
@@ -37,7 +37,7 @@ internal static class PatchInput
 
     /// <summary>Validates a patch, and fills it into an operation that so far has only its table and key.</summary>
     /// <returns>As <see cref="Read"/>.</returns>
-    public static Fault? Bind(TableDefinition definition, JsonElement json, Moment defaults, ref Operation.Patch patch)
+    public static ValidationError? Bind(TableDefinition definition, JsonElement json, DefaultsContext defaults, ref Operation.Patch patch)
     {
         if (Read(definition, json, out var value) is { } error)
         {
@@ -84,7 +84,7 @@ internal static class PatchInput
         return missing is null ? [] : [.. missing.WrittenSpan, (byte)'}'];
     }
 
-    private static Fault? Check(TableDefinition definition, in JsonProperty member)
+    private static ValidationError? Check(TableDefinition definition, in JsonProperty member)
     {
         if (definition.IsFree)
         {

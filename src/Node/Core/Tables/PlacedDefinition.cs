@@ -8,8 +8,8 @@ namespace RaftCluster.Node.Core.Tables;
 /// <summary>The facts about the cluster that a table's replica counts are validated against.</summary>
 /// <param name="Voters">How many voters it has.</param>
 /// <param name="Members">How many of its members have a weight.</param>
-/// <param name="MayPlace">Whether every member's version supports placed tables.</param>
-internal readonly record struct ClusterSize(int Voters, int Members, bool MayPlace);
+/// <param name="SupportsPlacement">Whether every member's version supports placed tables.</param>
+internal readonly record struct ClusterSize(int Voters, int Members, bool SupportsPlacement);
 
 /// <summary>
 /// Reads and validates the settings of a placed table: a table without a leader whose rows are each stored on <c>n</c>
@@ -25,7 +25,7 @@ internal static class PlacedDefinition
         "make a new table, and copy the rows with 'raftctl row list OLD --json | raftctl import - --table NEW'";
 
     /// <summary>Reads <c>n</c>.</summary>
-    public static Fault? ReadCopies(JsonElement json, out int? n)
+    public static ValidationError? ReadReplicaCount(JsonElement json, out int? n)
     {
         n = json.ValueKind switch
         {
@@ -35,17 +35,17 @@ internal static class PlacedDefinition
             _ => null,
         };
         return n is null
-            ? new Fault("", "is a number of replicas, from 1 on; without it every voter has a replica")
+            ? new ValidationError("", "is a number of replicas, from 1 on; without it every voter has a replica")
             : null;
     }
 
     /// <summary>Reads <c>partitions</c>.</summary>
-    public static Fault? ReadPartitions(JsonElement json, out int partitions)
+    public static ValidationError? ReadPartitions(JsonElement json, out int partitions)
     {
         partitions = WholeNumber.IntOf(json) ?? 0;
         return BitOperations.IsPow2(partitions) && partitions <= StorageKeys.MaxPartitions
             ? null
-            : new Fault(
+            : new ValidationError(
                 "",
                 $"is a power of two from 1 to {StorageKeys.MaxPartitions}; without it there are {DefaultPartitions}"
             );
@@ -57,9 +57,9 @@ internal static class PlacedDefinition
     /// <param name="before">The table's current settings; null for a new table.</param>
     /// <param name="cluster">The cluster.</param>
     /// <param name="requested">The requested settings; on return, those to store.</param>
-    public static Fault? Decide(LeaderlessSettings? before, ClusterSize cluster, ref LeaderlessSettings requested)
+    public static ValidationError? Decide(LeaderlessSettings? before, ClusterSize cluster, ref LeaderlessSettings requested)
     {
-        var isPlaced = before is null ? requested.N > 0 && cluster.MayPlace : before.Partitions > 0;
+        var isPlaced = before is null ? requested.N > 0 && cluster.SupportsPlacement : before.Partitions > 0;
         var error = isPlaced ? CheckPlaced(before, cluster, requested) : CheckOfVoters(before, cluster, requested);
         if (error is not null)
         {
@@ -79,33 +79,33 @@ internal static class PlacedDefinition
             };
 
         // A table on all voters may keep the quorums that it had before the cluster shrank.
-        var (copies, what) = isPlaced ? (requested.N!.Value, "which is n") : (cluster.Voters, "the number of voters");
-        if (requested.W > copies && (isPlaced || requested.W != before?.W))
+        var (replicas, what) = isPlaced ? (requested.N!.Value, "which is n") : (cluster.Voters, "the number of voters");
+        if (requested.W > replicas && (isPlaced || requested.W != before?.W))
         {
-            return new Fault("leaderless.w", $"is at most {copies}, {what}");
+            return new ValidationError("leaderless.w", $"is at most {replicas}, {what}");
         }
 
-        return requested.R > copies && (isPlaced || requested.R != before?.R)
-            ? new Fault("leaderless.r", $"is at most {copies}, {what}")
+        return requested.R > replicas && (isPlaced || requested.R != before?.R)
+            ? new ValidationError("leaderless.r", $"is at most {replicas}, {what}")
             : null;
     }
 
-    private static Fault? CheckPlaced(LeaderlessSettings? before, ClusterSize cluster, LeaderlessSettings requested) =>
+    private static ValidationError? CheckPlaced(LeaderlessSettings? before, ClusterSize cluster, LeaderlessSettings requested) =>
         requested switch
         {
-            { N: LeaderlessSettings.All } => new Fault(
+            { N: LeaderlessSettings.All } => new ValidationError(
                 "leaderless.n",
                 $"can't become all, since the table is placed: state a number, or {RecreateAdvice}"
             ),
-            { N: > MaxReplicas } when cluster.Members >= MaxReplicas => new Fault(
+            { N: > MaxReplicas } when cluster.Members >= MaxReplicas => new ValidationError(
                 "leaderless.n",
                 $"is at most {MaxReplicas}"
             ),
-            { N: { } n } when n > cluster.Members && n > (before?.N ?? 0) => new Fault(
+            { N: { } n } when n > cluster.Members && n > (before?.N ?? 0) => new ValidationError(
                 "leaderless.n",
                 $"is at most {cluster.Members}, the number of members with a weight: add members first"
             ),
-            { Partitions: > 0 } when before is not null && requested.Partitions != before.Partitions => new Fault(
+            { Partitions: > 0 } when before is not null && requested.Partitions != before.Partitions => new ValidationError(
                 "leaderless.partitions",
                 $"can't change: it is {before.Partitions}. For another number, {RecreateAdvice}"
             ),
@@ -113,7 +113,7 @@ internal static class PlacedDefinition
         };
 
     // Checks a table that is not placed. Every voter has a replica of it, so the request may not ask for anything else.
-    private static Fault? CheckOfVoters(LeaderlessSettings? before, ClusterSize cluster, LeaderlessSettings requested)
+    private static ValidationError? CheckOfVoters(LeaderlessSettings? before, ClusterSize cluster, LeaderlessSettings requested)
     {
         if (
             requested.Partitions == 0
@@ -126,18 +126,18 @@ internal static class PlacedDefinition
         var path = requested.Partitions > 0 ? "leaderless.partitions" : "leaderless.n";
         if (before is not null)
         {
-            return new Fault(
+            return new ValidationError(
                 path,
                 $"can't place this table, of which each of the {cluster.Voters} voters has a replica: {RecreateAdvice}"
             );
         }
 
         return requested.N > 0
-            ? new Fault(
+            ? new ValidationError(
                 path,
                 $"needs state version 5 to place a table; until all members have that, n is {cluster.Voters}, the "
                     + $"number of voters"
             )
-            : new Fault(path, "goes with a number as n: without one, every voter has all rows");
+            : new ValidationError(path, "goes with a number as n: without one, every voter has all rows");
     }
 }

@@ -20,7 +20,7 @@ internal sealed class RowFilter
 
     /// <summary>Binds filters to a table's definition.</summary>
     /// <returns>The validation error; null if there is none.</returns>
-    public static Fault? Bind(IEnumerable<Where> wheres, TableDefinition definition, out RowFilter filter)
+    public static ValidationError? Bind(IEnumerable<Where> wheres, TableDefinition definition, out RowFilter filter)
     {
         filter = new RowFilter();
         foreach (var where in wheres)

@@ -16,7 +16,7 @@ internal static class RowInput
     /// <param name="defaults">The source of generated defaults.</param>
     /// <param name="row">The row to store.</param>
     /// <returns>The validation error, with the column's name as its path; null if there is none.</returns>
-    public static Fault? Read(TableDefinition definition, JsonElement json, Moment defaults, out byte[] row)
+    public static ValidationError? Read(TableDefinition definition, JsonElement json, DefaultsContext defaults, out byte[] row)
     {
         row = [];
         if ((CheckObject(json) ?? SharedLimits.CheckRow(definition, json, SharedLimits.MaxItems)) is { } wrong)
@@ -51,24 +51,24 @@ internal static class RowInput
     }
 
     /// <summary>Checks that a row or a patch is a JSON object.</summary>
-    public static Fault? CheckObject(in JsonElement json) =>
+    public static ValidationError? CheckObject(in JsonElement json) =>
         json.ValueKind == JsonValueKind.Object
             ? null
-            : new Fault("", $"is {ColumnTypes.Describe(json)}: a row is a JSON object");
+            : new ValidationError("", $"is {ColumnTypes.Describe(json)}: a row is a JSON object");
 
     /// <summary>Checks that a value is valid for a column.</summary>
-    public static Fault? Check(Column column, in JsonElement value)
+    public static ValidationError? Check(Column column, in JsonElement value)
     {
         if (value.ValueKind == JsonValueKind.Null)
         {
             return column.Nullable
                 ? null
-                : new Fault(JsonPaths.Member("", column.Name), "is null, but the column is not nullable");
+                : new ValidationError(JsonPaths.Member("", column.Name), "is null, but the column is not nullable");
         }
 
         if (!column.Type.Accepts(value))
         {
-            return new Fault(
+            return new ValidationError(
                 JsonPaths.Member("", column.Name),
                 $"is {ColumnTypes.Describe(value)}, but the column is of type {column.Type.Name()}"
             );
@@ -76,20 +76,20 @@ internal static class RowInput
 
         return column.Merge != ColumnRule.Sum || SumParts.IsWithinLimits(JsonMarshal.GetRawUtf8Value(value))
             ? null
-            : new Fault(
+            : new ValidationError(
                 JsonPaths.Member("", column.Name),
                 "is a sum, and has more than 1,000 digits before or after the point"
             );
     }
 
-    private static Fault? FindMissingColumn(TableDefinition definition, JsonElement[] specified)
+    private static ValidationError? FindMissingColumn(TableDefinition definition, JsonElement[] specified)
     {
         for (var at = 0; at < specified.Length; at++)
         {
             var column = definition.Columns[at];
             if (specified[at].ValueKind == JsonValueKind.Undefined && column is { Nullable: false, Default: null })
             {
-                return new Fault(
+                return new ValidationError(
                     JsonPaths.Member("", column.Name),
                     "is missing: the column is not nullable and has no default"
                 );
@@ -99,7 +99,7 @@ internal static class RowInput
         return null;
     }
 
-    private static Fault? Write(TableDefinition definition, JsonElement[] specified, Moment defaults, out byte[] row)
+    private static ValidationError? Write(TableDefinition definition, JsonElement[] specified, DefaultsContext defaults, out byte[] row)
     {
         row = JsonText.Write(json =>
         {
@@ -123,7 +123,7 @@ internal static class RowInput
         return null;
     }
 
-    private static void WriteDefault(Utf8JsonWriter json, Column column, Moment defaults)
+    private static void WriteDefault(Utf8JsonWriter json, Column column, DefaultsContext defaults)
     {
         switch (column.Default)
         {

@@ -77,7 +77,7 @@ internal sealed class RowShape(TableDefinition definition)
                 var (start, length) = _values[at];
                 json.WritePropertyName(column.Utf8Name);
                 json.WriteRawValue(
-                    length > 0 ? row.Span.Slice(start, length) : column.Earlier ?? "null"u8,
+                    length > 0 ? row.Span.Slice(start, length) : column.ValueInOlderRows ?? "null"u8,
                     skipInputValidation: true
                 );
             }

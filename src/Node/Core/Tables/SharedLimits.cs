@@ -20,11 +20,11 @@ internal static class SharedLimits
     public static long MaxItems { get; } = MemoryPlan.OfProcess.MergedItems;
 
     /// <summary>Rejects a complete row that exceeds the limit.</summary>
-    public static Fault? CheckRow(TableDefinition definition, JsonElement row, long maxItems) =>
+    public static ValidationError? CheckRow(TableDefinition definition, JsonElement row, long maxItems) =>
         IsBounded(definition) && MergedItems.Count(definition.Forms, row) > maxItems ? TooMany(maxItems) : null;
 
     /// <summary>Rejects patches that would grow one row beyond the limit.</summary>
-    public static Fault? CheckPatches(
+    public static ValidationError? CheckPatches(
         IRowReader rows,
         TableDefinition definition,
         IReadOnlyList<Operation.Patch> patches,
@@ -60,7 +60,7 @@ internal static class SharedLimits
     }
 
     /// <summary>Checks the patches in a branch of a transaction. Patches of the same row count together.</summary>
-    public static Fault? CheckBranch(
+    public static ValidationError? CheckBranch(
         IRowReader rows,
         IReadOnlyDictionary<string, Table> tables,
         IEnumerable<Operation> branch,
@@ -80,5 +80,5 @@ internal static class SharedLimits
     public static bool IsBounded(TableDefinition definition) =>
         definition is { Conflicts: ConflictRule.Merge, Sites.IsEmpty: false };
 
-    private static Fault TooMany(long maxItems) => new("", MergedItems.Excess(maxItems), ValidationErrorKind.TooLong);
+    private static ValidationError TooMany(long maxItems) => new("", MergedItems.TooManyMessage(maxItems), ValidationErrorKind.TooLong);
 }

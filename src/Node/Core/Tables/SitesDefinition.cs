@@ -29,12 +29,12 @@ internal static class SitesDefinition
     public const int MaxSites = 8;
 
     /// <summary>Reads what a caller sent as <c>sites</c>.</summary>
-    public static Fault? Read(JsonElement json, out ImmutableArray<string> sites)
+    public static ValidationError? Read(JsonElement json, out ImmutableArray<string> sites)
     {
         sites = [];
         if (json.ValueKind != JsonValueKind.Array || json.GetArrayLength() is 1 or > MaxSites)
         {
-            return new Fault(
+            return new ValidationError(
                 "",
                 $"is a list of 2 to {MaxSites} names of sites: [\"eu\",\"us\"]; or [] to end the sharing"
             );
@@ -46,7 +46,7 @@ internal static class SitesDefinition
             var name = item.ValueKind == JsonValueKind.String ? item.GetString()! : "";
             if (!NodeName.IsValid(name) || names.Contains(name))
             {
-                return new Fault(
+                return new ValidationError(
                     JsonPaths.Item("", names.Count),
                     names.Contains(name) ? "is there twice" : $"is not a valid site name: {NodeName.Form}"
                 );
@@ -60,7 +60,7 @@ internal static class SitesDefinition
     }
 
     /// <summary>Rejects settings that a shared table can't have.</summary>
-    public static Fault? Check(TableDefinition definition)
+    public static ValidationError? Check(TableDefinition definition)
     {
         if (definition.Sites.IsEmpty)
         {
@@ -69,12 +69,12 @@ internal static class SitesDefinition
 
         if (definition.Leaderless is not null)
         {
-            return new Fault("sites", "can't share a table without a leader: a table is one of the two");
+            return new ValidationError("sites", "can't share a table without a leader: a table is one of the two");
         }
 
         if (definition.Key == TableKey.Revision)
         {
-            return new Fault("key", "can't be revision in a shared table: two sites would make the same keys");
+            return new ValidationError("key", "can't be revision in a shared table: two sites would make the same keys");
         }
 
         return null;
@@ -83,9 +83,9 @@ internal static class SitesDefinition
     /// <summary>Whether two definitions are equal apart from their sites and homes.</summary>
     public static bool IsSameShape(TableDefinition one, TableDefinition other) =>
         DefinitionWriter
-            .Told(one with { Homes = other.Homes, Sites = other.Sites })
+            .ForSites(one with { Homes = other.Homes, Sites = other.Sites })
             .AsSpan()
-            .SequenceEqual(DefinitionWriter.Told(other));
+            .SequenceEqual(DefinitionWriter.ForSites(other));
 
     /// <summary>The definition after a site has left. With no other site left, the table is a plain one.</summary>
     public static TableDefinition Without(TableDefinition definition, string site, string localSite) =>
@@ -122,7 +122,7 @@ internal static class SitesDefinition
         definition switch
         {
             { Leaderless: null, Sites.IsEmpty: true, Conflicts: ConflictRule.Merge } => EntryFormats.OfUploads,
-            { Sharing.IsHeld: true } => EntryFormats.OfHeldHomes,
+            { Sharing.IsHeld: true } => EntryFormats.OfBlockedHomes,
             _ => EntryFormats.OfLeaderless,
         };
 

@@ -11,7 +11,7 @@ namespace RaftCluster.Node.Core.Tables;
 /// </summary>
 internal static class StoredDefinition
 {
-    /// <summary>The member for <see cref="Column.Earlier"/>.</summary>
+    /// <summary>The member for <see cref="Column.ValueInOlderRows"/>.</summary>
     public const string Earlier = "earlier";
 
     /// <summary>Reads a stored definition.</summary>

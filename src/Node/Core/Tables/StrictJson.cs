@@ -37,14 +37,14 @@ internal static class StrictJson
     /// <summary>Returns the first validation error.</summary>
     /// <param name="json">The text.</param>
     /// <returns>Null when there is none.</returns>
-    public static Fault? Check(ReadOnlySpan<byte> json) => Check(json, _maxTokens);
+    public static ValidationError? Check(ReadOnlySpan<byte> json) => Check(json, _maxTokens);
 
     /// <summary>Returns the first validation error, with a given limit on values, names and brackets.</summary>
-    public static Fault? Check(ReadOnlySpan<byte> json, long maxTokens)
+    public static ValidationError? Check(ReadOnlySpan<byte> json, long maxTokens)
     {
         if (!Utf8.IsValid(json))
         {
-            return new Fault("", $"is not UTF-8 (byte {FirstInvalid(json)})");
+            return new ValidationError("", $"is not UTF-8 (byte {FirstInvalid(json)})");
         }
 
         var tracker = new PathTracker();
@@ -55,7 +55,7 @@ internal static class StrictJson
             {
                 if (tokens > maxTokens)
                 {
-                    return new Fault(
+                    return new ValidationError(
                         "",
                         $"has more than {maxTokens} values, names and brackets, which is the most with this node's "
                             + "memory: send it in parts, or give the nodes more memory",
@@ -73,7 +73,7 @@ internal static class StrictJson
         }
         catch (JsonException malformed)
         {
-            return new Fault(
+            return new ValidationError(
                 tracker.Path,
                 string.Create(
                     CultureInfo.InvariantCulture,
@@ -123,7 +123,7 @@ internal static class StrictJson
             }
         }
 
-        public Fault? Visit(ref Utf8JsonReader reader)
+        public ValidationError? Visit(ref Utf8JsonReader reader)
         {
             switch (reader.TokenType)
             {
@@ -140,22 +140,22 @@ internal static class StrictJson
                     Count();
                     return IsText(ref reader, out _)
                         ? null
-                        : new Fault(Path, "has half of a surrogate pair, which is no text");
+                        : new ValidationError(Path, "has half of a surrogate pair, which is no text");
                 case JsonTokenType.Number:
                     Count();
-                    return CheckNumber(reader.ValueSpan) is { } wrong ? new Fault(Path, wrong) : null;
+                    return CheckNumber(reader.ValueSpan) is { } wrong ? new ValidationError(Path, wrong) : null;
                 default:
                     Count();
                     return null;
             }
         }
 
-        private Fault? Begin(HashSet<string>? names)
+        private ValidationError? Begin(HashSet<string>? names)
         {
             Count();
             if (_levels.Count == MaximumDepth)
             {
-                return new Fault(Path, $"nests deeper than {MaximumDepth} objects and arrays");
+                return new ValidationError(Path, $"nests deeper than {MaximumDepth} objects and arrays");
             }
 
             _levels.Push(new Level(names));
@@ -171,16 +171,16 @@ internal static class StrictJson
             }
         }
 
-        private Fault? VisitName(ref Utf8JsonReader reader)
+        private ValidationError? VisitName(ref Utf8JsonReader reader)
         {
             var level = _levels.Peek();
             if (!IsText(ref reader, out var name))
             {
-                return new Fault(Path, "has a member whose name has half of a surrogate pair, which is no text");
+                return new ValidationError(Path, "has a member whose name has half of a surrogate pair, which is no text");
             }
 
             level.Name = name;
-            return level.Names!.Add(name) ? null : new Fault(Path, "is there twice");
+            return level.Names!.Add(name) ? null : new ValidationError(Path, "is there twice");
         }
 
         /// <summary>Counts an item, when the innermost level is an array.</summary>

@@ -99,7 +99,7 @@ internal sealed record TableDefinition(ImmutableArray<Column> Columns, TableKey 
     public IReadOnlyDictionary<string, ColumnForm> Forms =>
         _forms ??= (IsFree ? [] : Columns).ToDictionary(
             static column => column.Name,
-            static column => new ColumnForm(column.Merge, column.Earlier),
+            static column => new ColumnForm(column.Merge, column.ValueInOlderRows),
             StringComparer.Ordinal
         );
 
@@ -114,14 +114,14 @@ internal sealed record TableDefinition(ImmutableArray<Column> Columns, TableKey 
 
     /// <summary>The JSON value that readers see in rows older than a column; empty for none.</summary>
     public ReadOnlyMemory<byte> EarlierOf(string column) =>
-        IndexOf(column) is >= 0 and var at ? Columns[at].Earlier : default;
+        IndexOf(column) is >= 0 and var at ? Columns[at].ValueInOlderRows : default;
 
     /// <summary>Whether a row that has only this column is valid.</summary>
     public bool MayHaveOnly(string column) =>
-        Columns.All(other => other.Name == column || (other.Nullable && other.Earlier is null));
+        Columns.All(other => other.Name == column || (other.Nullable && other.ValueInOlderRows is null));
 
     /// <summary>The error for a column that does not exist.</summary>
-    public Fault UnknownColumn(string column) =>
+    public ValidationError UnknownColumn(string column) =>
         new(
             JsonPaths.Member("", column),
             $"is no column of this table{Platform.Configuration.NearestName.Hint(column, Columns.Select(each => each.Name))}"
@@ -140,10 +140,10 @@ internal sealed record TableDefinition(ImmutableArray<Column> Columns, TableKey 
                     (long)
                         Math.Max(
                             (column.Default as ColumnDefault.Constant)?.Json.Length ?? 0,
-                            column.Earlier?.Length ?? 0
+                            column.ValueInOlderRows?.Length ?? 0
                         )
                 ),
-                Columns.Sum(static column => column.Earlier?.Length ?? 0L)
+                Columns.Sum(static column => column.ValueInOlderRows?.Length ?? 0L)
             );
 
     private sealed record Lengths(long OfDefaults, long OfAdded);

@@ -44,7 +44,7 @@ internal sealed record Where(string Column, Comparison Comparison, string Text)
     /// <param name="operand">The JSON.</param>
     /// <param name="text">The operand to use instead if the row's value is a string; empty to use the same.</param>
     /// <returns>The validation error; null if there is none.</returns>
-    public Fault? Bind(TableDefinition definition, out ReadOnlyMemory<byte> operand, out ReadOnlyMemory<byte> text)
+    public ValidationError? Bind(TableDefinition definition, out ReadOnlyMemory<byte> operand, out ReadOnlyMemory<byte> text)
     {
         text = default;
         operand = "null"u8.ToArray();
@@ -80,7 +80,7 @@ internal sealed record Where(string Column, Comparison Comparison, string Text)
         operand = JsonText.Write(writer => writer.WriteStringValue(Text));
         return type is ColumnType.String or ColumnType.Any
             ? null
-            : new Fault(Column, $"is compared with '{Text}', which is not JSON of type {type.Name()}");
+            : new ValidationError(Column, $"is compared with '{Text}', which is not JSON of type {type.Name()}");
     }
 
     private static bool Fits(ColumnType type, byte[] json)

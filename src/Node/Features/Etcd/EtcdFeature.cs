@@ -13,9 +13,9 @@ internal sealed class EtcdFeature : IFeature
     public void Register(HttpServices node, ILoggerFactory logging)
     {
         var metrics = node.Diagnosis.Metrics;
-        var sheet = metrics.Define(Series);
-        var meters = new EtcdMeters(sheet);
-        metrics.Add(sheet, meters);
+        var writer = metrics.Define(Series);
+        var meters = new EtcdMeters(writer);
+        metrics.Add(writer, meters);
         node.Add(meters);
         node.Etcd = new EtcdProtocol(meters);
         if (node.Options.EtcdMetrics)
@@ -27,7 +27,7 @@ internal sealed class EtcdFeature : IFeature
     private static void AddMetricsWithEtcdNames(HttpServices node, EtcdMeters meters)
     {
         var metrics = node.Diagnosis.Metrics;
-        var sheet = metrics.Define(EtcdSeries.All);
+        var writer = metrics.Define(EtcdSeries.All);
         var collector = new EtcdSeriesCollector(
             node.Options,
             node.Consensus,
@@ -40,8 +40,8 @@ internal sealed class EtcdFeature : IFeature
         {
             IdOf = static member => FormattableString.Invariant($"{EtcdHeaders.IdOf(member):x}"),
         };
-        metrics.Add(sheet, collector);
-        meters.EtcdNamed = new EtcdSeriesMeters(sheet, collector.IdOf);
+        metrics.Add(writer, collector);
+        meters.EtcdNamed = new EtcdSeriesMeters(writer, collector.IdOf);
         metrics.Observer = meters.EtcdNamed;
     }
 }

@@ -19,14 +19,14 @@ internal sealed class EtcdMethods
 {
     private readonly Dictionary<string, EtcdMethod> _byGrpc = new(StringComparer.Ordinal);
     private readonly Dictionary<string, EtcdMethod> _byJson = new(StringComparer.Ordinal);
-    private readonly int _longestRequest;
+    private readonly int _maxRequestLength;
 
     /// <param name="api">The node's services.</param>
     public EtcdMethods(Http.HttpServices api)
     {
         var headers = new EtcdHeaders(api.Options.Node, api.History, api.Consensus);
         var proposals = new EtcdProposals(api);
-        _longestRequest = api.Options.EtcdMaxRequest;
+        _maxRequestLength = api.Options.EtcdMaxRequest;
         var reads = new EtcdReads(api, proposals);
         var ranges = new RangeService(headers, reads);
         var transactions = new TransactionService(api, headers, proposals, reads);
@@ -37,7 +37,7 @@ internal sealed class EtcdMethods
             "watch",
             new StreamMethod((call, stream) => new WatchStream(api, headers, proposals, call, stream).RunAsync())
         );
-        var leases = new LeaseService(api, headers, proposals, reads);
+        var leases = new EtcdLeaseService(api, headers, proposals, reads);
         AddLeases(leases);
         var claims = new Claims(api, transactions, leases);
         AddLocks(new LockService(claims, rows));
@@ -75,10 +75,10 @@ internal sealed class EtcdMethods
         );
     }
 
-    private void AddLeases(LeaseService service)
+    private void AddLeases(EtcdLeaseService service)
     {
-        AddWrite(LeaseService.Grant, "lease/grant", LeaseGrantRequest.Parser, service.GrantAsync);
-        AddWrite(LeaseService.Revoke, "lease/revoke", LeaseRevokeRequest.Parser, service.RevokeAsync);
+        AddWrite(EtcdLeaseService.Grant, "lease/grant", LeaseGrantRequest.Parser, service.GrantAsync);
+        AddWrite(EtcdLeaseService.Revoke, "lease/revoke", LeaseRevokeRequest.Parser, service.RevokeAsync);
         Add("Lease/LeaseKeepAlive", "lease/keepalive", new StreamMethod(service.KeepAliveAsync));
         Add("Lease/LeaseTimeToLive", "lease/timetolive", LeaseTimeToLiveRequest.Parser, service.TimeToLiveAsync);
         Add("Lease/LeaseLeases", "lease/leases", LeaseLeasesRequest.Parser, service.ListAsync);
@@ -324,7 +324,7 @@ internal sealed class EtcdMethods
             json,
             parser,
             (call, request) =>
-                request.CalculateSize() > _longestRequest
+                request.CalculateSize() > _maxRequestLength
                     ? new(EtcdStatus.RequestTooLarge)
                     : handler(call.ForwardAs(method, request), request)
         );

@@ -17,8 +17,8 @@ internal static class EtcdRejections
     public static EtcdStatus Of(EtcdCall call, Result? result) =>
         result switch
         {
-            Result.Refused rejected => Of(rejected.Problem),
-            Result.AnsweredElsewhere => call.LeaderStatus!,
+            Result.Rejected rejected => Of(rejected.Problem),
+            Result.RespondedElsewhere => call.LeaderStatus!,
             Result.NotLeader => EtcdStatus.NotLeader,
             _ => throw new InvariantException($"no status for {result}"),
         };

@@ -28,7 +28,7 @@ internal sealed class EtcdServer(Http.HttpServices api)
     private readonly EtcdAccess _access = new(api);
     private readonly int _maxMessageLength = api.Options.EtcdMaxRequest + GrpcFrames.Overhead;
     private readonly Probes _probes = new(api);
-    private readonly EtcdUsageMarker _use = new(api);
+    private readonly EtcdUsageMarker _usageMarker = new(api);
 
     /// <summary>Whether a request belongs to etcd's API.</summary>
     public static bool Matches(HttpRequest request, string path) =>
@@ -244,7 +244,7 @@ internal sealed class EtcdServer(Http.HttpServices api)
 
         if (method.IndicatesUsage)
         {
-            _use.Record();
+            _usageMarker.Record();
         }
 
         var usesClientTimeout = clientTimeout < EtcdLimits.MaxWait;

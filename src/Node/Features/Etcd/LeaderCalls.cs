@@ -41,7 +41,7 @@ internal static class LeaderCalls
         {
             var reply = await handleLocally();
             localReply = ReferenceEquals(reply.Status, ForwardToLeader) ? default(Reply?) : reply;
-            return localReply is null ? null : new Result.AnsweredElsewhere();
+            return localReply is null ? null : new Result.RespondedElsewhere();
         }
     }
 

@@ -54,7 +54,7 @@ internal sealed class SubscriptionsFeature : IFeature
         result switch
         {
             EventsTaken taken => SubscriptionResponses.WriteResponseAsync(call, taken),
-            ClaimKept kept => SubscriptionResponses.WriteResponseAsync(call, kept),
+            ClaimUpdated kept => SubscriptionResponses.WriteResponseAsync(call, kept),
             SubscriptionDefined defined => SubscriptionResponses.WriteResponseAsync(call, defined),
             SubscriptionFound found => SubscriptionResponses.WriteResponseAsync(call, found),
             SubscriptionsListed listed => SubscriptionResponses.WriteResponseAsync(call, listed),

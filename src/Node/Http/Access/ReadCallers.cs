@@ -24,7 +24,7 @@ internal static class ReadCallers
                 json.WriteNumber("writeBytes", usage.WriteBytes);
                 json.WriteNumber("readBytes", usage.ReadBytes);
                 json.WriteNumber("open", open);
-                json.WriteNumber("refused", usage.Refused);
+                json.WriteNumber("refused", usage.Rejected);
                 json.WriteEndObject();
             }
 

@@ -53,7 +53,7 @@ internal static class TokenPut
         }
     }
 
-    private static Fault? Read(JsonElement json, DateTimeOffset now, out TokenRow row, out string? secret)
+    private static ValidationError? Read(JsonElement json, DateTimeOffset now, out TokenRow row, out string? secret)
     {
         row = null!;
         secret = null;

@@ -33,9 +33,9 @@ internal static class ResultResponses
                 written.Existed
             ),
             Result.Transacted transacted => Transact.WriteResponseAsync(call, transacted, view: null),
-            Result.AnsweredElsewhere => default,
+            Result.RespondedElsewhere => default,
             Result.Deleted deleted => RowResponses.DeletedAsync(call, deleted.Revision),
-            Result.Refused rejected => call.RejectAsync(rejected.Problem),
+            Result.Rejected rejected => call.RejectAsync(rejected.Problem),
             Result.Accepted accepted => WriteResponseAsync(call, accepted),
             Result.Inserted inserted => WriteResponseAsync(call, inserted),
             Result.RangeDeleted deleted => RowResponses.DeletedAsync(call, deleted.Revision, deleted.Count),
@@ -44,7 +44,7 @@ internal static class ResultResponses
             Result.LockHeld held => WriteResponseAsync(call, held),
             Result.LockReleased released => OkAsync(call, released.Revision, "\"released\":true"),
             Result.Compacted compacted => CompactHistory.WriteResponseAsync(call, compacted),
-            Result.TokenMade created => WriteResponseAsync(call, created),
+            Result.TokenCreated created => WriteResponseAsync(call, created),
             Result.Batched batched => PostBatch.WriteResponseAsync(call, batched),
             Result.TableDefined defined => WriteTable.WriteResponseAsync(call, defined),
             Result.TableFound found => ReadTable.WriteResponseAsync(call, found),
@@ -56,22 +56,22 @@ internal static class ResultResponses
             Result.IssuersListed listed => IssuerResponses.WriteAsync(call, listed),
             Result.LockFound found => ReadLock.WriteResponseAsync(call, found),
             Result.LocksListed listed => ReadLocks.WriteResponseAsync(call, listed),
-            Result.LeaseKept kept => RenewLease.WriteResponseAsync(call, kept),
+            Result.LeaseTime kept => RenewLease.WriteResponseAsync(call, kept),
             Result.LeaseFound found => ReadLease.WriteResponseAsync(call, found),
             Result.LeasesListed listed => ReadLeases.WriteResponseAsync(call, listed),
             Result.MembersListed listed => ChangeMembers.WriteResponseAsync(call, listed),
-            Result.Led led => LeadershipResponse.WriteResponseAsync(call, led),
+            Result.LeaderReported led => LeadershipResponse.WriteResponseAsync(call, led),
             Result.BackupReady ready => SendBackup.WriteResponseAsync(call, ready),
             Result.SitePageRead read => SiteFeed.WriteResponseAsync(call, read),
             Result.SitesListed listed => SiteList.WriteResponseAsync(call, listed),
             Result.VersionsFound found => VersionResponses.WriteResponseAsync(call, found),
             Result.ConflictsListed listed => ConflictList.WriteResponseAsync(call, listed),
-            Result.CopyFound found => LeaderlessRowEndpoint.WriteResponseAsync(call, found),
-            Result.CopyWritten written => LeaderlessRowEndpoint.WriteResponseAsync(call, written),
-            Result.CopyRemoved removed => LeaderlessRowEndpoint.WriteResponseAsync(call, removed),
-            Result.CopyRange range => LeaderlessRowsEndpoint.WriteResponseAsync(call, range),
-            Result.CopiesListed listed => TableReplicas.WriteResponseAsync(call, listed),
-            Result.CopiesCompared compared => TableReplicas.WriteResponseAsync(call, compared),
+            Result.ReplicaRowFound found => LeaderlessRowEndpoint.WriteResponseAsync(call, found),
+            Result.ReplicaRowWritten written => LeaderlessRowEndpoint.WriteResponseAsync(call, written),
+            Result.ReplicaRowRemoved removed => LeaderlessRowEndpoint.WriteResponseAsync(call, removed),
+            Result.ReplicaRange range => LeaderlessRowsEndpoint.WriteResponseAsync(call, range),
+            Result.ReplicasListed listed => TableReplicas.WriteResponseAsync(call, listed),
+            Result.ReplicasCompared compared => TableReplicas.WriteResponseAsync(call, compared),
             Result.PlacementFound found => TablePlacement.WriteResponseAsync(call, found),
             Result.HoldersFound found => TablePlacement.WriteResponseAsync(call, found),
             Result.MovesPaused moves => TablePlacement.WriteResponseAsync(call, moves),
@@ -174,7 +174,7 @@ internal static class ResultResponses
         });
     }
 
-    private static ValueTask WriteResponseAsync(Call call, Result.TokenMade created)
+    private static ValueTask WriteResponseAsync(Call call, Result.TokenCreated created)
     {
         RowResponses.SetWritten(call, created.Revision, created.Version);
         call.Response.Headers.CacheControl = "no-store";

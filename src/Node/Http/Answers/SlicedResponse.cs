@@ -18,17 +18,17 @@ internal static class SlicedResponse
     /// Sends what was written. Then it waits for its caller's limit, and for memory if the slice ended for lack of it.
     /// </summary>
     /// <returns>Whether the response can continue.</returns>
-    public static async ValueTask<bool> SendAsync(Call call, ResponseSlice share)
+    public static async ValueTask<bool> SendAsync(Call call, ResponseSlice budget)
     {
-        share.ShrinkTo(call.Response.BodyWriter.UnflushedBytes);
-        if (!await FlushAsync(call, share.HoldsMemory))
+        budget.ShrinkTo(call.Response.BodyWriter.UnflushedBytes);
+        if (!await FlushAsync(call, budget.HoldsMemory))
         {
             return false;
         }
 
-        share.ShrinkTo(0);
+        budget.ShrinkTo(0);
         _ = await call.WaitForBalanceAsync(Limit.ReadBytes);
-        if (await share.WaitAsync(_maxWait, call.Api.Time, call.Aborted))
+        if (await budget.WaitAsync(_maxWait, call.Api.Time, call.Aborted))
         {
             return true;
         }
@@ -39,10 +39,10 @@ internal static class SlicedResponse
     }
 
     /// <summary>Keeps the last slice's memory reserved until the client has read it.</summary>
-    public static async ValueTask EndAsync(Call call, ResponseSlice share)
+    public static async ValueTask EndAsync(Call call, ResponseSlice budget)
     {
-        share.ShrinkTo(call.Response.BodyWriter.UnflushedBytes);
-        if (share.HoldsMemory)
+        budget.ShrinkTo(call.Response.BodyWriter.UnflushedBytes);
+        if (budget.HoldsMemory)
         {
             await FlushAsync(call, holdsMemory: true);
         }

@@ -60,8 +60,8 @@ internal static class ChangeMembers
     /// <summary>Handles <c>DELETE /v1/members/{id}</c>.</summary>
     public static ValueTask RemoveAsync(Call call)
     {
-        var switchProblem = call.Query.TakeFlag("dead", out var isDead);
-        if ((CheckName(call) ?? switchProblem ?? call.Query.RejectUnknown("dead")) is { } problem)
+        var flagProblem = call.Query.TakeFlag("dead", out var isDead);
+        if ((CheckName(call) ?? flagProblem ?? call.Query.RejectUnknown("dead")) is { } problem)
         {
             return call.RejectAsync(problem);
         }

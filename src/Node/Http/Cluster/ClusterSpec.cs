@@ -76,7 +76,7 @@ internal static class ClusterSpec
         {
             Description = "Any node accepts this request.",
             Parameters = RequestHeaders.OfNode,
-            Body = Naming("to", "The new leader; by default, the node whose log is most up to date."),
+            Body = NodeNameBody("to", "The new leader; by default, the node whose log is most up to date."),
             Responses = [new(200, "That node leads.", Body.Json(ResponseJson.Default.LeadershipBody))],
             Problems = [LeaderNotChanged, NoLeader],
         };
@@ -88,7 +88,7 @@ internal static class ClusterSpec
         )
         {
             Parameters = RequestHeaders.OfNode,
-            Body = Naming("to", "The candidate; the receiving node when none is named."),
+            Body = NodeNameBody("to", "The candidate; the receiving node when none is named."),
             Responses = [new(200, "That node leads.", Body.Json(ResponseJson.Default.LeadershipBody))],
             Problems = [LeaderNotChanged, NoLeader],
         };
@@ -101,7 +101,7 @@ internal static class ClusterSpec
         {
             Description = "It votes and replicates, and stays drained over restarts.",
             Parameters = RequestHeaders.OfNode,
-            Body = Naming("node", "The node; the receiving node when none is named."),
+            Body = NodeNameBody("node", "The node; the receiving node when none is named."),
             Responses = [new(200, "It is drained, and does not lead.", Body.Json(ResponseJson.Default.DrainedBody))],
             Problems = [LeaderNotChanged, NoLeader],
         };
@@ -110,12 +110,12 @@ internal static class ClusterSpec
         new("undrainNode", "Lets a drained node lead again.")
         {
             Parameters = RequestHeaders.OfNode,
-            Body = Naming("node", "The node; the receiving node when none is named."),
+            Body = NodeNameBody("node", "The node; the receiving node when none is named."),
             Responses = [new(200, "It is not drained.", Body.Json(ResponseJson.Default.DrainedBody))],
             Problems = [LeaderNotChanged, NoLeader],
         };
 
-    private static Body Naming(string member, string description) =>
+    private static Body NodeNameBody(string member, string description) =>
         Body.Json(ObjectOf(Optional(member, Text.OrNull(), description)).Closed()) with
         {
             IsOptional = true,

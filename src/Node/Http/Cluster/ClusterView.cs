@@ -54,7 +54,7 @@ internal static class ClusterView
             status.CommitIndex,
             applied.Index,
             applied.Revision,
-            KeptHistory.OldestRevision(api),
+            RetainedHistory.OldestRevision(api),
             applied.StateHash.ToString(),
             Product.Version,
             Product.Started,

@@ -17,9 +17,9 @@ internal static class LeadershipRequest
     /// <returns>The error, or else the id (null if none is given) and the raw body for forwarding.</returns>
     public static async ValueTask<(Problem? Problem, string? Node, byte[] Body)> ReadAsync(Call call, string name)
     {
-        if (call.Query.RejectUnknown() is { } rest)
+        if (call.Query.RejectUnknown() is { } unknownParameter)
         {
-            return (rest, null, []);
+            return (unknownParameter, null, []);
         }
 
         var (problem, body) = await RequestBody.ReadJsonAsync(call, call.Api.Options.MaxValue);
@@ -57,7 +57,7 @@ internal static class LeadershipRequest
         return reader.Fault switch
         {
             null => null,
-            { Path: var place } when place.Length == 0 || place == name => Malformed(name),
+            { Path: var path } when path.Length == 0 || path == name => Malformed(name),
             var unknown => Rejections.OfInput(unknown),
         };
     }

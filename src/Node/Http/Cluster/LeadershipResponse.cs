@@ -10,7 +10,7 @@ namespace RaftCluster.Node.Http;
 /// <summary>Writes the response to a transfer, a failover or a drain.</summary>
 internal static class LeadershipResponse
 {
-    public static ValueTask WriteResponseAsync(Call call, Result.Led led)
+    public static ValueTask WriteResponseAsync(Call call, Result.LeaderReported led)
     {
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
         call.Response.ContentType = "application/json";

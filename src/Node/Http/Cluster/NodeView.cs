@@ -57,7 +57,7 @@ internal static class NodeView
     private static NodeBody Read(HttpServices api)
     {
         var options = api.Options;
-        var history = KeptHistory.Of(api);
+        var history = RetainedHistory.Of(api);
         var status = api.Consensus.Status;
         var peers = status.Members.Where(member => member.Member.Id != options.Node);
         return new(
@@ -76,8 +76,8 @@ internal static class NodeView
             FirstWriteAt: TimeOf(status.FirstWriteTime),
             LastWriteAt: TimeOf(api.Store.Applied.Time),
             Copies: ReadReplica(api),
-            Certificate: options.Security.Certificates?.Certificate is { } own
-                ? new(own.Subject, own.NotBefore.ToUniversalTime(), own.NotAfter.ToUniversalTime())
+            Certificate: options.Security.Certificates?.Certificate is { } certificate
+                ? new(certificate.Subject, certificate.NotBefore.ToUniversalTime(), certificate.NotAfter.ToUniversalTime())
                 : null,
             ElectionTimeoutMs: LatencyBody.Milliseconds(options.ElectionTimeout),
             HeartbeatIntervalMs: LatencyBody.Milliseconds(options.HeartbeatInterval),
@@ -114,7 +114,7 @@ internal static class NodeView
     private static OwnCopyBody ReadReplica(
         HttpServices api,
         RaftCluster.Node.Replication.Leaderless.LeaderlessNode node,
-        IReadOnlyDictionary<string, int> waiting
+        IReadOnlyDictionary<string, int> pendingHints
     ) =>
         new(
             node.IncompleteTables,
@@ -122,7 +122,7 @@ internal static class NodeView
             [
                 .. node.ComparisonAges.Select(peer => new CopyPeerBody(
                     peer.Node,
-                    waiting.GetValueOrDefault(peer.Node),
+                    pendingHints.GetValueOrDefault(peer.Node),
                     Math.Round(peer.Age.TotalMilliseconds)
                 )),
             ],

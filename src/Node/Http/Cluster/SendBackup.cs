@@ -27,13 +27,13 @@ internal static class SendBackup
         }
 
         // Older clients reject the newest format, and name no format in Accept.
-        var readsNewest = call
+        var supportsNewestFormat = call
             .Request.GetTypedHeaders()
             .Accept.Any(type =>
                 NameValueHeaderValue.Find(type.Parameters, "format") is { } format
                 && Numbers.Read(format.GetUnescapedValue().ToString(), BackupFormat.Version, int.MaxValue) is not null
             );
-        await BackupRequest.RunAsync(call, since, readsNewest);
+        await BackupRequest.RunAsync(call, since, supportsNewestFormat);
     }
 
     public static async ValueTask WriteResponseAsync(Call call, Result.BackupReady ready)

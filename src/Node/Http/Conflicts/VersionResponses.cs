@@ -25,14 +25,14 @@ internal static class VersionResponses
     /// Estimates the length of a row's versions in a response, including column defaults, which can make short rows
     /// long.
     /// </summary>
-    public static long LengthOf(ShownConflict row, RowShape shape) =>
+    public static long LengthOf(ConflictView row, RowShape shape) =>
         row.Key.Length
         + row.Context.Length
         + row.Length
         + (row.Versions.Count * (OverheadPerVersion + shape.MaxAddedBytes));
 
     /// <summary>Writes a row's context and versions into an open JSON object.</summary>
-    public static void Write(Utf8JsonWriter json, ShownConflict row, RowShape shape)
+    public static void Write(Utf8JsonWriter json, ConflictView row, RowShape shape)
     {
         json.WriteString("context", row.Context);
         json.WriteStartArray("versions");
@@ -44,7 +44,7 @@ internal static class VersionResponses
         json.WriteEndArray();
     }
 
-    private static void Write(Utf8JsonWriter json, ShownVersion version, RowShape shape)
+    private static void Write(Utf8JsonWriter json, VersionView version, RowShape shape)
     {
         json.WriteStartObject();
         json.WriteString("id", version.Id);

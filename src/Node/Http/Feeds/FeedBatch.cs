@@ -25,7 +25,7 @@ internal sealed class FeedBatch(Call call, Feed feed, FeedWriter writer, string 
         await using var onDisconnect = call.Aborted.UnsafeRegister(static state => ((Feed)state!).Wake(), feed);
 
         // Next is the next revision to send. It is 0 while the initial rows (from=0) are being sent.
-        var withRows = feed.Next == 0;
+        var hasInitialRows = feed.Next == 0;
         while (!call.Aborted.IsCancellationRequested)
         {
             var written = writer.Written;
@@ -47,13 +47,13 @@ internal sealed class FeedBatch(Call call, Feed feed, FeedWriter writer, string 
             // A batch can end only between events. The initial rows are a complete batch, even if there are none; any
             // other batch needs an event.
             var isAtEventBoundary = !feed.IsInsideTransaction && feed.Next > 0;
-            var isFull =
-                withRows
+            var mayEnd =
+                hasInitialRows
                 || step is FeedStep.AtEnd or FeedStep.Compacted
                 || writer.Written >= MaxBatchBytes
                 || writer.LacksMemory
                 || call.Account?.DebtOf(Limit.ReadBytes) > TimeSpan.Zero;
-            if (isAtEventBoundary && isFull && (withRows || writer.Events > 0))
+            if (isAtEventBoundary && mayEnd && (hasInitialRows || writer.Events > 0))
             {
                 writer.EndBatch(feed.Next);
 

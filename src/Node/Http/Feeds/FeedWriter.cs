@@ -14,7 +14,7 @@ namespace RaftCluster.Node.Http.Feeds;
 /// Writes the events of a change feed into a response's body, as Server-Sent Events, lines or a batch. It counts unsent
 /// bytes against a memory budget.
 /// </summary>
-internal sealed class FeedWriter(PipeWriter body, FeedForm form, string mark, ResponseSlice share)
+internal sealed class FeedWriter(PipeWriter body, FeedForm form, string historyMark, ResponseSlice budget)
     : IFeedOutput,
         IBufferWriter<byte>
 {
@@ -28,7 +28,7 @@ internal sealed class FeedWriter(PipeWriter body, FeedForm form, string mark, Re
     public long PendingBytes { get; set; }
 
     /// <inheritdoc/>
-    public bool LacksMemory => share.LacksMemory;
+    public bool LacksMemory => budget.LacksMemory;
 
     /// <summary>How many events were written.</summary>
     public long Events { get; private set; }
@@ -52,15 +52,15 @@ internal sealed class FeedWriter(PipeWriter body, FeedForm form, string mark, Re
     }
 
     /// <inheritdoc/>
-    public bool TryReserve(long length) => share.TryAdd(Unsent + PendingBytes, length);
+    public bool TryReserve(long length) => budget.TryAdd(Unsent + PendingBytes, length);
 
     /// <summary>Releases the reserved memory that unsent bytes do not use. Called before and after a flush.</summary>
-    public void ReleaseMemory() => share.ShrinkTo(Unsent + PendingBytes);
+    public void ReleaseMemory() => budget.ShrinkTo(Unsent + PendingBytes);
 
     /// <summary>Waits for the memory that the last slice lacked, for one progress interval at most.</summary>
     /// <returns>Whether the memory is now available.</returns>
     public ValueTask<bool> WaitForMemoryAsync(ChangeHub hub, CancellationToken cancellation) =>
-        share.WaitAsync(hub.Limits.ProgressInterval, hub.Time, cancellation);
+        budget.WaitAsync(hub.Limits.ProgressInterval, hub.Time, cancellation);
 
     /// <inheritdoc/>
     public bool Write(RenderedEvent rendered, ChangeFilter filter)
@@ -105,7 +105,7 @@ internal sealed class FeedWriter(PipeWriter body, FeedForm form, string mark, Re
         BeginEvent();
         if (form == FeedForm.Events)
         {
-            EventFrames.WriteBegin(this, revision, mark);
+            EventFrames.WriteBegin(this, revision, historyMark);
         }
 
         return this;
@@ -213,7 +213,7 @@ internal sealed class FeedWriter(PipeWriter body, FeedForm form, string mark, Re
         var text = new StringBuilder();
         if (form == FeedForm.Events)
         {
-            text.Append(id is null ? "" : string.Create(CultureInfo.InvariantCulture, $"id: {id}{mark}\n"));
+            text.Append(id is null ? "" : string.Create(CultureInfo.InvariantCulture, $"id: {id}{historyMark}\n"));
             text.Append("event: ").Append(name).Append("\ndata: ");
         }
 

@@ -66,8 +66,8 @@ internal static class ReadChanges
         {
             using var feed = query.Open(call.Api, revision);
             SetHeaders(call, form, revision);
-            using var share = new ResponseSlice(call.Api.Budgets.FeedEvents, call.BudgetOwner);
-            var writer = new FeedWriter(call.Response.BodyWriter, form, hub.Mark, share)
+            using var budget = new ResponseSlice(call.Api.Budgets.FeedEvents, call.BudgetOwner);
+            var writer = new FeedWriter(call.Response.BodyWriter, form, hub.CursorSuffix, budget)
             {
                 HasChangesOnly = query.IsDebezium && form == FeedForm.Lines,
             };

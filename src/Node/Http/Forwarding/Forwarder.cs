@@ -149,8 +149,8 @@ internal sealed class Forwarder : IDisposable
             {
                 // The write is applied either way, so its response is relayed even if this wait times out. A later
                 // leader can confirm it too.
-                using var rest = Deadline.Start(deadline.Remaining, call.Node.Time);
-                _ = await call.Node.Gate.ConfirmAsync(rest.Token);
+                using var applyWait = Deadline.Start(deadline.Remaining, call.Node.Time);
+                _ = await call.Node.Gate.ConfirmAsync(applyWait.Token);
             }
 
             CopyResponse(call, response);
@@ -237,12 +237,12 @@ internal sealed class Forwarder : IDisposable
         Credentials credentials
     )
     {
-        using var model = PostTo(leader, call.Target.Path, credentials);
+        using var template = PostTo(leader, call.Target.Path, credentials);
         var socket = new ClientWebSocket
         {
             Options = { KeepAliveInterval = TimeSpan.FromSeconds(20), KeepAliveTimeout = TimeSpan.FromSeconds(40) },
         };
-        foreach (var (name, values) in model.Headers.NonValidated)
+        foreach (var (name, values) in template.Headers.NonValidated)
         {
             socket.Options.SetRequestHeader(name, values.ToString());
         }
@@ -250,7 +250,7 @@ internal sealed class Forwarder : IDisposable
         try
         {
             using var deadline = call.StartDeadline();
-            var address = new Uri($"ws{model.RequestUri!.OriginalString["http".Length..]}", _verbatim);
+            var address = new Uri($"ws{template.RequestUri!.OriginalString["http".Length..]}", _verbatim);
             await socket.ConnectAsync(address, _http, deadline.Token);
             return (socket, null);
         }

@@ -166,7 +166,7 @@ internal static class LeaderlessRowEndpoint
         }
     }
 
-    public static ValueTask WriteResponseAsync(Call call, Result.CopyFound result)
+    public static ValueTask WriteResponseAsync(Call call, Result.ReplicaRowFound result)
     {
         var (table, found) = result;
         var row = found.Row;
@@ -215,7 +215,7 @@ internal static class LeaderlessRowEndpoint
         return default;
     }
 
-    public static ValueTask WriteResponseAsync(Call call, Result.CopyWritten result)
+    public static ValueTask WriteResponseAsync(Call call, Result.ReplicaRowWritten result)
     {
         var written = result.Outcome;
         var row = written.Row;
@@ -243,11 +243,11 @@ internal static class LeaderlessRowEndpoint
         }
 
         return call.EndJsonAsync(
-            $"{{\"revision\":{row.Revision},\"version\":{row.Version}{key},\"created\":{row.Created}{Expiry(row)}{Sums(written)}}}"
+            $"{{\"revision\":{row.Revision},\"version\":{row.Version}{key},\"created\":{row.Created}{ExpiryJson(row)}{SumsJson(written)}}}"
         );
     }
 
-    public static ValueTask WriteResponseAsync(Call call, Result.CopyRemoved result)
+    public static ValueTask WriteResponseAsync(Call call, Result.ReplicaRowRemoved result)
     {
         var removed = result.Outcome;
         SetHeaders(call, StatusCodes.Status200OK, removed.Replicas, removed.IsEnough);
@@ -260,7 +260,7 @@ internal static class LeaderlessRowEndpoint
         call.Request.ContentLength != 0
         && call.Request.HttpContext.Features.Get<IHttpRequestBodyDetectionFeature>()?.CanHaveBody != false;
 
-    private static string Sums(RowOutcome.Written written) =>
+    private static string SumsJson(RowOutcome.Written written) =>
         written
             .Sums?.Where(static sum => !sum.IsEmpty)
             .Select(static sum => Encoding.ASCII.GetString(sum.Span))
@@ -269,7 +269,7 @@ internal static class LeaderlessRowEndpoint
             ? $",\"sums\":[{string.Join(',', sums)}]"
             : "";
 
-    private static void SetHeaders(Call call, int status, CopyCount replicas, bool isEnough)
+    private static void SetHeaders(Call call, int status, ReplicaCount replicas, bool isEnough)
     {
         // A sloppy write that has reached fewer replicas than its quorum gets 202.
         call.SetHeaders(isEnough ? status : StatusCodes.Status202Accepted, call.Api.Store.Applied.Revision);
@@ -283,6 +283,6 @@ internal static class LeaderlessRowEndpoint
         }
     }
 
-    private static string Expiry(ShownRow row) =>
+    private static string ExpiryJson(RowView row) =>
         row.Expires is { } expires ? $",\"expires\":\"{Locks.Instant.Format(expires)}\"" : "";
 }

@@ -10,9 +10,9 @@ internal static class LeaderlessRowsEndpoint
     /// <summary>Lists rows.</summary>
     public static ValueTask GetAsync(Call call, Table table)
     {
-        if (ReplicaOptions.OfRead(call, table, ReplicaParameters.TakeN(call), out var options) is { } wrong)
+        if (ReplicaOptions.OfRead(call, table, ReplicaParameters.TakeN(call), out var options) is { } optionsProblem)
         {
-            return call.RejectAsync(wrong);
+            return call.RejectAsync(optionsProblem);
         }
 
         if (RangeParameters.Read(in call.Query, table.Name, call.Api.History, out var query) is { } problem)
@@ -23,16 +23,16 @@ internal static class LeaderlessRowsEndpoint
         return ReplicaScan.RunAsync(call, table, query, options);
     }
 
-    public static async ValueTask WriteResponseAsync(Call call, Result.CopyRange range)
+    public static async ValueTask WriteResponseAsync(Call call, Result.ReplicaRange range)
     {
         var (table, query, scan) = range;
         var revision = call.Api.Store.Applied.Revision;
         call.SetHeaders(StatusCodes.Status200OK, revision);
         call.Response.Headers.XContentTypeOptions = "nosniff";
-        var lines = call
+        var isNdjson = call
             .Request.Headers.Accept.ToString()
             .Contains("application/x-ndjson", StringComparison.OrdinalIgnoreCase);
-        call.Response.ContentType = lines ? "application/x-ndjson" : "application/json";
+        call.Response.ContentType = isNdjson ? "application/x-ndjson" : "application/json";
         if (call.IsHead)
         {
             return;
@@ -44,16 +44,16 @@ internal static class LeaderlessRowsEndpoint
             return;
         }
 
-        using var share = new ResponseSlice(call.Api.Budgets.Responses, call.BudgetOwner);
+        using var memorySlice = new ResponseSlice(call.Api.Budgets.Responses, call.BudgetOwner);
         using var output = query.CountOnly
             ? null
-            : new RangeWriter(call.Response.BodyWriter, lines, query.KeysOnly, new RowForm(table), share);
-        scan.CanResume = output is not null && !lines;
+            : new RangeWriter(call.Response.BodyWriter, isNdjson, query.KeysOnly, new RowForm(table), memorySlice);
+        scan.CanResume = output is not null && !isNdjson;
         output?.Begin(revision);
         while (scan.ConsumePage(output, revision))
         {
             output?.Flush();
-            if (output is not null && !await SlicedResponse.SendAsync(call, share))
+            if (output is not null && !await SlicedResponse.SendAsync(call, memorySlice))
             {
                 return;
             }
@@ -73,7 +73,7 @@ internal static class LeaderlessRowsEndpoint
         }
 
         output.End(scan.Next);
-        await SlicedResponse.EndAsync(call, share);
+        await SlicedResponse.EndAsync(call, memorySlice);
     }
 
     /// <summary>Creates a row with a generated key. The body is its value.</summary>

@@ -62,8 +62,8 @@ internal static class ReplicaParameters
             );
 
     /// <summary>What the client reports about earlier attempts; null if it reports nothing.</summary>
-    public static Repetition? RetryInfoOf(Call call) =>
-        (string?)call.Request.Headers[HeaderNames.IdempotencyRepeat] is { } text ? Repetition.Parse(text) : null;
+    public static RetryInfo? RetryInfoOf(Call call) =>
+        (string?)call.Request.Headers[HeaderNames.IdempotencyRepeat] is { } text ? RetryInfo.Parse(text) : null;
 
     /// <summary>
     /// Reads the parameter <c>n</c>: the number of replicas that the client expects the table to have. An invalid value

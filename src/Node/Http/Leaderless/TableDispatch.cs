@@ -22,7 +22,7 @@ internal static class TableDispatch
         {
             if (FirstLeaderlessOption(call) is not null)
             {
-                return FindNewestAsync(call, leaderless);
+                return DispatchWithLeaderlessOptionAsync(call, leaderless);
             }
 
             return UnknownTable(call) is { } name
@@ -52,7 +52,7 @@ internal static class TableDispatch
             : null;
 
     private static string? FirstLeaderlessOption(Call call) =>
-        call.Options.Copies?.First ?? (call.Query.Has("conflicts") ? "conflicts" : null);
+        call.Options.Replicas?.First ?? (call.Query.Has("conflicts") ? "conflicts" : null);
 
     /// <summary>
     /// The table of a patch or of a write with a ttl, if this node does not know it. It may have been created a moment
@@ -88,7 +88,7 @@ internal static class TableDispatch
     /// The request has an option for tables without a leader, but this node knows no such table. Either it was just
     /// created or it has a leader, so the newest definition decides.
     /// </summary>
-    private static async ValueTask FindNewestAsync(Call call, LeaderlessHandler leaderless)
+    private static async ValueTask DispatchWithLeaderlessOptionAsync(Call call, LeaderlessHandler leaderless)
     {
         if (TablePath.Read(call, out var name) is not null)
         {
@@ -103,7 +103,7 @@ internal static class TableDispatch
                 null => call.RejectAsync(TableChecks.Absent(name)),
                 { Definition.Leaderless: not null } table => leaderless(call, table),
                 // A shared table has conflicts too, so it accepts conflicts=true and Raft-Resolve.
-                { Definition.Sites.IsEmpty: false } shared when call.Options.Copies is null or { Resolve: not null } =>
+                { Definition.Sites.IsEmpty: false } shared when call.Options.Replicas is null or { Resolve: not null } =>
                     SharedRow.RespondAsync(call, shared),
                 _ => call.RejectAsync(Reject(call)!),
             }

@@ -121,7 +121,7 @@ internal static class TablePlacement
     {
         var (partition, layout, standIns) = found;
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
-        var body = new HoldersBody(partition, layout.Step, Names(layout.Owners), Names(layout.Next), standIns);
+        var body = new HoldersBody(partition, layout.Version, Names(layout.Owners), Names(layout.Next), standIns);
         return ResponseJson.EndAsync(call, body, ResponseJson.Default.HoldersBody);
     }
 

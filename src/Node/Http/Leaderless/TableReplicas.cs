@@ -14,9 +14,9 @@ internal static class TableReplicas
     public static ValueTask GetAsync(Call call) =>
         ReadTable(call, out var table) is { } problem
             ? call.RejectAsync(problem)
-            : ReplicaTableRequests.SurveyAsync(call, table);
+            : ReplicaTableRequests.ListAsync(call, table);
 
-    public static ValueTask WriteResponseAsync(Call call, Result.CopiesListed listed)
+    public static ValueTask WriteResponseAsync(Call call, Result.ReplicasListed listed)
     {
         var (table, waiting, replicas) = listed;
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
@@ -52,7 +52,7 @@ internal static class TableReplicas
         return ReplicaTableRequests.CompareAsync(call, table, acceptsLoss);
     }
 
-    public static ValueTask WriteResponseAsync(Call call, Result.CopiesCompared compared)
+    public static ValueTask WriteResponseAsync(Call call, Result.ReplicasCompared compared)
     {
         var (table, results) = compared;
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);

@@ -17,7 +17,7 @@ internal static class RenewLease
         return problem is not null ? call.RejectAsync(problem) : LeaseRequests.KeepAliveAsync(call, id);
     }
 
-    public static ValueTask WriteResponseAsync(Call call, Result.LeaseKept lease)
+    public static ValueTask WriteResponseAsync(Call call, Result.LeaseTime lease)
     {
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
         return call.EndJsonAsync(

@@ -21,7 +21,7 @@ internal sealed class ApiListener : IDisposable
     /// <param name="handler">Handles one request.</param>
     /// <param name="logging">Where the server logs.</param>
     /// <param name="time">The clock.</param>
-    /// <param name="places">The limit on connections.</param>
+    /// <param name="slots">The limit on connections.</param>
     /// <param name="protection">The TLS settings; null for plaintext only.</param>
     /// <exception cref="IOException">The address can't be listened on.</exception>
     public static async Task<ApiListener> StartAsync(
@@ -29,13 +29,13 @@ internal sealed class ApiListener : IDisposable
         RequestHandler handler,
         ILoggerFactory logging,
         TimeProvider time,
-        ConnectionSlots places,
+        ConnectionSlots slots,
         PortProtection? protection = null
     )
     {
         var sockets = new BoundedTransport(
             BareServer.CreateSocketTransport(logging, MemoryPlan.OfProcess.ClientReadAhead),
-            places
+            slots
         );
         var options = Options();
         if (protection is not null)
@@ -46,7 +46,7 @@ internal sealed class ApiListener : IDisposable
         if (protection is { Plaintext: null })
         {
             // With TLS, client and server negotiate the version of HTTP, so one listener is enough.
-            options.Listen(address, Secure);
+            options.Listen(address, ConfigureSecure);
             return new ApiListener(await BareServer.StartAsync(options, sockets, new ApiApplication(handler), logging));
         }
 
@@ -55,20 +55,20 @@ internal sealed class ApiListener : IDisposable
         WireProtocol[] separateProtocols = protection is null
             ? [WireProtocol.Http2]
             : [WireProtocol.Http2, WireProtocol.Tls];
-        options.Listen(address, listen => Clear(listen, HttpProtocols.Http1));
-        options.Listen(new ProtocolEndPoint(address, WireProtocol.Http2), listen => Clear(listen, HttpProtocols.Http2));
+        options.Listen(address, listen => ConfigurePlaintext(listen, HttpProtocols.Http1));
+        options.Listen(new ProtocolEndPoint(address, WireProtocol.Http2), listen => ConfigurePlaintext(listen, HttpProtocols.Http2));
         if (protection is not null)
         {
-            options.Listen(new ProtocolEndPoint(address, WireProtocol.Tls), Secure);
+            options.Listen(new ProtocolEndPoint(address, WireProtocol.Tls), ConfigureSecure);
         }
 
         var transport = new SharedPortTransport(sockets, [address], separateProtocols, time);
         return new ApiListener(await BareServer.StartAsync(options, transport, new ApiApplication(handler), logging));
 
-        void Secure(ListenOptions listen)
+        void ConfigureSecure(ListenOptions listen)
         {
             listen.Protocols = HttpProtocols.Http1AndHttp2;
-            if (places.Handshakes is { } pool)
+            if (slots.Handshakes is { } pool)
             {
                 listen.Use(new HandshakeLimiter(pool, time).Before);
             }
@@ -78,7 +78,7 @@ internal sealed class ApiListener : IDisposable
             listen.Use(static next => MeteredInput.Before(next, isHttp2: false));
         }
 
-        void Clear(ListenOptions listen, HttpProtocols version)
+        void ConfigurePlaintext(ListenOptions listen, HttpProtocols version)
         {
             listen.Protocols = version;
             BareServer.ConfigureTls(listen, protection, isSecure: false);

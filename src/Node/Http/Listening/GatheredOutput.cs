@@ -76,7 +76,7 @@ internal static class GatheredOutput
                 responses.AdvanceTo(read.Buffer.End);
             } while (!(await output.FlushAsync()).IsCompleted && !read.IsCompleted);
         }
-        catch (Exception gone) when (gone is IOException or OperationCanceledException)
+        catch (Exception disconnected) when (disconnected is IOException or OperationCanceledException)
         {
             // The server learns from its input that the client is gone.
         }

@@ -62,9 +62,9 @@ internal sealed class MeteredFrames(PipeReader input, UnreadBytes unread) : Mete
 
     private async ValueTask WaitForMemoryAsync()
     {
-        while (unread.Reserve() is { } fewer && !_isEnding)
+        while (unread.Reserve() is { } memoryReleased && !_isEnding)
         {
-            await fewer;
+            await memoryReleased;
         }
     }
 

@@ -23,12 +23,12 @@ internal abstract class MeteredInput(PipeReader input) : PipeReader
         connection =>
         {
             var tls = connection.Features.Get<ITlsApplicationProtocolFeature>();
-            var held = connection.Features.Get<TrackedConnection>()!;
+            var tracked = connection.Features.Get<TrackedConnection>()!;
             var transport = connection.Transport;
             MeteredInput metered =
                 tls?.ApplicationProtocol.Span.SequenceEqual("h2"u8) ?? isHttp2
-                    ? new MeteredFrames(transport.Input, held.CountUnread())
-                    : new MeteredHeads(transport.Input, held);
+                    ? new MeteredFrames(transport.Input, tracked.CountUnread())
+                    : new MeteredHeads(transport.Input, tracked);
             connection.Transport = new DuplexPipe(metered, transport.Output);
             return next(connection);
         };

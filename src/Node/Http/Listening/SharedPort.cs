@@ -132,9 +132,9 @@ internal sealed class SharedPort(IReadOnlyCollection<WireProtocol> separateProto
 
     private void Complete(Exception? failed)
     {
-        foreach (var side in _queues.Values)
+        foreach (var queue in _queues.Values)
         {
-            side.Writer.TryComplete(failed);
+            queue.Writer.TryComplete(failed);
         }
     }
 

@@ -34,8 +34,8 @@ internal sealed class SharedPortTransport(
     {
         switch (endpoint)
         {
-            case ProtocolEndPoint side:
-                return PortOf(side.Shared).ListenerFor(side);
+            case ProtocolEndPoint protocolEndPoint:
+                return PortOf(protocolEndPoint.Shared).ListenerFor(protocolEndPoint);
             case IPEndPoint address when _shared.Contains(address):
                 var port = PortOf(address);
                 var listener = await sockets.BindAsync(endpoint, cancellationToken);

@@ -31,8 +31,8 @@ internal static class ReleaseLock
                 number == 0 ? Problem.Malformed("fence", "fence is not a fence: an integer from 1 is expected") : null;
         }
 
-        var switchProblem = call.Query.TakeFlag("force", out var force);
-        problem ??= switchProblem;
+        var flagProblem = call.Query.TakeFlag("force", out var force);
+        problem ??= flagProblem;
         var guard = call.Query.TakeAll("guard");
         problem ??= guard is [] or ["drop"]
             ? null

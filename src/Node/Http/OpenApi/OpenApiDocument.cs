@@ -57,7 +57,7 @@ internal static class OpenApiDocument
 
     private static Map DescribePath(Route route, HashSet<string> ids)
     {
-        var parts = route.Path.Split('/').Where(part => part.StartsWith('{')).Select(part => part[1..^1]);
+        var placeholders = route.Path.Split('/').Where(part => part.StartsWith('{')).Select(part => part[1..^1]);
         var path = new Map();
         foreach (var verb in route.Verbs)
         {
@@ -68,7 +68,7 @@ internal static class OpenApiDocument
             {
                 fault = $"the id {spec.Id} is taken";
             }
-            else if (!parts.SequenceEqual(inPath.Select(parameter => parameter.Name)))
+            else if (!placeholders.SequenceEqual(inPath.Select(parameter => parameter.Name)))
             {
                 fault = "its InPath parameters are not those of the path";
             }

@@ -12,7 +12,7 @@ namespace RaftCluster.Node.Http.OpenApi;
 /// </summary>
 internal static class RequestHeaders
 {
-    private static readonly Schema _copies = OneOf(Int.AtLeast(1), Words("majority", "quorum", "all"));
+    private static readonly Schema _replicaCount = OneOf(Int.AtLeast(1), Words("majority", "quorum", "all"));
 
     public static readonly Parameter Consistency = Option(
         HeaderNames.Consistency,
@@ -103,7 +103,7 @@ internal static class RequestHeaders
 
     public static readonly Parameter W = Option(
         HeaderNames.W,
-        _copies,
+        _replicaCount,
         "For a table without a leader: how many disks must have a write before the response. "
             + "A majority of the replicas when neither the request nor the table says otherwise.",
         TooFewCopies,
@@ -112,7 +112,7 @@ internal static class RequestHeaders
 
     public static readonly Parameter R = Option(
         HeaderNames.R,
-        _copies,
+        _replicaCount,
         "For a table without a leader: how many replicas must respond to a read. "
             + "A majority when neither the request nor the table says otherwise.",
         TooFewCopies

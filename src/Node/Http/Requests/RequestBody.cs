@@ -46,7 +46,7 @@ internal static class RequestBody
             receipt switch
             {
                 ReceiveStatus.TooLong => TooLarge(call, max),
-                ReceiveStatus.NoRoom => OutOfMemory(),
+                ReceiveStatus.OutOfMemory => OutOfMemory(),
                 ReceiveStatus.Stalled => Stalled(call.Api.Bodies.MaxStall),
                 _ => null,
             },

@@ -168,7 +168,7 @@ internal sealed class RequestOptions : CallerOptions
             case RequestOption.IdempotencyKey:
                 return SetIdempotencyKey(name, value);
             case RequestOption.W or RequestOption.R or RequestOption.Sloppy or RequestOption.Resolve:
-                return Leaderless.ReplicaParameters.Set(Copies ??= new ReplicaOptions(name), option, name, value);
+                return Leaderless.ReplicaParameters.Set(Replicas ??= new ReplicaOptions(name), option, name, value);
             case RequestOption.Site when value is "home" or "here":
                 Site = value == "home" ? SiteChoice.Home : SiteChoice.Here;
                 return null;

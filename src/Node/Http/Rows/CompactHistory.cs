@@ -12,7 +12,7 @@ namespace RaftCluster.Node.Http;
 /// </summary>
 internal static class CompactHistory
 {
-    private const string Member = HistoryCompaction.Member;
+    private const string Member = HistoryCompaction.RevisionMember;
     private const string Raise = HistoryCompaction.Raise;
     private const string Age = HistoryCompaction.Age;
     private const string Force = HistoryCompaction.Force;
@@ -78,10 +78,10 @@ internal static class CompactHistory
         return reader.Fault is { } fault ? Rejections.OfInput(fault) : HistoryCompaction.Check(revision, age, raises);
     }
 
-    private static Fault? ReadAge(JsonElement json, out TimeSpan? age)
+    private static ValidationError? ReadAge(JsonElement json, out TimeSpan? age)
     {
         age = json.ValueKind == JsonValueKind.String && Duration.TryParse(json.GetString(), out var time) ? time : null;
-        return age is null ? new Fault("", $"is a text with a time: {Duration.Syntax}") : null;
+        return age is null ? new ValidationError("", $"is a text with a time: {Duration.Syntax}") : null;
     }
 }
 

@@ -108,8 +108,8 @@ internal sealed class ReadRange(RangeQuery rangeQuery) : RowsRead
             return;
         }
 
-        using var share = new ResponseSlice(call.Api.Budgets.Responses, call.BudgetOwner);
-        using var rows = new RangeWriter(call.Response.BodyWriter, lines, rangeQuery.KeysOnly, scan.Form, share);
+        using var budget = new ResponseSlice(call.Api.Budgets.Responses, call.BudgetOwner);
+        using var rows = new RangeWriter(call.Response.BodyWriter, lines, rangeQuery.KeysOnly, scan.Form, budget);
         rows.Begin(revision);
         var slice = scan.First;
         // Write slice by slice. Each has its own view at the same revision, so that a slow client keeps no view open.
@@ -136,7 +136,7 @@ internal sealed class ReadRange(RangeQuery rangeQuery) : RowsRead
                 break;
             }
 
-            if (!await SlicedResponse.SendAsync(call, share))
+            if (!await SlicedResponse.SendAsync(call, budget))
             {
                 return;
             }
@@ -154,6 +154,6 @@ internal sealed class ReadRange(RangeQuery rangeQuery) : RowsRead
 
         rows.End(slice.HasMore ? new PageToken(revision, rangeQuery.Hash, slice.LastKey).ToString() : null);
         await pace.EndAsync();
-        await SlicedResponse.EndAsync(call, share);
+        await SlicedResponse.EndAsync(call, budget);
     }
 }

@@ -50,7 +50,7 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
     /// <inheritdoc/>
     public ValueTask RelayAsync(HomeReply reply)
     {
-        var response = (HomeAnswer)reply;
+        var response = (HomeResponse)reply;
         call.SetHeaders(response.Status, call.Api.Store.Applied.Revision);
         var headers = call.Response.Headers;
         headers.ContentType = response.ContentType;
@@ -63,11 +63,11 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
     /// <inheritdoc/>
     public ValueTask RespondToWriteAsync(HomeReply reply, long revision, Row? row)
     {
-        var response = (HomeAnswer)reply;
+        var response = (HomeResponse)reply;
         var json = response.Json!;
         // The home's revisions mean nothing here, so each is replaced by the local one.
         foreach (
-            var (part, _) in HomeAnswer.ObjectsOf(json).Where(static one => one.Part.ContainsKey("revision")).ToList()
+            var (part, _) in HomeResponse.FlattenResults(json).Where(static one => one.Part.ContainsKey("revision")).ToList()
         )
         {
             part["revision"] = revision;
@@ -154,7 +154,7 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
                     client.MarkFailed(url);
                 }
 
-                var read = HomeAnswer.Of(response, await response.Content.ReadAsByteArrayAsync(deadline.Token));
+                var read = HomeResponse.Of(response, await response.Content.ReadAsByteArrayAsync(deadline.Token));
                 if (isWrite)
                 {
                     return read.WithWriteResult(isSingleRow: row is not null);
@@ -200,7 +200,7 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
         }
 
         // The home sees one token for all callers of this site, so the key must identify the caller.
-        var key = call.Options.IdempotencyKey is { } stated ? Proposals.KeyOf(call, stated, 0)?.Key : null;
+        var key = call.Options.IdempotencyKey is { } specified ? Proposals.KeyOf(call, specified, 0)?.Key : null;
         if (key is not null)
         {
             headers.Add((HeaderNames.IdempotencyKey, key));
@@ -226,7 +226,7 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
                 pair.Split('=', 2).Select(static text => PercentEncoding.DecodeQuery(text) ?? "").ToArray()
             )
             .Where(static pair =>
-                !RequestOptionNames.Parameters.TryGetValue(pair[0], out var stated) || IsForwarded(stated.Term)
+                !RequestOptionNames.Parameters.TryGetValue(pair[0], out var specified) || IsForwarded(specified.Term)
             )
             .Where(pair => row is null || pair[0] != "lease")
             .Select(static pair => string.Join('=', pair.Select(Uri.EscapeDataString)))

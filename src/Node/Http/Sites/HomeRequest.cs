@@ -37,7 +37,7 @@ internal static class HomeRequest
         }
 
         // If this site is the home, only the retry of a write that was sent to a former home needs more.
-        if (RequestRouter.HomeOf(call, table, key) is not { } route || (route.IsLocal && !HomeKeys.WasSent(call)))
+        if (RequestRouter.HomeOf(call, table, key) is not { } route || (route.IsLocal && !HomeIdempotencyKeys.WasSent(call)))
         {
             return false;
         }
@@ -73,12 +73,12 @@ internal static class HomeRequest
             body,
             () => WritePath.RunAsync(call, new TransactionWrite(input), body)
         );
-        return new HomeWrite(call, route, channel, isSingleRow: false).WriteAsync(HomeKeys.Of(call, body));
+        return new HomeWrite(call, route, channel, isSingleRow: false).WriteAsync(HomeIdempotencyKeys.Of(call, body));
     }
 
     private static ValueTask SendBatchAsync(Call call, HomeRoute route, BatchItem[] items, byte[] body)
     {
-        var keys = HomeKeys.Of(call, items, body);
+        var keys = HomeIdempotencyKeys.Of(call, items, body);
         var sent =
             keys is not null && call.Caller is { IsLimited: true } caller ? WithCallerScopedKeys(body, caller) : body;
         var channel = new HomeChannel(call, row: null, sent, () => BatchWrite.RunAsync(call, items, body));
@@ -105,7 +105,7 @@ internal static class HomeRequest
         byte[] body = [];
         if (problem is null && call.IsWrite)
         {
-            (problem, body) = await PeekAsync(call);
+            (problem, body) = await PeekBodyAsync(call);
         }
 
         if (problem is not null)
@@ -120,13 +120,13 @@ internal static class HomeRequest
             new HomeChannel(call, route, body, () => serveLocally(call)),
             isSingleRow: true
         );
-        await (call.IsWrite ? homeWrite.WriteAsync(HomeKeys.Of(call, body)) : homeWrite.ReadAsync());
+        await (call.IsWrite ? homeWrite.WriteAsync(HomeIdempotencyKeys.Of(call, body)) : homeWrite.ReadAsync());
     }
 
     /// <summary>
     /// Copies the body and leaves it unread, because this cluster may still serve the request itself.
     /// </summary>
-    private static async ValueTask<(Problem? Problem, byte[] Body)> PeekAsync(Call call)
+    private static async ValueTask<(Problem? Problem, byte[] Body)> PeekBodyAsync(Call call)
     {
         var (problem, read) = await RequestBody.ReadAsync(call);
         var body = read.ToArray();

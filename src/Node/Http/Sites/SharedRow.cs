@@ -14,7 +14,7 @@ internal static class SharedRow
             return GetAsync(call, table);
         }
 
-        if (call.Options.Copies?.Resolve is { } context)
+        if (call.Options.Replicas?.Resolve is { } context)
         {
             return ResolveAsync(call, table, context);
         }

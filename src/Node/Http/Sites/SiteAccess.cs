@@ -9,10 +9,10 @@ namespace RaftCluster.Node.Http.Sites;
 internal static class SiteAccess
 {
     public static Caller? OfChanges(Call call, Caller site) =>
-        SitePath.Read(call, out var name) is null ? SiteRights.OfChanges(site, name) : null;
+        SitePath.Read(call, out var name) is null ? SiteRights.ForChanges(site, name) : null;
 
-    public static Caller? OfTransactions(Call call, Caller site) => SiteRights.OfTransactions(call, site);
+    public static Caller? OfTransactions(Call call, Caller site) => SiteRights.ForTransactions(call, site);
 
     public static Caller? OfRows(Call call, Caller site) =>
-        TablePath.Read(call, out var table) is null ? SiteRights.OfRows(call, site, table) : null;
+        TablePath.Read(call, out var table) is null ? SiteRights.ForRows(call, site, table) : null;
 }

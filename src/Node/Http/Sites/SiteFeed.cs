@@ -23,10 +23,10 @@ internal static class SiteFeed
         var lineage = call.Query.Take("lineage");
         var from = Numbers.Read(call.Query.Take("from") ?? "1", 1, long.MaxValue);
         var at = Numbers.Read(call.Query.Take("at") ?? "1", 1, long.MaxValue);
-        var invalid = call.Query.TakeFlag("digest", out var isDigest);
+        var digestProblem = call.Query.TakeFlag("digest", out var isDigest);
         var problem =
             SitePath.Read(call, out var name)
-            ?? invalid
+            ?? digestProblem
             ?? call.Query.RejectUnknown("copy", "after", "from", "at", "id", "lineage", "digest")
             ?? Require(from is not null, "from", "a revision, from 1 on")
             ?? Require(at is not null, "at", "a revision, from 1 on")

@@ -39,13 +39,13 @@ internal static class SitePut
         }
     }
 
-    private static Fault? Read(JsonElement json, out ImmutableArray<Uri> urls, out string? joined)
+    private static ValidationError? Read(JsonElement json, out ImmutableArray<Uri> urls, out string? joined)
     {
         urls = [];
         joined = null;
         if (json.ValueKind != JsonValueKind.Object || json.GetPropertyCount() != 1)
         {
-            return new Fault("", "is {\"urls\":[\"http://host:port\"]} for another site, or {\"own\":true}");
+            return new ValidationError("", "is {\"urls\":[\"http://host:port\"]} for another site, or {\"own\":true}");
         }
 
         var reader = new ObjectReader(json);
@@ -65,12 +65,12 @@ internal static class SitePut
         return reader.Fault;
     }
 
-    private static Fault? ReadUrls(JsonElement json, out ImmutableArray<Uri> urls)
+    private static ValidationError? ReadUrls(JsonElement json, out ImmutableArray<Uri> urls)
     {
         urls = [];
         if (json.ValueKind != JsonValueKind.Array || json.GetArrayLength() is 0 or > MaxUrls)
         {
-            return new Fault("", $"is a list of 1 to {MaxUrls} addresses of the site's nodes");
+            return new ValidationError("", $"is a list of 1 to {MaxUrls} addresses of the site's nodes");
         }
 
         var read = ImmutableArray.CreateBuilder<Uri>();
@@ -84,7 +84,7 @@ internal static class SitePut
                 || url.UserInfo.Length > 0
             )
             {
-                return new Fault(JsonPaths.Item("", read.Count), "is no address of a node: http://host:port");
+                return new ValidationError(JsonPaths.Item("", read.Count), "is no address of a node: http://host:port");
             }
 
             read.Add(url);

@@ -30,10 +30,10 @@ internal static class TableWriter
         WriteName(json, table);
         DefinitionWriter.WriteListed(json, table.Definition);
         // Only the replicas of a table without a leader know its size.
-        if (size is { } holds && table.Definition.Leaderless is null)
+        if (size is { } knownSize && table.Definition.Leaderless is null)
         {
-            json.WriteNumber("rows", holds.Rows);
-            json.WriteNumber("bytes", holds.Bytes);
+            json.WriteNumber("rows", knownSize.Rows);
+            json.WriteNumber("bytes", knownSize.Bytes);
         }
 
         if (table.Revision > 0)

@@ -34,7 +34,7 @@ internal static class WriteTable
             }
 
             var stored = TableChecks.Stored(call, table);
-            if (StatedDefinition.Read(table, request!.Json, stored, out var specified) is { } fault)
+            if (RequestedDefinition.Read(table, request!.Json, stored, out var specified) is { } fault)
             {
                 await call.RejectAsync(Rejections.OfInput(fault));
                 return;

@@ -111,7 +111,7 @@ internal static class Transact
         call.Response.ContentType = "application/json";
         if (response.IsEmpty)
         {
-            return call.EndAsync(response.Frame);
+            return call.EndAsync(response.Skeleton);
         }
 
         var rowBytes = BytesOf(result);
@@ -124,7 +124,7 @@ internal static class Transact
 
         // The stored rows are short, so try to fit the response into one slice. Escapes and defaults may still make it
         // longer.
-        var first = new ArrayBufferWriter<byte>(response.Frame.Length + (int)rowBytes + 256);
+        var first = new ArrayBufferWriter<byte>(response.Skeleton.Length + (int)rowBytes + 256);
         if (response.WriteSlice(first, SliceBytes))
         {
             return call.EndAsync(first.WrittenSpan);

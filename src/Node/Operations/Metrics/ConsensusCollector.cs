@@ -29,7 +29,7 @@ internal sealed class ConsensusCollector(
     public ValueTask CollectAsync(MetricsWriter writer, CancellationToken cancellation)
     {
         var status = consensus.Status;
-        var figures = consensus.Figures;
+        var statistics = consensus.Figures;
         writer.Set(Series.BuildInfo, 1, Product.Version, RuntimeInformation.FrameworkDescription);
         writer.Set(
             Series.NodeInfo,
@@ -40,8 +40,8 @@ internal sealed class ConsensusCollector(
             history.Epoch.ToString(CultureInfo.InvariantCulture)
         );
         CollectLeadership(writer, status);
-        CollectLog(writer, status, figures);
-        CollectMembers(writer, status, figures);
+        CollectLog(writer, status, statistics);
+        CollectMembers(writer, status, statistics);
         CollectCounters(writer);
         return default;
     }
@@ -58,24 +58,24 @@ internal sealed class ConsensusCollector(
         writer.Set(Series.Learners, status.Members.Count(member => !member.Configured.IsVoter));
     }
 
-    private static void CollectLog(MetricsWriter writer, ConsensusStatus status, ConsensusFigures figures)
+    private static void CollectLog(MetricsWriter writer, ConsensusStatus status, ConsensusFigures statistics)
     {
         writer.Set(Series.CommitIndex, status.CommitIndex);
         writer.Set(Series.AppliedIndex, status.AppliedIndex);
         writer.Set(Series.FirstIndex, status.FirstIndex);
         writer.Set(Series.LastIndex, status.LastIndex);
-        writer.Set(Series.SyncedIndex, figures.SyncedIndex);
-        writer.Set(StorageSeries.LogSize, figures.LogBytes);
-        writer.Set(Series.ProposalsPending, figures.ProposalsWaiting);
-        writer.Set(Series.ProposalBytesPending, figures.BytesWaiting);
-        writer.Set(Series.StateCheckIndex, figures.StateCheckIndex > 0 ? figures.StateCheckIndex : null);
-        writer.Set(Series.StateCheckHash, figures.StateCheckIndex > 0 ? figures.StateCheckHash : null);
+        writer.Set(Series.SyncedIndex, statistics.SyncedIndex);
+        writer.Set(StorageSeries.LogSize, statistics.LogBytes);
+        writer.Set(Series.ProposalsPending, statistics.ProposalsWaiting);
+        writer.Set(Series.ProposalBytesPending, statistics.BytesWaiting);
+        writer.Set(Series.StateCheckIndex, statistics.StateCheckIndex > 0 ? statistics.StateCheckIndex : null);
+        writer.Set(Series.StateCheckHash, statistics.StateCheckIndex > 0 ? statistics.StateCheckHash : null);
     }
 
-    private static void CollectMembers(MetricsWriter writer, ConsensusStatus status, ConsensusFigures figures)
+    private static void CollectMembers(MetricsWriter writer, ConsensusStatus status, ConsensusFigures statistics)
     {
-        writer.Set(Series.VotersInContact, figures.VotersInContact);
-        foreach (var lag in figures.Lags)
+        writer.Set(Series.VotersInContact, statistics.VotersInContact);
+        foreach (var lag in statistics.Lags)
         {
             writer.Set(Series.FollowerLagEntries, lag.Entries, lag.Member);
             writer.Set(Series.FollowerLagBytes, lag.Bytes, lag.Member);
@@ -103,9 +103,9 @@ internal sealed class ConsensusCollector(
     {
         writer.Count(Series.LeaderChanges, measures.LeaderChanges.Count);
         writer.Count(Series.Elections, measures.Elections.Count);
-        for (var end = 0; end < _outcomes.Length; end++)
+        for (var outcome = 0; outcome < _outcomes.Length; outcome++)
         {
-            writer.Count(Series.Proposals, measures.Proposals[end].Count, _outcomes[end]);
+            writer.Count(Series.Proposals, measures.Proposals[outcome].Count, _outcomes[outcome]);
         }
 
         writer.Count(Series.SnapshotsTaken, measures.SnapshotsTaken.Count);

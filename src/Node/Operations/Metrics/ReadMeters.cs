@@ -11,8 +11,8 @@ internal sealed class ReadMeters
     [
         .. Enum.GetValues<ReadConsistency>().Select(level => level.ToString().ToLowerInvariant()),
     ];
-    private static readonly string[] _passages = ["open", "no_leader", "not_caught_up"];
-    private static readonly string[] _results = ["answered", "nothing_done", "unknown"];
+    private static readonly string[] _gateResults = ["open", "no_leader", "not_caught_up"];
+    private static readonly string[] _forwardResults = ["answered", "nothing_done", "unknown"];
 
     private readonly ICounter[] _passed;
     private readonly IHistogram[] _waits;
@@ -24,26 +24,26 @@ internal sealed class ReadMeters
         _passed =
         [
             .. _levels.SelectMany(level =>
-                _passages.Select(passage => writer.Counter(Series.ReadGate, level, passage))
+                _gateResults.Select(gateResult => writer.Counter(Series.ReadGate, level, gateResult))
             ),
         ];
         _waits = [.. _levels.Select(level => writer.Histogram(Series.ReadGateWait, level))];
         _staleness = [.. _levels.Select(level => writer.Histogram(Series.ReadStaleness, level))];
-        _forwarded = [.. _results.Select(result => writer.Counter(Series.Forwards, result))];
+        _forwarded = [.. _forwardResults.Select(result => writer.Counter(Series.Forwards, result))];
     }
 
     /// <summary>Records a read that was checked at the gate.</summary>
     /// <param name="level">The consistency that it requested.</param>
-    /// <param name="passage">The gate's decision.</param>
+    /// <param name="gateResult">The gate's decision.</param>
     /// <param name="waited">How long that took.</param>
-    public void RecordGateCheck(ReadConsistency level, ReadGateResult passage, TimeSpan waited)
+    public void RecordGateCheck(ReadConsistency level, ReadGateResult gateResult, TimeSpan waited)
     {
-        _passed[((int)level * _passages.Length) + (int)passage].Inc();
+        _passed[((int)level * _gateResults.Length) + (int)gateResult].Inc();
         _waits[(int)level].Observe(waited.TotalSeconds);
     }
 
     /// <summary>Records a read that passed without having to wait.</summary>
-    public void RecordPass(ReadConsistency level) => _passed[(int)level * _passages.Length].Inc();
+    public void RecordPass(ReadConsistency level) => _passed[(int)level * _gateResults.Length].Inc();
 
     /// <summary>Records the staleness of a read that this node served from a replica that may be behind.</summary>
     /// <param name="level">The consistency that it requested.</param>

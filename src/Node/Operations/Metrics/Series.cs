@@ -15,18 +15,18 @@ internal static class Series
     public const int Members = 16;
 
     // The number of read consistency levels.
-    private const int Levels = 4;
+    private const int ConsistencyLevels = 4;
 
     /// <summary>The pools of each kind of budget, with their root.</summary>
     private const int MemoryPools = 19;
     private const int FilePools = 5;
 
-    private static readonly double[] _quick = [0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.05, 0.25, 1];
-    private static readonly double[] _disk = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 1, 5];
-    private static readonly double[] _requests = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.1, 0.25, 1, 2.5, 10];
-    private static readonly double[] _waits = [0.0005, 0.001, 0.0025, 0.01, 0.05, 0.25, 1, 5];
-    private static readonly double[] _staleness = [0.01, 0.05, 0.1, 0.25, 0.5, 1, 5, 30];
-    private static readonly double[] _transfers = [0.1, 1, 5, 15, 60, 300, 1800];
+    private static readonly double[] _quickBuckets = [0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.05, 0.25, 1];
+    private static readonly double[] _diskBuckets = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 1, 5];
+    private static readonly double[] _requestBuckets = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.1, 0.25, 1, 2.5, 10];
+    private static readonly double[] _waitBuckets = [0.0005, 0.001, 0.0025, 0.01, 0.05, 0.25, 1, 5];
+    private static readonly double[] _stalenessBuckets = [0.01, 0.05, 0.1, 0.25, 0.5, 1, 5, 30];
+    private static readonly double[] _transferBuckets = [0.1, 1, 5, 15, 60, 300, 1800];
 
     // The node's identity and state.
     public static readonly SeriesDefinition BuildInfo = Gauge(
@@ -139,19 +139,19 @@ internal static class Series
     public static readonly SeriesDefinition CommitDuration = Histogram(
         "raftcluster_commit_duration_seconds",
         "From an entry's place in the leader's log to its commit, disks and network of a majority included; leader only.",
-        _disk
+        _diskBuckets
     );
     public static readonly SeriesDefinition ApplyDuration = Histogram(
         "raftcluster_apply_duration_seconds",
         "How long an entry took to be applied to the rows.",
-        _quick
+        _quickBuckets
     );
 
     // The other members.
     public static readonly SeriesDefinition PeerRoundTrip = Histogram(
         "raftcluster_peer_round_trip_seconds",
         "How long a member took to respond to a heartbeat; leader only.",
-        _quick,
+        _quickBuckets,
         Members,
         "peer"
     );
@@ -204,7 +204,7 @@ internal static class Series
     public static readonly SeriesDefinition SnapshotDuration = Histogram(
         "raftcluster_snapshot_send_duration_seconds",
         "From the beginning of a snapshot to its installation by the receiver.",
-        _transfers
+        _transferBuckets
     );
     public static readonly SeriesDefinition TransferDone = Gauge(
         "raftcluster_snapshot_transfer_done_bytes",
@@ -239,22 +239,22 @@ internal static class Series
     public static readonly SeriesDefinition ReadGate = Counter(
         "raftcluster_read_gate_passages_total",
         "Reads that checked whether this replica is fresh enough, by consistency and result.",
-        Levels * 3,
+        ConsistencyLevels * 3,
         "consistency",
         "passage"
     );
     public static readonly SeriesDefinition ReadGateWait = Histogram(
         "raftcluster_read_gate_wait_seconds",
         "How long a read waited until the replica was fresh enough, or timed out. Local reads do not wait.",
-        _waits,
-        Levels,
+        _waitBuckets,
+        ConsistencyLevels,
         "consistency"
     );
     public static readonly SeriesDefinition ReadStaleness = Histogram(
         "raftcluster_read_staleness_seconds",
         "How far behind at most a read was that the node served by itself; a linearizable one is not behind and not counted.",
-        _staleness,
-        Levels,
+        _stalenessBuckets,
+        ConsistencyLevels,
         "consistency"
     );
     public static readonly SeriesDefinition Staleness = Gauge(
@@ -333,7 +333,7 @@ internal static class Series
     public static readonly SeriesDefinition HttpDuration = Histogram(
         "raftcluster_http_request_duration_seconds",
         "How long a request took to complete. The change feed, which has no end, is not in it.",
-        _requests,
+        _requestBuckets,
         RoutesAndVerbs,
         "route",
         "method"
@@ -455,7 +455,7 @@ internal static class Series
     ];
 
     /// <summary>The bucket bounds for durations of requests, in any protocol.</summary>
-    public static double[] RequestBuckets => _requests;
+    public static double[] RequestBuckets => _requestBuckets;
 
     /// <summary>All metrics of the core, including those of storage and replication.</summary>
     public static IReadOnlyList<SeriesDefinition> All => [.. _all, .. StorageSeries.All, .. ReplicationSeries.All];

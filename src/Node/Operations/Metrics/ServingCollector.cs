@@ -67,7 +67,7 @@ internal sealed class ServingCollector(
     private double AgeOf(long revision)
     {
         using var rows = feeds.Store.Read();
-        using var changes = rows.Changes(new ChangePlace(Math.Max(revision, rows.OldestRevision)));
+        using var changes = rows.Changes(new ChangePosition(Math.Max(revision, rows.OldestRevision)));
         return changes.NextTransaction()
             ? Math.Max(0, (feeds.Time.GetUtcNow() - DateTimeOffset.UnixEpoch).TotalSeconds - (changes.Time / 1e6))
             : 0;

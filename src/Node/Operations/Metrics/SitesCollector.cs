@@ -22,14 +22,14 @@ internal sealed class SitesCollector(
     /// <inheritdoc/>
     public ValueTask CollectAsync(MetricsWriter writer, CancellationToken cancellation)
     {
-        if (sites() is { IsLeader: true } keeper)
+        if (sites() is { IsLeader: true } siteService)
         {
             using var rows = store.Read();
-            foreach (var (site, link, backlog, _, _) in keeper.GetStatuses(rows))
+            foreach (var (site, link, backlog, _, _) in siteService.GetStatuses(rows))
             {
                 writer.Set(ReplicationSeries.SiteLag, link.Lag(time).TotalSeconds, site.Name);
                 writer.Set(ReplicationSeries.SiteBacklog, backlog.Revisions, site.Name);
-                writer.Set(ReplicationSeries.SiteBacklogUse, backlog.Age / keeper.BacklogLimit, site.Name);
+                writer.Set(ReplicationSeries.SiteBacklogUse, backlog.Age / siteService.BacklogLimit, site.Name);
                 writer.Set(ReplicationSeries.SiteClockOffset, link.ClockOffset?.TotalSeconds ?? 0, site.Name);
                 if (link.Fault is { } fault)
                 {
@@ -43,7 +43,7 @@ internal sealed class SitesCollector(
                 }
             }
 
-            foreach (var warning in keeper.Warnings.Find(rows))
+            foreach (var warning in siteService.Warnings.Find(rows))
             {
                 writer.Set(ReplicationSeries.SiteWarning, 1, warning.Site, warning.Kind);
             }
@@ -55,7 +55,7 @@ internal sealed class SitesCollector(
             _ = ConflictRules.TryParse(name, out var rule);
             writer.Count(
                 ReplicationSeries.ConflictsFound,
-                shared.Found(rule) + (leaderless?.FoundConflicts(rule) ?? 0),
+                shared.FoundSinceOpen(rule) + (leaderless?.FoundConflicts(rule) ?? 0),
                 name
             );
         }

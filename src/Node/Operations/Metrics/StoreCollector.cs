@@ -18,11 +18,11 @@ internal sealed class StoreCollector(NodeOptions options, IStateMachine store) :
             writer.Set(Series.Locks, rows.SizeOf(SystemTables.Locks).Rows);
         }
 
-        var figures = store.Statistics;
-        writer.Set(Series.IdempotencyKeys, figures.KeptOutcomes);
-        writer.Set(Series.IdempotencyBytes, figures.KeptOutcomeBytes);
+        var statistics = store.Statistics;
+        writer.Set(Series.IdempotencyKeys, statistics.StoredOutcomes);
+        writer.Set(Series.IdempotencyBytes, statistics.StoredOutcomeBytes);
         writer.Set(Series.IdempotencyLimit, options.IdempotencyKeys);
-        foreach (var family in figures.Families)
+        foreach (var family in statistics.Families)
         {
             writer.Set(StorageSeries.StoreFiles, family.FileBytes, family.Name);
             writer.Set(StorageSeries.StoreMemory, family.MemoryBytes, family.Name);
@@ -31,17 +31,17 @@ internal sealed class StoreCollector(NodeOptions options, IStateMachine store) :
             writer.Set(StorageSeries.StorePending, family.PendingCompactionBytes, family.Name);
         }
 
-        writer.Set(StorageSeries.StoreCompactions, figures.RunningCompactions);
-        writer.Set(StorageSeries.StoreFlushes, figures.RunningFlushes);
-        writer.Count(StorageSeries.StoreStalls, figures.WriteDelays, "delay");
-        writer.Count(StorageSeries.StoreStalls, figures.WriteStops, "stop");
-        writer.Set(StorageSeries.StoreStopped, figures.IsWriteStopped);
-        writer.Set(StorageSeries.StoreDelayed, figures.DelayedWriteRate);
-        writer.Set(StorageSeries.UnsettledRanges, figures.UnsettledRanges);
-        writer.Set(StorageSeries.StoreCache, figures.BlockCacheBytes);
-        writer.Set(StorageSeries.StoreCacheLimit, figures.BlockCacheCapacity);
-        writer.Set(StorageSeries.StoreReaders, figures.TableReaderBytes);
-        writer.Count(StorageSeries.StoreErrors, figures.BackgroundErrors);
+        writer.Set(StorageSeries.StoreCompactions, statistics.RunningCompactions);
+        writer.Set(StorageSeries.StoreFlushes, statistics.RunningFlushes);
+        writer.Count(StorageSeries.StoreStalls, statistics.WriteDelays, "delay");
+        writer.Count(StorageSeries.StoreStalls, statistics.WriteStops, "stop");
+        writer.Set(StorageSeries.StoreStopped, statistics.IsWriteStopped);
+        writer.Set(StorageSeries.StoreDelayed, statistics.DelayedWriteRate);
+        writer.Set(StorageSeries.UnsettledRanges, statistics.UnsettledRanges);
+        writer.Set(StorageSeries.StoreCache, statistics.BlockCacheBytes);
+        writer.Set(StorageSeries.StoreCacheLimit, statistics.BlockCacheCapacity);
+        writer.Set(StorageSeries.StoreReaders, statistics.TableReaderBytes);
+        writer.Count(StorageSeries.StoreErrors, statistics.BackgroundErrors);
         return default;
     }
 }

@@ -10,8 +10,8 @@ namespace RaftCluster.Node.Operations.Retention;
 /// check.
 /// </summary>
 /// <param name="Floor">The oldest revision that stays readable.</param>
-/// <param name="By">The subscriptions that keep the floor below the requested one.</param>
-internal sealed record HeldHistory(long Floor, IReadOnlyList<string> By)
+/// <param name="HeldBy">The subscriptions that keep the floor below the requested one.</param>
+internal sealed record HeldHistory(long Floor, IReadOnlyList<string> HeldBy)
 {
     /// <summary>
     /// Lowers a floor to the held history. Each subscription or site holds history only up to a maximum age, and none
@@ -41,15 +41,15 @@ internal sealed record HeldHistory(long Floor, IReadOnlyList<string> By)
         var holders = new List<string>();
         if (siteBacklog is { } backlog && SiteBacklog.OldestNeeded(rows) is { } unconfirmed)
         {
-            lowest = Keep(unconfirmed, backlog);
+            lowest = FloorFor(unconfirmed, backlog);
         }
 
         foreach (var hold in features.SelectMany(feature => feature.HoldsIn(rows)))
         {
-            var kept = hold.OldestNeeded is { } oldest ? Keep(oldest, hold.MaxAge) : floor;
-            if (kept < floor)
+            var heldFloor = hold.OldestNeeded is { } oldest ? FloorFor(oldest, hold.MaxAge) : floor;
+            if (heldFloor < floor)
             {
-                lowest = Math.Min(lowest, kept);
+                lowest = Math.Min(lowest, heldFloor);
                 holders.Add(hold.Name);
             }
         }
@@ -57,7 +57,7 @@ internal sealed record HeldHistory(long Floor, IReadOnlyList<string> By)
         return new HeldHistory(lowest, holders);
 
         // The floor for one reader: low enough for what it needs, but no older than its age limit allows.
-        long Keep(long needed, TimeSpan limit) =>
+        long FloorFor(long needed, TimeSpan limit) =>
             needed < floor ? Math.Clamp(FloorOf(rows, new RetentionPolicy(limit, null), now), needed, floor) : floor;
     }
 
@@ -71,7 +71,7 @@ internal sealed record HeldHistory(long Floor, IReadOnlyList<string> By)
         );
 
     /// <summary>Whether this node's disk is low, or another voter has reported a low disk.</summary>
-    public static bool IsDiskLow(IClusterStatus cluster, Room? local) =>
+    public static bool IsDiskLow(IClusterStatus cluster, DiskSpace? local) =>
         local is { IsLow: true }
         || cluster.Status.Members.Any(static one =>
             one is { DiskSpace.IsLow: true, Configured.Role: MemberRole.Voter }

@@ -53,7 +53,7 @@ public sealed partial class HistoryRetention : IAsyncDisposable
     private readonly Action<StorageException> _fail;
     private readonly CancellationTokenSource _stopping = new();
     private readonly Task _running;
-    private readonly Func<Room>? _readSpace;
+    private readonly Func<DiskSpace>? _readSpace;
     private readonly DiskBudget _budget;
 
     // The floor up to which old versions were removed.
@@ -76,7 +76,7 @@ public sealed partial class HistoryRetention : IAsyncDisposable
     /// <param name="store">The rows.</param>
     /// <param name="time">The clock.</param>
     /// <param name="logger">The logger.</param>
-    /// <param name="room">Reads the free disk space; null if that is not monitored.</param>
+    /// <param name="diskSpace">Reads the free disk space; null if that is not monitored.</param>
     /// <param name="budget">
     /// Makes the stores on the disk reclaim space one at a time; null if this is the only store.
     /// </param>
@@ -92,7 +92,7 @@ public sealed partial class HistoryRetention : IAsyncDisposable
         TimeProvider time,
         ILogger logger,
         Action<StorageException>? fail = null,
-        Func<Room>? room = null,
+        Func<DiskSpace>? diskSpace = null,
         DiskBudget? budget = null
     )
     {
@@ -104,7 +104,7 @@ public sealed partial class HistoryRetention : IAsyncDisposable
         _logger = logger;
         _fail = fail ?? consensus.Fail;
         _holders = holders;
-        _readSpace = room;
+        _readSpace = diskSpace;
         _reclaimedAt = time.GetTimestamp();
         _maxPerStep = Math.Max(1, (long)(rate * SweepInterval.TotalSeconds));
         _running = Task.WhenAll(
@@ -142,14 +142,14 @@ public sealed partial class HistoryRetention : IAsyncDisposable
     }
 
     /// <summary>Runs an action repeatedly. Each run returns the delay until the next.</summary>
-    private async Task RunAsync(TimeSpan first, Func<ValueTask<TimeSpan>> act, CancellationToken end)
+    private async Task RunAsync(TimeSpan first, Func<ValueTask<TimeSpan>> action, CancellationToken end)
     {
         using var timer = new PeriodicTimer(first, _time);
         try
         {
             while (await timer.WaitForNextTickAsync(end))
             {
-                timer.Period = await act();
+                timer.Period = await action();
             }
         }
         catch (OperationCanceledException) when (end.IsCancellationRequested)
@@ -164,7 +164,7 @@ public sealed partial class HistoryRetention : IAsyncDisposable
 
     private async ValueTask<TimeSpan> ProposeCompactionAsync()
     {
-        if (FloorToKeep() is not { } floor)
+        if (FindNewFloor() is not { } floor)
         {
             return CheckInterval;
         }
@@ -191,7 +191,7 @@ public sealed partial class HistoryRetention : IAsyncDisposable
         return CheckInterval;
     }
 
-    private long? FloorToKeep()
+    private long? FindNewFloor()
     {
         using var view = _store.Read();
         var floor = Compaction.FloorOf(
@@ -224,12 +224,12 @@ public sealed partial class HistoryRetention : IAsyncDisposable
         }
 
         // Reads the disk, which may take a while.
-        var room = _readSpace?.Invoke();
-        var max = room is { IsLow: true } ? _maxPerStep * LowDiskRateFactor : _maxPerStep;
+        var diskSpace = _readSpace?.Invoke();
+        var max = diskSpace is { IsLow: true } ? _maxPerStep * LowDiskRateFactor : _maxPerStep;
         if (!_store.IsSettled)
         {
-            var left = room is null ? long.MaxValue : room.Free - room.Reserve - room.Working;
-            var settled = await Task.Run(() => _store.Settle(max, left, _stopping.Token));
+            var spareBytes = diskSpace is null ? long.MaxValue : diskSpace.Free - diskSpace.Reserve - diskSpace.Working;
+            var settled = await Task.Run(() => _store.Settle(max, spareBytes, _stopping.Token));
             _isSettling = settled > 0 && !_store.IsSettled;
             if (settled > 0)
             {
@@ -265,7 +265,7 @@ public sealed partial class HistoryRetention : IAsyncDisposable
 
         var startedAt = _time.GetTimestamp();
         var isDone = await Task.Run(() =>
-            _store.Tidy(() => _readSpace?.Invoke() is { } room ? room.Free - room.Reserve : long.MaxValue)
+            _store.Tidy(() => _readSpace?.Invoke() is { } diskSpace ? diskSpace.Free - diskSpace.Reserve : long.MaxValue)
         );
         var pause = isDone ? _time.GetElapsedTime(startedAt) * TidyPauseFactor : IdleInterval;
         return TimeSpan.FromTicks(Math.Clamp(pause.Ticks, IdleInterval.Ticks, ReclaimInterval.Ticks));
@@ -275,7 +275,7 @@ public sealed partial class HistoryRetention : IAsyncDisposable
     private async ValueTask ReclaimSpaceAsync(long revision, long floor)
     {
         if (
-            _readSpace is not { } room
+            _readSpace is not { } diskSpace
             || _reclaimed == (revision, floor)
             || _time.GetElapsedTime(_reclaimedAt) < _pause
         )
@@ -283,7 +283,7 @@ public sealed partial class HistoryRetention : IAsyncDisposable
             return; // Regardless of the free space, so the disk need not be checked.
         }
 
-        var isLow = room().IsLow;
+        var isLow = diskSpace().IsLow;
         // On a low disk, try again soon after any write. Otherwise try rarely, and only after the floor has moved.
         if (
             _time.GetElapsedTime(_reclaimedAt) < (isLow ? _pause : ReclaimInterval)
@@ -293,8 +293,8 @@ public sealed partial class HistoryRetention : IAsyncDisposable
             return;
         }
 
-        var before = room().Free;
-        bool Reclaim() => _store.ReclaimSpace(() => room().Free, all: isLow, _stopping.Token);
+        var before = diskSpace().Free;
+        bool Reclaim() => _store.ReclaimSpace(() => diskSpace().Free, all: isLow, _stopping.Token);
         if (await Task.Run(() => _budget.TryReclaim(Reclaim)) is not { } isComplete)
         {
             return;
@@ -306,12 +306,12 @@ public sealed partial class HistoryRetention : IAsyncDisposable
         _pause = isComplete ? LowDiskReclaimInterval : Backoff.Next(_pause, ReclaimInterval);
         if (isLow && isComplete)
         {
-            LogGivenBack(_logger, before, room().Free);
+            LogGivenBack(_logger, before, diskSpace().Free);
         }
 
         if (isLow && !isComplete && !_hasWarnedIncomplete)
         {
-            LogTooLittle(_logger, room().Free);
+            LogTooLittle(_logger, diskSpace().Free);
         }
 
         _hasWarnedIncomplete = !isComplete;

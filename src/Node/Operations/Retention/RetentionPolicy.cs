@@ -22,7 +22,7 @@ public sealed record RetentionPolicy(TimeSpan? Age, long? Revisions)
     /// <param name="now">The leader's time.</param>
     public long FloorOf(long oldest, long newest, Func<long, DateTimeOffset> timeOf, DateTimeOffset now)
     {
-        var floor = Revisions is { } kept ? Math.Max(oldest, newest - kept) : oldest;
+        var floor = Revisions is { } count ? Math.Max(oldest, newest - count) : oldest;
         return Age is { } age && floor < newest ? Math.Max(floor, NewestAt(floor, newest, timeOf, now - age)) : floor;
     }
 

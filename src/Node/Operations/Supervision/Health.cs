@@ -87,7 +87,7 @@ internal sealed class Health(
             new("applied", WhyBehind(behind, snapshot?.Index > applied ? snapshot : null)),
             new("store", probesDisk ? ProbeDisk() : null),
             // This must come after "rebuilt", because only a node that has caught up knows all tables.
-            .. IncompleteReplicas() is { } incomplete ? [new("copies", WhyUnfilled(incomplete))] : Array.Empty<Check>(),
+            .. IncompleteReplicas() is { } incomplete ? [new("copies", WhyIncomplete(incomplete))] : Array.Empty<Check>(),
         ];
     }
 
@@ -109,17 +109,17 @@ internal sealed class Health(
             _ => entries > MaxApplyLag ? $"{entries} committed entries are not applied yet" : null,
         };
 
-    private string? WhyUnfilled(int tables)
+    private string? WhyIncomplete(int tables)
     {
         if (tables == 0)
         {
             return null;
         }
 
-        var copy = $"this node's replica of {tables} of the tables without a leader";
+        var replica = $"this node's replica of {tables} of the tables without a leader";
         return IsDiskLow()
-            ? $"the others can't fill {copy}, because its disk is low: give the disk more space"
-            : $"the others have yet to fill {copy}: see 'raftctl table copies TABLE'";
+            ? $"the others can't fill {replica}, because its disk is low: give the disk more space"
+            : $"the others have yet to fill {replica}: see 'raftctl table copies TABLE'";
     }
 
     /// <summary>

@@ -40,7 +40,7 @@ internal static class HealthCommand
         var ready = arguments.Contains("--ready");
         switch (OptionReader.Read([.. arguments.Where(argument => argument != "--ready")], environment))
         {
-            case OptionsRead.Sound valid
+            case OptionsResult.Valid valid
                 when NodeSecurity.Open(
                     valid.Options.Tls,
                     valid.Options.AdminTokenFile,
@@ -65,7 +65,7 @@ internal static class HealthCommand
                     return response.Passed ? ExitCode.Ok : ExitCode.Internal;
                 }
 
-            case OptionsRead.Faulty invalid:
+            case OptionsResult.Invalid invalid:
                 foreach (var fault in invalid.Errors)
                 {
                     await error.WriteLineAsync($"raftcluster-node: {fault}");

@@ -7,7 +7,7 @@ namespace RaftCluster.Node.Operations.Supervision;
 /// <summary>The result of a health probe.</summary>
 /// <param name="Passed">Whether the node is healthy.</param>
 /// <param name="Text">The response body, or why the request failed.</param>
-internal readonly record struct HealthAnswer(bool Passed, string Text);
+internal readonly record struct HealthResponse(bool Passed, string Text);
 
 /// <summary>Queries the health endpoints of a node on this machine, at the address on which it listens.</summary>
 internal sealed class HealthProbe : IDisposable
@@ -33,12 +33,12 @@ internal sealed class HealthProbe : IDisposable
     /// <param name="path">One of <see cref="Live"/> and <see cref="Ready"/>.</param>
     /// <param name="token">Cancels the request.</param>
     /// <exception cref="OperationCanceledException"><paramref name="token"/> was cancelled.</exception>
-    public async Task<HealthAnswer> CheckAsync(string path, CancellationToken token)
+    public async Task<HealthResponse> CheckAsync(string path, CancellationToken token)
     {
         try
         {
             using var response = await _http.GetAsync(path, token);
-            return new HealthAnswer(
+            return new HealthResponse(
                 response.IsSuccessStatusCode,
                 (await response.Content.ReadAsStringAsync(token)).TrimEnd()
             );
@@ -46,7 +46,7 @@ internal sealed class HealthProbe : IDisposable
         catch (Exception failure)
             when (failure is HttpRequestException or OperationCanceledException && !token.IsCancellationRequested)
         {
-            return new HealthAnswer(
+            return new HealthResponse(
                 false,
                 $"{_http.BaseAddress!.GetLeftPart(UriPartial.Authority)} does not respond: {failure.Message}"
             );
@@ -75,9 +75,9 @@ internal sealed class HealthProbe : IDisposable
     /// <summary>
     /// The URL for a listening address. A node that listens on all addresses is queried over loopback.
     /// </summary>
-    internal static Uri UrlOf(IPEndPoint listens)
+    internal static Uri UrlOf(IPEndPoint endPoint)
     {
-        var address = listens.Address;
+        var address = endPoint.Address;
         if (address.Equals(IPAddress.Any))
         {
             address = IPAddress.Loopback;
@@ -87,6 +87,6 @@ internal sealed class HealthProbe : IDisposable
             address = IPAddress.IPv6Loopback;
         }
 
-        return new Uri($"http://{new IPEndPoint(address, listens.Port)}");
+        return new Uri($"http://{new IPEndPoint(address, endPoint.Port)}");
     }
 }

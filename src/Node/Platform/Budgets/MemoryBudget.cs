@@ -233,14 +233,14 @@ internal sealed class MemoryBudget
             var isShareWaived = owner != Anonymous && remaining >= ShareWaiverThreshold;
             if (!isFirst && !isShareWaived && (others + amount) * WeightOf(owner) > remaining)
             {
-                return Verdict.BeyondOwner;
+                return Verdict.ExceedsShare;
             }
         }
 
         // A large reservation must leave the reserve for small ones. One that may go alone can overdraw a pool that has
         // no other large one.
         var fits = remaining >= (amount > MaxSmallSize ? SmallReserve : 0);
-        return fits || (mayGoAlone && _used - current <= SmallReserve) ? Verdict.Fits : Verdict.BeyondPool;
+        return fits || (mayGoAlone && _used - current <= SmallReserve) ? Verdict.Fits : Verdict.ExceedsPool;
     }
 
     private void Set(Reservation reservation, long amount)
@@ -293,7 +293,7 @@ internal sealed class MemoryBudget
             if (!isBlocked || amount <= MaxSmallSize)
             {
                 var verdict = CheckAdmission(reservation.Owner, reservation.Amount, amount, Admission.OrAlone);
-                isBlocked |= verdict == Verdict.BeyondPool;
+                isBlocked |= verdict == Verdict.ExceedsPool;
                 if (verdict == Verdict.Fits)
                 {
                     Set(reservation, amount);
@@ -331,8 +331,8 @@ internal sealed class MemoryBudget
     private enum Verdict
     {
         Fits,
-        BeyondOwner,
-        BeyondPool,
+        ExceedsShare,
+        ExceedsPool,
     }
 
     private sealed record Waiter(Reservation Reservation, long Amount)

@@ -30,7 +30,7 @@ internal sealed class NodeBudgets
     public NodeBudgets(MemoryPlan plan, long files, long clientConnections)
     {
         var heap = plan.Heap;
-        var eighth = Math.Clamp(heap / 8, 16 * MiB, 256 * MiB);
+        var eighthOfHeap = Math.Clamp(heap / 8, 16 * MiB, 256 * MiB);
         Plan = plan;
         Memory = new MemoryBudget("memory", plan.Requests);
         Connections = Pool("connections", parts: 8, heap / 8);
@@ -42,13 +42,13 @@ internal sealed class NodeBudgets
         Watches = Pool("watches", parts: 2, heap / 8);
         Bodies = Pool("bodies", parts: 14, Math.Clamp(heap / 8, 16 * MiB, 384 * MiB));
         Responses = Pool("responses", parts: 10, Math.Clamp(heap / 6, 24 * MiB, 768 * MiB));
-        WaitingRows = Pool("waiting-rows", parts: 3, eighth);
-        FeedEvents = Pool("feed-events", parts: 4, eighth);
+        WaitingRows = Pool("waiting-rows", parts: 3, eighthOfHeap);
+        FeedEvents = Pool("feed-events", parts: 4, eighthOfHeap);
         LeaderlessRecords = Pool("leaderless-records", parts: 4, Math.Min(heap / 8, 512 * MiB));
         ReplicaQueues = Pool("replica-queues", parts: 3, heap / 8);
         SiteTransfers = Pool("site-transfers", parts: 1, heap / 12);
         SubscriptionWindows = Pool("subscription-windows", parts: 3, heap / 8);
-        SubscriptionEvents = Pool("subscription-events", parts: 3, eighth);
+        SubscriptionEvents = Pool("subscription-events", parts: 3, eighthOfHeap);
         DocumentRooms = Pool("document-rooms", parts: 3, heap / 4);
         EditorMessages = Pool("editor-messages", parts: 3, heap / 8);
 

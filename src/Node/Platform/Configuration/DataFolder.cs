@@ -115,7 +115,7 @@ public sealed class DataFolder : IDisposable
     /// <param name="identity">The node that is to use it.</param>
     /// <param name="specified">Which parts of the identity were specified as options.</param>
     /// <returns>Why the node must not use the folder; null if it may.</returns>
-    public StartFault? Claim(NodeIdentity identity, StatedOptions specified)
+    public StartFault? Claim(NodeIdentity identity, SpecifiedOptions specified)
     {
         try
         {

@@ -73,7 +73,7 @@ public sealed record NodeIdentity
     /// Which parts of this identity were specified; the others are taken from the folder. Addresses and members may
     /// change.
     /// </param>
-    public string? ConflictWith(NodeIdentity stored, StatedOptions specified) =>
+    public string? ConflictWith(NodeIdentity stored, SpecifiedOptions specified) =>
         stored switch
         {
             { Format: not CurrentFormat } => $"is of format {stored.Format}; this version reads {CurrentFormat}",

@@ -18,10 +18,10 @@ public enum LogFormat : byte
 }
 
 /// <summary>Which options were specified, of those that are otherwise taken from the data folder.</summary>
-public sealed record StatedOptions(bool Cluster, bool ClusterId, bool Http, bool Peer)
+public sealed record SpecifiedOptions(bool Cluster, bool ClusterId, bool Http, bool Peer)
 {
     /// <summary>All of them.</summary>
-    public static StatedOptions All { get; } = new(true, true, true, true);
+    public static SpecifiedOptions All { get; } = new(true, true, true, true);
 }
 
 /// <summary>
@@ -43,7 +43,7 @@ public sealed partial record NodeOptions
     public ImmutableArray<Member> SpecifiedAddresses { get; init; } = [];
 
     /// <summary>Which options were specified. The others are taken from the data folder, if it has them.</summary>
-    public StatedOptions Specified { get; init; } = StatedOptions.All;
+    public SpecifiedOptions Specified { get; init; } = SpecifiedOptions.All;
 
     /// <summary>The loaded certificates and tokens, once the node has read those files.</summary>
     internal NodeSecurity Security { get; init; } = NodeSecurity.None;

@@ -51,9 +51,9 @@ internal static class OptionList
             .AppendLine("       raftcluster-node health [options]          checks the running node: health --help")
             .AppendLine("       raftcluster-node openapi                   prints the HTTP API as OpenAPI 3.1")
             .AppendLine();
-        foreach (var line in All)
+        foreach (var option in All)
         {
-            text.AppendLine($"  {line.Flag + (line.Value is null ? "" : " " + line.Value), -28} {Describe(line)}");
+            text.AppendLine($"  {option.Flag + (option.Value is null ? "" : " " + option.Value), -28} {Describe(option)}");
         }
 
         return text.AppendLine($"  {"--help", -28} this text")

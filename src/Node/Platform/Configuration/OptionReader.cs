@@ -7,18 +7,18 @@ using RaftCluster.Shared;
 namespace RaftCluster.Node.Platform.Configuration;
 
 /// <summary>The result of reading a node's options.</summary>
-public abstract record OptionsRead
+public abstract record OptionsResult
 {
-    private OptionsRead() { }
+    private OptionsResult() { }
 
     /// <summary>The options are complete and valid.</summary>
-    public sealed record Sound(NodeOptions Options) : OptionsRead;
+    public sealed record Valid(NodeOptions Options) : OptionsResult;
 
     /// <summary>The options are invalid. There is one line for each error.</summary>
-    public sealed record Faulty(ImmutableArray<string> Errors) : OptionsRead;
+    public sealed record Invalid(ImmutableArray<string> Errors) : OptionsResult;
 
     /// <summary>The user asked for help or for the version. The program prints this text instead of starting.</summary>
-    public sealed record Asked(string Text) : OptionsRead;
+    public sealed record Information(string Text) : OptionsResult;
 }
 
 /// <summary>
@@ -41,21 +41,21 @@ public sealed partial class OptionReader
     /// <summary>Reads the options: the command line wins over the environment, and that over the file.</summary>
     /// <param name="arguments">The command line.</param>
     /// <param name="environment">The environment's variables.</param>
-    public static OptionsRead Read(IReadOnlyList<string> arguments, IDictionary environment)
+    public static OptionsResult Read(IReadOnlyList<string> arguments, IDictionary environment)
     {
         var reader = new OptionReader(arguments, environment);
         if (reader._specified.Help)
         {
-            return new OptionsRead.Asked(OptionList.Help());
+            return new OptionsResult.Information(OptionList.Help());
         }
 
         if (reader._specified.Version)
         {
-            return new OptionsRead.Asked($"raftcluster-node {Product.Version}");
+            return new OptionsResult.Information($"raftcluster-node {Product.Version}");
         }
 
         var options = reader.Read();
-        return reader._errors.Count == 0 ? new OptionsRead.Sound(options) : new OptionsRead.Faulty([.. reader._errors]);
+        return reader._errors.Count == 0 ? new OptionsResult.Valid(options) : new OptionsResult.Invalid([.. reader._errors]);
     }
 
     private NodeOptions Read()
@@ -90,7 +90,7 @@ public sealed partial class OptionReader
             Listen = ReadListen(),
             Members = members,
             Join = join,
-            Specified = new StatedOptions(
+            Specified = new SpecifiedOptions(
                 IsSpecified("cluster"),
                 IsSpecified("cluster-id"),
                 IsSpecified("http"),

@@ -7,7 +7,7 @@ using RaftCluster.Shared;
 namespace RaftCluster.Node.Platform.Configuration;
 
 /// <summary>The text that was specified for an option, and its source, which error messages name.</summary>
-internal readonly record struct Stated(string Text, string Source);
+internal readonly record struct SpecifiedValue(string Text, string Source);
 
 /// <summary>
 /// Collects the options from the command line, the environment and the configuration file, in that order of precedence.
@@ -15,7 +15,7 @@ internal readonly record struct Stated(string Text, string Source);
 /// </summary>
 internal sealed class OptionSources
 {
-    private readonly Dictionary<string, Stated> _specified = [];
+    private readonly Dictionary<string, SpecifiedValue> _specified = [];
     private readonly List<string> _errors;
     private readonly List<string> _warnings;
 
@@ -52,7 +52,7 @@ internal sealed class OptionSources
         return sources;
     }
 
-    public Stated? this[string name] => _specified.TryGetValue(name, out var specified) ? specified : null;
+    public SpecifiedValue? this[string name] => _specified.TryGetValue(name, out var specified) ? specified : null;
 
     private void ReadCommandLine(IReadOnlyList<string> arguments)
     {
@@ -69,9 +69,9 @@ internal sealed class OptionSources
             {
                 Version = true;
             }
-            else if (Array.Find(OptionList.All, line => line.Flag == flag) is not { } option)
+            else if (Array.Find(OptionList.All, known => known.Flag == flag) is not { } option)
             {
-                var hint = NearestName.Hint(flag, OptionList.All.Select(line => line.Flag));
+                var hint = NearestName.Hint(flag, OptionList.All.Select(known => known.Flag));
                 _errors.Add(
                     flag.StartsWith('-')
                         ? $"{flag} is not a known option{hint}"
@@ -102,11 +102,11 @@ internal sealed class OptionSources
     private static bool HasValueAt(IReadOnlyList<string> arguments, int at) =>
         at < arguments.Count && !arguments[at].StartsWith("--", StringComparison.Ordinal);
 
-    private void Add(string name, string text, string where)
+    private void Add(string name, string text, string source)
     {
-        if (!TryAdd(name, text, where))
+        if (!TryAdd(name, text, source))
         {
-            _errors.Add($"{where} is specified twice");
+            _errors.Add($"{source} is specified twice");
         }
     }
 
@@ -114,14 +114,14 @@ internal sealed class OptionSources
     /// Stores a value unless the option has one. Values are trimmed, because a shell keeps the carriage returns of a
     /// file with Windows line ends. Paths are not trimmed but checked later, because a file may exist under that name.
     /// </summary>
-    private bool TryAdd(string name, string text, string where) =>
+    private bool TryAdd(string name, string text, string source) =>
         _specified.TryAdd(
             name,
-            new Stated(
-                Array.Exists(OptionList.All, line => line.Name == name && line.Value is "FILE" or "FOLDER")
+            new SpecifiedValue(
+                Array.Exists(OptionList.All, known => known.Name == name && known.Value is "FILE" or "FOLDER")
                     ? text
                     : text.Trim(),
-                where
+                source
             )
         );
 
@@ -138,13 +138,13 @@ internal sealed class OptionSources
                 continue;
             }
 
-            if (Array.Find(OptionList.All, line => line.Variable == variable) is { } option)
+            if (Array.Find(OptionList.All, known => known.Variable == variable) is { } option)
             {
                 TryAdd(option.Name, (string?)entry.Value ?? "", variable);
             }
             else
             {
-                var hint = NearestName.Hint(variable, OptionList.All.Select(line => line.Variable));
+                var hint = NearestName.Hint(variable, OptionList.All.Select(known => known.Variable));
                 _errors.Add($"{variable} is not a known variable{hint}");
             }
         }
@@ -208,14 +208,14 @@ internal sealed class OptionSources
 
     private void ReadProperty(string file, JsonProperty property, bool isFirst)
     {
-        var where = $"\"{property.Name}\" in {file}";
+        var source = $"\"{property.Name}\" in {file}";
         if (
-            Array.Find(OptionList.All, line => line.Name == property.Name && line != OptionList.Config)
+            Array.Find(OptionList.All, known => known.Name == property.Name && known != OptionList.Config)
             is not { } option
         )
         {
-            var hint = NearestName.Hint(property.Name, OptionList.All.Select(line => line.Name));
-            _errors.Add($"{where} is not a known option{hint}");
+            var hint = NearestName.Hint(property.Name, OptionList.All.Select(known => known.Name));
+            _errors.Add($"{source} is not a known option{hint}");
             return;
         }
 
@@ -223,7 +223,7 @@ internal sealed class OptionSources
         {
             // Only a warning, because a node that already runs with such a file must be able to restart.
             _warnings.Add(
-                $"{where} is a duplicate: the first value is used, and {property.Value.GetRawText()} is ignored"
+                $"{source} is a duplicate: the first value is used, and {property.Value.GetRawText()} is ignored"
             );
             return;
         }
@@ -250,12 +250,12 @@ internal sealed class OptionSources
         {
             _errors.Add(
                 option.Name == "members"
-                    ? $"{where} must be an object: {{\"n1\": \"http://127.0.0.1:8001/127.0.0.1:7001\"}}"
-                    : $"{where} must be a string, a number or a boolean"
+                    ? $"{source} must be an object: {{\"n1\": \"http://127.0.0.1:8001/127.0.0.1:7001\"}}"
+                    : $"{source} must be a string, a number or a boolean"
             );
             return;
         }
 
-        TryAdd(option.Name, text, where);
+        TryAdd(option.Name, text, source);
     }
 }

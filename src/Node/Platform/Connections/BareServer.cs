@@ -46,17 +46,17 @@ internal static class BareServer
             );
             _ = endpoint.UseHttps(new TlsHandshakeCallbackOptions { OnConnection = _ => new(protection!.Tls()) });
         }
-        else if (protection?.Plaintext is { } clear)
+        else if (protection?.Plaintext is { } plaintext)
         {
-            UseOnConnection(endpoint, clear.Add);
+            UseOnConnection(endpoint, plaintext.Add);
         }
     }
 
-    private static void UseOnConnection(ListenOptions endpoint, Action<ConnectionContext> act) =>
+    private static void UseOnConnection(ListenOptions endpoint, Action<ConnectionContext> action) =>
         _ = endpoint.Use(next =>
             connection =>
             {
-                act(connection);
+                action(connection);
                 return next(connection);
             }
         );

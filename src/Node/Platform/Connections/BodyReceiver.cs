@@ -9,13 +9,13 @@ namespace RaftCluster.Node.Platform.Connections;
 internal enum ReceiveStatus
 {
     /// <summary>The complete body was received.</summary>
-    Whole,
+    Complete,
 
     /// <summary>It is longer than its limit.</summary>
     TooLong,
 
     /// <summary>The bodies of other requests have used up the memory budget.</summary>
-    NoRoom,
+    OutOfMemory,
 
     /// <summary>The client stopped sending.</summary>
     Stalled,
@@ -43,7 +43,7 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan maxStall)
 
     /// <summary>Creates the receiver of a node.</summary>
     public BodyReceiver(NodeBudgets budgets)
-        : this(budgets.Bodies, TimeSpan.FromSeconds(30)) => CountsReplicas = budgets.Plan.Heap < 2L << 30;
+        : this(budgets.Bodies, TimeSpan.FromSeconds(30)) => CountsDuplicates = budgets.Plan.Heap < 2L << 30;
 
     /// <summary>How long a client may send nothing in the middle of a body.</summary>
     public TimeSpan MaxStall => maxStall;
@@ -52,7 +52,7 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan maxStall)
     /// Whether a long JSON body also reserves memory for the row and the log entry that are built from it. A large heap
     /// has enough spare memory for those.
     /// </summary>
-    public bool CountsReplicas { get; init; }
+    public bool CountsDuplicates { get; init; }
 
     /// <summary>The maximum that one request is charged, so that a single request fits in its owner's share.</summary>
     private long MaxRequestCharge => pool.Maximum / 8 * 3;
@@ -85,7 +85,7 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan maxStall)
     {
         // Estimate the number of JSON values and names by their separators.
         var tokens = json.Length <= Block ? 0L : json.Count((byte)',') + json.Count((byte)':') + json.Count((byte)'[');
-        var copies = CountsReplicas && json.Length > MemoryBudget.MaxSmallSize ? 2L * json.Length : 0;
+        var copies = CountsDuplicates && json.Length > MemoryBudget.MaxSmallSize ? 2L * json.Length : 0;
         return TryReserveExtra(
             http,
             owner,
@@ -121,7 +121,7 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan maxStall)
             {
                 var read = await reader.ReadAsync(stop);
                 var length = read.Buffer.Length;
-                var status = ReceiveStatus.Whole;
+                var status = ReceiveStatus.Complete;
                 ReportRead(http, length);
                 if (length > maxLength)
                 {
@@ -132,18 +132,18 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan maxStall)
                     && !(memory ??= Open(http, owner)).TryResize(length, Admission.OrAlone)
                 )
                 {
-                    status = ReceiveStatus.NoRoom;
+                    status = ReceiveStatus.OutOfMemory;
                 }
                 else if (read.IsCompleted)
                 {
-                    return (ReceiveStatus.Whole, read.Buffer);
+                    return (ReceiveStatus.Complete, read.Buffer);
                 }
                 else if (read.IsCanceled && stall is not null)
                 {
                     status = ReceiveStatus.Stalled;
                 }
 
-                if (status != ReceiveStatus.Whole)
+                if (status != ReceiveStatus.Complete)
                 {
                     // Release the memory at once, so that some of many concurrent bodies can complete.
                     memory?.Dispose();

@@ -152,10 +152,10 @@ internal sealed partial class ConnectionSlots(string port, int max, TimeProvider
             .ToList();
         var unused = idle.FindAll(tracked => !tracked.WasUsed);
         // First the unused connections except for the newest, then those that have been idle long enough.
-        var newest = max / 8;
+        var protectedNewest = max / 8;
         var longIdle = idle.Where(tracked => time.GetElapsedTime(tracked.IdleSince) >= _minIdleTime);
         var closing = unused
-            .SkipLast(newest)
+            .SkipLast(protectedNewest)
             .Union(longIdle.OrderByDescending(tracked => tracked.WasUsed))
             .Take(Math.Max(0, 1 + (max / 64) - Volatile.Read(ref _closing)))
             .ToList();

@@ -29,7 +29,7 @@ internal sealed partial class LevelSwitch(LogLevel configured)
                     providerName: null,
                     "Microsoft",
                     logLevel: null,
-                    (_, _, at) => at >= LogLevel.Warning || level <= LogLevel.Debug
+                    (_, _, messageLevel) => messageLevel >= LogLevel.Warning || level <= LogLevel.Debug
                 )
             );
             return filter;

@@ -14,9 +14,9 @@ internal sealed partial class AdminTokens
     /// <summary>The minimum length of a token. A shorter one could be guessed.</summary>
     public const int MinLength = 20;
 
-    private readonly WatchedFiles<Set> _files;
+    private readonly WatchedFiles<TokenSet> _files;
 
-    private AdminTokens(WatchedFiles<Set> files) => _files = files;
+    private AdminTokens(WatchedFiles<TokenSet> files) => _files = files;
 
     /// <summary>Reads the file, and reads it again when it changes.</summary>
     /// <param name="file">The file.</param>
@@ -30,12 +30,12 @@ internal sealed partial class AdminTokens
     public static AdminTokens Open(string file, TimeProvider time, ILogger log)
     {
         var isFirst = true;
-        var files = new WatchedFiles<Set>([file], contents => Set.Read(file, contents[0], isFirst, log), time, log)
+        var files = new WatchedFiles<TokenSet>([file], contents => TokenSet.Read(file, contents[0], isFirst, log), time, log)
         {
             Fallback = why =>
             {
                 LogWithdrawn(log, why);
-                return Set.None;
+                return TokenSet.None;
             },
         };
         isFirst = false;
@@ -71,15 +71,15 @@ internal sealed partial class AdminTokens
     )]
     private static partial void LogWithdrawn(ILogger log, string reason);
 
-    private sealed record Set(string First, byte[][] Hashes)
+    private sealed record TokenSet(string First, byte[][] Hashes)
     {
-        public static Set None { get; } = new("withdrawn", []);
+        public static TokenSet None { get; } = new("withdrawn", []);
 
         /// <summary>
         /// Parses the file. An invalid line is an error at startup. Later it is skipped, so that changes to the other
         /// lines take effect.
         /// </summary>
-        public static Set Read(string file, byte[] content, bool isFirst, ILogger log)
+        public static TokenSet Read(string file, byte[] content, bool isFirst, ILogger log)
         {
             var text = TextFile.Decode(content);
             var tokens = new List<string>();
@@ -104,7 +104,7 @@ internal sealed partial class AdminTokens
             }
 
             return tokens.Count > 0
-                ? new Set(tokens[0], [.. tokens.Select(token => SHA256.HashData(Encoding.UTF8.GetBytes(token)))])
+                ? new TokenSet(tokens[0], [.. tokens.Select(token => SHA256.HashData(Encoding.UTF8.GetBytes(token)))])
                 : throw new InvalidDataException(
                     $"{file} holds no token: one a line is expected, as 'openssl rand -hex 32' makes them"
                         + DescribeLikelyToken(text)

@@ -33,8 +33,8 @@ internal sealed record CertificateSet(
         var presented = PemFile.Read(contents[0]);
         var authorities = PemFile.Read(contents[2]);
         var chain = Certificates(files.Certificate, presented);
-        var own = NodeKey.PairWithCertificate(files, chain, contents[1]);
-        if (files.Name is { } name && !own.MatchesHostname(name, allowCommonName: false))
+        var certificate = NodeKey.PairWithCertificate(files, chain, contents[1]);
+        if (files.Name is { } name && !certificate.MatchesHostname(name, allowCommonName: false))
         {
             throw new InvalidDataException(
                 $"{files.Certificate} does not name {name}, as --tls-name says that every node's certificate does"
@@ -44,12 +44,12 @@ internal sealed record CertificateSet(
         if (OperatingSystem.IsWindows())
         {
             // Windows can't use a key for TLS that exists only in this process's memory.
-            own = X509CertificateLoader.LoadPkcs12(own.Export(X509ContentType.Pkcs12), null);
+            certificate = X509CertificateLoader.LoadPkcs12(certificate.Export(X509ContentType.Pkcs12), null);
         }
 
         return new CertificateSet(
-            own,
-            SslStreamCertificateContext.Create(own, chain, offline: true),
+            certificate,
+            SslStreamCertificateContext.Create(certificate, chain, offline: true),
             Certificates(files.Authorities, authorities),
             files.Name,
             [

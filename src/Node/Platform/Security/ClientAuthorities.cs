@@ -21,7 +21,7 @@ internal sealed class ClientAuthorities
     private static readonly Oid _clientAuthentication = new("1.3.6.1.5.5.7.3.2");
 
     private readonly WatchedFiles<X509Certificate2Collection> _files;
-    private readonly ConditionalWeakTable<X509Certificate2, Known> _cache = [];
+    private readonly ConditionalWeakTable<X509Certificate2, CachedIdentity> _cache = [];
 
     /// <summary>Reads the file, and reads it again when it changes.</summary>
     /// <param name="file">The file.</param>
@@ -84,7 +84,7 @@ internal sealed class ClientAuthorities
                 : new ClientIdentity(null, $"the certificate of {presented.Subject} has no common name");
         }
 
-        _cache.AddOrUpdate(presented, new Known(authorities, intermediates, identity));
+        _cache.AddOrUpdate(presented, new CachedIdentity(authorities, intermediates, identity));
         return identity;
     }
 
@@ -95,7 +95,7 @@ internal sealed class ClientAuthorities
             .Select(static part => part.GetSingleElementValue())
             .FirstOrDefault(static name => !string.IsNullOrEmpty(name));
 
-    private sealed record Known(
+    private sealed record CachedIdentity(
         X509Certificate2Collection Authorities,
         X509Certificate2[] Intermediates,
         ClientIdentity Identity

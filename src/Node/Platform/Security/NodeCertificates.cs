@@ -78,8 +78,8 @@ internal sealed partial class NodeCertificates : IPeerProtection
                     {
                         ServerCertificateContext = _files.Current.Context,
                         ClientCertificateRequired = true,
-                        RemoteCertificateValidationCallback = (_, shown, chain, _) =>
-                            AcceptsClient(Clients, shown as X509Certificate2, chain),
+                        RemoteCertificateValidationCallback = (_, presented, chain, _) =>
+                            AcceptsClient(Clients, presented as X509Certificate2, chain),
                         // A resumed session has no certificate chain.
                         AllowTlsResume = false,
                     },
@@ -96,8 +96,8 @@ internal sealed partial class NodeCertificates : IPeerProtection
                 {
                     ServerCertificateContext = _files.Current.Context,
                     ClientCertificateRequired = true,
-                    RemoteCertificateValidationCallback = (_, shown, chain, _) =>
-                        LogRejection("a node that calls", _files.Current.Validate(shown, chain)) is null,
+                    RemoteCertificateValidationCallback = (_, presented, chain, _) =>
+                        LogRejection("a node that calls", _files.Current.Validate(presented, chain)) is null,
                 },
             _plaintextCallers
         );
@@ -109,9 +109,9 @@ internal sealed partial class NodeCertificates : IPeerProtection
     public SslClientAuthenticationOptions ToNodes(Func<IEnumerable<Member>> known) =>
         new()
         {
-            RemoteCertificateValidationCallback = (sender, shown, chain, _) =>
-                _files.Current.Validate(shown, chain) is null
-                && shown is X509Certificate2 certificate
+            RemoteCertificateValidationCallback = (sender, presented, chain, _) =>
+                _files.Current.Validate(presented, chain) is null
+                && presented is X509Certificate2 certificate
                 && (
                     MatchesHost(certificate, ((SslStream)sender).TargetHostName)
                     || known().Any(member => BelongsTo(certificate, member.Id, member))
@@ -123,7 +123,7 @@ internal sealed partial class NodeCertificates : IPeerProtection
     public SslClientAuthenticationOptions ToItself() =>
         new()
         {
-            RemoteCertificateValidationCallback = (_, shown, chain, _) => _files.Current.Validate(shown, chain) is null,
+            RemoteCertificateValidationCallback = (_, presented, chain, _) => _files.Current.Validate(presented, chain) is null,
             LocalCertificateSelectionCallback = SelectClientCertificate,
         };
 
@@ -143,8 +143,8 @@ internal sealed partial class NodeCertificates : IPeerProtection
                     new SslClientAuthenticationOptions
                     {
                         ClientCertificateContext = set.Context,
-                        RemoteCertificateValidationCallback = (_, shown, chain, _) =>
-                            (error = set.Validate(shown, chain) ?? CheckCaller(shown as X509Certificate2, to.Id, to))
+                        RemoteCertificateValidationCallback = (_, presented, chain, _) =>
+                            (error = set.Validate(presented, chain) ?? CheckCaller(presented as X509Certificate2, to.Id, to))
                                 is null,
                     },
                     token
@@ -179,7 +179,7 @@ internal sealed partial class NodeCertificates : IPeerProtection
     private X509Certificate2 SelectClientCertificate(
         object sender,
         string host,
-        X509CertificateCollection own,
+        X509CertificateCollection localCertificates,
         X509Certificate? remote,
         string[] issuers
     ) => _files.Current.Certificate;
@@ -188,32 +188,32 @@ internal sealed partial class NodeCertificates : IPeerProtection
     /// Whether a client's handshake is accepted. If certificates are not required, a bad one is reported in the
     /// response, which says more than a failed connection. Other nodes are clients too.
     /// </summary>
-    private bool AcceptsClient(ClientAuthorities clients, X509Certificate2? shown, X509Chain? chain)
+    private bool AcceptsClient(ClientAuthorities clients, X509Certificate2? presented, X509Chain? chain)
     {
-        var error = shown is null ? "it shows no certificate" : clients.Identify(shown, chain).Error;
+        var error = presented is null ? "it shows no certificate" : clients.Identify(presented, chain).Error;
         // The last term logs the rejection, and is then always false.
         return error is null
             || !clients.IsRequired
-            || IsNodeCertificate(shown, chain)
+            || IsNodeCertificate(presented, chain)
             || LogRejection("a client", error) is null;
     }
 
-    private bool IsNodeCertificate(X509Certificate2? shown, X509Chain? sent)
+    private bool IsNodeCertificate(X509Certificate2? presented, X509Chain? sent)
     {
         var set = _files.Current;
-        if (shown is null)
+        if (presented is null)
         {
             return false;
         }
 
-        if (set.Validate(shown, sent) is null)
+        if (set.Validate(presented, sent) is null)
         {
             return true;
         }
 
         // Nodes send no intermediates here, so try this node's own, which are usually the same.
-        return CertificateSet.StatusOf(shown, set.Authorities, [.. set.Context.IntermediateCertificates]).Length == 0
-            && (set.Name is null || MatchesHost(shown, set.Name));
+        return CertificateSet.StatusOf(presented, set.Authorities, [.. set.Context.IntermediateCertificates]).Length == 0
+            && (set.Name is null || MatchesHost(presented, set.Name));
     }
 
     /// <summary>

@@ -77,11 +77,11 @@ internal static class NodeKey
 
     private static bool IsKey(string pem)
     {
-        foreach (var make in (Func<AsymmetricAlgorithm>[])[ECDsa.Create, RSA.Create])
+        foreach (var createKey in (Func<AsymmetricAlgorithm>[])[ECDsa.Create, RSA.Create])
         {
             try
             {
-                using var key = make();
+                using var key = createKey();
                 key.ImportFromPem(pem);
                 return true;
             }

@@ -27,10 +27,10 @@ public sealed class DiskBudget
     {
         var stores = _stores;
         var needs = stores.Select(store => store.Working()).ToArray();
-        var all = needs.Sum();
+        var totalNeed = needs.Sum();
         foreach (var (at, need) in needs.Index())
         {
-            stores[at].Limit(free >= all ? free - (all - need) : (long)((double)free * need / Math.Max(1, all)));
+            stores[at].Limit(free >= totalNeed ? free - (totalNeed - need) : (long)((double)free * need / Math.Max(1, totalNeed)));
         }
     }
 

@@ -5,13 +5,13 @@ public interface IVolume
 {
     /// <summary>Reads them with one system call, without scanning files.</summary>
     /// <exception cref="IOException">The folder is gone, or the disk does not respond.</exception>
-    VolumeRoom Read();
+    VolumeSpace Read();
 }
 
 /// <summary>The size and free space of a disk.</summary>
 /// <param name="Total">Its size in bytes.</param>
 /// <param name="Free">How many bytes this process may still use.</param>
-public readonly record struct VolumeRoom(long Total, long Free);
+public readonly record struct VolumeSpace(long Total, long Free);
 
 /// <summary>The disk that a folder of this machine is on.</summary>
 /// <param name="folder">The folder, as a full path.</param>
@@ -21,5 +21,5 @@ public sealed class FolderVolume(string folder) : IVolume
     private readonly DriveInfo _drive = new(OperatingSystem.IsWindows() ? Path.GetPathRoot(folder)! : folder);
 
     /// <inheritdoc/>
-    public VolumeRoom Read() => new(_drive.TotalSize, _drive.AvailableFreeSpace);
+    public VolumeSpace Read() => new(_drive.TotalSize, _drive.AvailableFreeSpace);
 }

@@ -34,7 +34,7 @@ public sealed partial class NodeSpace : IAsyncDisposable
     private readonly Lock _polling = new();
     private readonly CancellationTokenSource _stopping = new();
     private readonly Task _running;
-    private Room _space;
+    private DiskSpace _space;
     private long _polledAt;
     private bool _hasReadFailed;
     private Task<DiskUsage>? _usage;
@@ -65,7 +65,7 @@ public sealed partial class NodeSpace : IAsyncDisposable
         _volume = volume;
         _time = time;
         _logger = logger;
-        _space = new Room(0, 0, 0, 0, IsLow: false);
+        _space = new DiskSpace(0, 0, 0, 0, IsLow: false);
         Poll();
         _running = BackgroundTasks.RunAsync("disk space", OnFailure.Restart, _ => RunAsync(), _stopping.Token);
     }
@@ -77,7 +77,7 @@ public sealed partial class NodeSpace : IAsyncDisposable
     public string Folder { get; }
 
     /// <summary>The disk space at the last poll.</summary>
-    public Room Current => Volatile.Read(ref _space);
+    public DiskSpace Current => Volatile.Read(ref _space);
 
     /// <summary>The stores on the disk. Each poll reads their needs and sets their limits.</summary>
     public DiskBudget Budget { get; } = new();
@@ -85,7 +85,7 @@ public sealed partial class NodeSpace : IAsyncDisposable
     private TimeSpan Age => _time.GetElapsedTime(Interlocked.Read(ref _polledAt));
 
     /// <summary>The disk space, no older than <see cref="MaxPollAge"/>, for a caller that is about to write.</summary>
-    public Room GetRecent()
+    public DiskSpace GetRecent()
     {
         if (Age >= MaxPollAge)
         {
@@ -96,7 +96,7 @@ public sealed partial class NodeSpace : IAsyncDisposable
     }
 
     /// <summary>Polls the disk space now.</summary>
-    public Room PollNow()
+    public DiskSpace PollNow()
     {
         PollIfOlder(TimeSpan.Zero);
         return Current;
@@ -182,11 +182,11 @@ public sealed partial class NodeSpace : IAsyncDisposable
         LogTransition(wasLow);
     }
 
-    private Room Evaluate(VolumeRoom read, bool wasLow)
+    private DiskSpace Evaluate(VolumeSpace read, bool wasLow)
     {
         var reserve = _specifiedReserve ?? Reserve.Default(read.Total);
         var working = Budget.Working;
-        return new Room(read.Total, read.Free, reserve, working, Reserve.IsLow(wasLow, read.Free, reserve, working));
+        return new DiskSpace(read.Total, read.Free, reserve, working, Reserve.IsLow(wasLow, read.Free, reserve, working));
     }
 
     private void LogTransition(bool wasLow)

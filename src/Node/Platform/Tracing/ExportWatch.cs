@@ -13,7 +13,7 @@ internal sealed partial class ExportWatch(Uri endpoint, int queueLength, ILogger
     public static readonly TimeSpan WarningInterval = TimeSpan.FromMinutes(1);
 
     private readonly Lock _gate = new();
-    private readonly Reasons _reasons = new();
+    private readonly FailureListener _reasons = new();
     private long _queued;
     private long _handled;
     private long _failed;
@@ -91,7 +91,7 @@ internal sealed partial class ExportWatch(Uri endpoint, int queueLength, ILogger
     private static partial void LogAgain(ILogger logger, Uri endpoint, long lost);
 
     /// <summary>Captures the last failure that the libraries report.</summary>
-    private sealed class Reasons : EventListener
+    private sealed class FailureListener : EventListener
     {
         private const int MaxLength = 300;
 

@@ -6,7 +6,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// Delays the response to the drop of a table without a leader until the other replicas reject the table. They apply
 /// the drop later than the leader, and until then would acknowledge writes that can never be read.
 /// </summary>
-internal sealed class DropBarrier(CopyParts services)
+internal sealed class DropBarrier(LeaderlessServices services)
 {
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(20);
 
@@ -29,7 +29,7 @@ internal sealed class DropBarrier(CopyParts services)
     )
     {
         // Each partition has its own set of owners. A table without a layout has one set: the voters.
-        var sets =
+        var ownerSets =
             layout?.Partitions.Select(one => one.Owners.Select(disk => disk.Node).ToArray()).ToList()
             ??
             [
@@ -48,14 +48,14 @@ internal sealed class DropBarrier(CopyParts services)
         // Then wait as long as it takes for a majority of each set.
         await foreach (var _ in Task.WhenEach(rejections.Values))
         {
-            if (sets.TrueForAll(MajorityRejects))
+            if (ownerSets.TrueForAll(MajorityRejects))
             {
                 break;
             }
         }
 
         await polling.CancelAsync().ConfigureAwait(false);
-        return sets.TrueForAll(MajorityRejects);
+        return ownerSets.TrueForAll(MajorityRejects);
 
         bool MajorityRejects(string[] owners) => owners.Count(Rejects) > owners.Length / 2;
 
@@ -80,12 +80,12 @@ internal sealed class DropBarrier(CopyParts services)
                 var response = await services
                     .Peers.RequestAsync(
                         node,
-                        CopyRequest.ForTable(ReplicaRequestKind.Read, table),
+                        ReplicaRequest.ForTable(ReplicaRequestKind.Read, table),
                         PeerChannel.CopyReads
                     )
                     .WaitAsync(cancellation)
                     .ConfigureAwait(false);
-                if (response?.IsRejected(ReplicaRejection.TableGone) == true)
+                if (response?.IsRejected(ReplicaRejection.TableDropped) == true)
                 {
                     return true;
                 }

@@ -44,7 +44,7 @@ internal sealed record FrameSender(
     ulong History,
     FolderMark SenderMark,
     FolderMark ReceiverMark,
-    CopyLineage? Lineage
+    ReplicaLineage? Lineage
 )
 {
     /// <summary>Decodes the sender of a frame; null for no bytes, as from a node before 0.4.0.</summary>
@@ -62,7 +62,7 @@ internal sealed record FrameSender(
             reader.UInt64(),
             FolderMark.Read(ref reader),
             FolderMark.Read(ref reader),
-            reader.Byte() == 0 ? null : CopyLineage.Read(ref reader)
+            reader.Byte() == 0 ? null : ReplicaLineage.Read(ref reader)
         );
     }
 

@@ -6,7 +6,7 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// Holds the newest <see cref="CopyFacts"/> (the members and the progress of tombstone sweeps), merged from this node's
+/// Holds the newest <see cref="GossipState"/> (the members and the progress of tombstone sweeps), merged from this node's
 /// Raft log, its disk and the frames of other replicas, and stores it in the replica's folder. The majorities before
 /// and after a change of members overlap. So a node whose log is behind learns of the change from a response, and
 /// repeats its request. The state of a folder from another history (before a recovery or a restore) is held back until
@@ -20,21 +20,21 @@ internal sealed class Gossip(
 )
 {
     private readonly Lock _gate = new();
-    private volatile Known? _current;
-    private volatile Known? _persisted;
+    private volatile Snapshot? _current;
+    private volatile Snapshot? _persisted;
     private volatile bool _wasStored;
     private volatile bool _hasReceived;
-    private volatile FolderNote? _former;
+    private volatile FolderMetadata? _formerHistory;
     private ulong _persistedHistory;
 
     /// <summary>The newest state.</summary>
-    public CopyFacts State => Newest().State;
+    public GossipState State => Newest().State;
 
     /// <summary>The newest state, encoded for a frame.</summary>
     public byte[] Encoded => Newest().Encoded;
 
     /// <summary>The state and its encoding, read atomically.</summary>
-    public (CopyFacts State, byte[] Encoded) Current
+    public (GossipState State, byte[] Encoded) Current
     {
         get
         {
@@ -47,23 +47,23 @@ internal sealed class Gossip(
     /// The folder's metadata, while the history that it names may not be the cluster's; otherwise null. Until
     /// <see cref="Adopt"/>, neither its rows nor its stored state are used.
     /// </summary>
-    public FolderNote? FormerHistory
+    public FolderMetadata? FormerHistory
     {
         get
         {
             EnsureLoaded();
-            return _former;
+            return _formerHistory;
         }
     }
 
     /// <summary>The current voters and learners.</summary>
-    public CopyHolders Membership => State.Members;
+    public ReplicaNodes Membership => State.Members;
 
     /// <summary>The names of all members, voting or not.</summary>
     public ImmutableArray<string> Members => Newest().Members;
 
     /// <summary>The replica set of the tables that all voters store.</summary>
-    public HolderSet Voters => Newest().Voters;
+    public ReplicaSet Voters => Newest().Voters;
 
     /// <summary>Whether the replica existed before this process started.</summary>
     public bool WasStored
@@ -98,7 +98,7 @@ internal sealed class Gossip(
     }
 
     /// <summary>Merges the state from another replica's frame.</summary>
-    public void Receive(CopyFacts received)
+    public void Receive(GossipState received)
     {
         if (!ReferenceEquals(received, State))
         {
@@ -113,7 +113,7 @@ internal sealed class Gossip(
     /// minimum only when every member has it on disk. So a folder that lacks it was rolled back, and may have rows
     /// whose tombstones are forgotten.
     /// </summary>
-    public bool HasMissedDeletes(CopyFacts received)
+    public bool HasMissedDeletes(GossipState received)
     {
         var generation = State.Generation;
         if (received.MinGeneration <= generation || (!_wasStored && generation == 0))
@@ -135,7 +135,7 @@ internal sealed class Gossip(
     {
         lock (_gate)
         {
-            var former = _former!;
+            var former = _formerHistory!;
             if (keepsState)
             {
                 // The members of another history don't apply to this cluster, so only the sweep progress is taken over.
@@ -156,7 +156,7 @@ internal sealed class Gossip(
                 ExpectReturningRows();
             }
 
-            _former = null;
+            _formerHistory = null;
         }
     }
 
@@ -171,7 +171,7 @@ internal sealed class Gossip(
         Merge(State with { LossUntilGeneration = State.Generation + 2, Losses = [.. losses] });
 
     /// <summary>Merges a state, keeping the greater of each value.</summary>
-    public void Merge(CopyFacts state)
+    public void Merge(GossipState state)
     {
         lock (_gate)
         {
@@ -186,7 +186,7 @@ internal sealed class Gossip(
 
             if (!ReferenceEquals(merged, _current?.State))
             {
-                _current = new Known(merged, merged.Encode());
+                _current = new Snapshot(merged, merged.Encode());
             }
         }
     }
@@ -196,7 +196,7 @@ internal sealed class Gossip(
     {
         var snapshot = Newest();
         // The stored state of a former history must stay as it is until the folder is adopted.
-        if (_former is not null)
+        if (_formerHistory is not null)
         {
             return;
         }
@@ -237,12 +237,12 @@ internal sealed class Gossip(
     /// Returns the current state, after merging any newer members from the Raft log. The first call also reads the
     /// folder's stored state.
     /// </summary>
-    private Known Newest()
+    private Snapshot Newest()
     {
-        var logged = nodes.Current;
-        if (_current is not { } snapshot || logged.Configuration > snapshot.State.Members.Configuration)
+        var loggedMembers = nodes.Current;
+        if (_current is not { } snapshot || loggedMembers.Configuration > snapshot.State.Members.Configuration)
         {
-            Merge(new CopyFacts(logged));
+            Merge(new GossipState(loggedMembers));
         }
 
         return _current!;
@@ -252,17 +252,17 @@ internal sealed class Gossip(
     /// Returns the state that the folder has stored. If it has none, or that of another history, the state starts with
     /// the members from the log.
     /// </summary>
-    private CopyFacts LoadStored(CopyHolders logged)
+    private GossipState LoadStored(ReplicaNodes loggedMembers)
     {
-        if (FolderNote.Of(local.Open(), options.Node) is not { } metadata)
+        if (FolderMetadata.Of(local.Open(), options.Node) is not { } metadata)
         {
-            return new CopyFacts(logged);
+            return new GossipState(loggedMembers);
         }
 
         if (metadata.History != nodes.HistoryId)
         {
-            _former = metadata;
-            return new CopyFacts(logged);
+            _formerHistory = metadata;
+            return new GossipState(loggedMembers);
         }
 
         Resume();
@@ -276,13 +276,13 @@ internal sealed class Gossip(
     private void Resume()
     {
         _wasStored = true;
-        Array.ForEach(local.Open().Dropped, tables.RecordDropped);
+        Array.ForEach(local.Open().DroppedTables, tables.RecordDropped);
     }
 
     /// <summary>One state, with the values that are derived from it.</summary>
-    private sealed record Known(CopyFacts State, byte[] Encoded)
+    private sealed record Snapshot(GossipState State, byte[] Encoded)
     {
-        public HolderSet Voters { get; } = HolderSet.Of(State.Members);
+        public ReplicaSet Voters { get; } = ReplicaSet.Of(State.Members);
 
         public ImmutableArray<string> Members { get; } = [.. State.Members.Nodes, .. State.Members.Learners];
     }

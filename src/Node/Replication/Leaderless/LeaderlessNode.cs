@@ -20,8 +20,8 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
     private readonly IReplicaNodes _nodes;
     private readonly IStateMachine _store;
     private readonly LocalReplicaManager _local;
-    private readonly CopyParts _services;
-    private readonly AntiEntropy _entropy;
+    private readonly LeaderlessServices _services;
+    private readonly AntiEntropy _antiEntropy;
     private readonly ReplicaServer _server;
     private readonly HintedHandoff _handOff;
     private readonly ReplicaMaintenance _maintenance;
@@ -50,13 +50,13 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
         var layouts = new LayoutCache(options.Node, new PlacementRows(store, options.Log), _local);
         var guard = new FolderGuard(options, nodes, Tables, _local, gossip, layouts, logger);
         var peers = new ReplicaPeers(nodes, guard, Tables, layouts, time, options.QueueMemory);
-        _services = new CopyParts(options, Tables, _local, gossip, guard, peers, layouts, time, logger);
-        _entropy = new AntiEntropy(_services, logger);
-        _handOff = new HintedHandoff(_services, _entropy.RequestComparison);
-        var transition = new VoteTransition(_services, _entropy);
+        _services = new LeaderlessServices(options, Tables, _local, gossip, guard, peers, layouts, time, logger);
+        _antiEntropy = new AntiEntropy(_services, logger);
+        _handOff = new HintedHandoff(_services, _antiEntropy.RequestComparison);
+        var transition = new VoteTransition(_services, _antiEntropy);
         var delivery = new LearnerDelivery(_services);
         _jobs = new PartitionJobs(_services);
-        _server = new ReplicaServer(_services, _entropy, transition, delivery, _jobs, () => _maintenance!.Wake());
+        _server = new ReplicaServer(_services, _antiEntropy, transition, delivery, _jobs, () => _maintenance!.Wake());
         var disks = new DiskMonitor(_services, _server);
         var placed = new PlacedTableAdmin(_services, _server);
         _leaving = new LeavingGate(_services, _server, disks, () => _maintenance!.Wake());
@@ -67,7 +67,7 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
         Reclaimer = new SpaceReclaimer(_services);
         _maintenance = new ReplicaMaintenance(
             _services,
-            _entropy,
+            _antiEntropy,
             transition,
             delivery,
             Sweep,
@@ -79,7 +79,7 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
         );
         Rows = new LeaderlessRows(_services, quorums, transition);
         Pages = new RowPages(_services, _server);
-        Admin = new ReplicaAdmin(_services, _server, _entropy, Rows, placed);
+        Admin = new ReplicaAdmin(_services, _server, _antiEntropy, Rows, placed);
         nodes.ReplicaHandler = this;
         store.DefinitionsChanged = OnDefinitionsChanged;
         OnDefinitionsChanged();
@@ -112,10 +112,10 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
             var members = _nodes.Current;
             var sharing = members
                 .Nodes.Concat(members.Learners)
-                .Where(node => node != _services.Options.Node && _entropy.PartitionsSharedWith(node).Any());
+                .Where(node => node != _services.Options.Node && _antiEntropy.PartitionsSharedWith(node).Any());
             IEnumerable<string> otherVoters =
                 Tables.FullyReplicated.Count > 0 && members.LocalIndex >= 0 ? members.Others : [];
-            return otherVoters.Union(sharing).Select(node => (node, _entropy.AgeOf(node)));
+            return otherVoters.Union(sharing).Select(node => (node, _antiEntropy.AgeOf(node)));
         }
     }
 
@@ -212,7 +212,7 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
                 Tables.Placed.Count > 0
                     ? _services.Gossip.Members.Remove(_services.Options.Node)
                     : _services.Gossip.Membership.Others;
-            var ping = CopyRequest.ForTable(ReplicaRequestKind.Ping, table);
+            var ping = ReplicaRequest.ForTable(ReplicaRequestKind.Ping, table);
             Task sent = Task.WhenAll(
                 receivers.Select(node => _services.Peers.RequestAsync(node, ping, PeerChannel.CopyWrites))
             );

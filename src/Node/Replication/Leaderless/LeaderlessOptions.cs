@@ -25,7 +25,7 @@ internal sealed record LeaderlessOptions(string Node, string Data)
     public string? Zone { get; init; }
 
     /// <summary>This node's relative share of the partitions, until the Raft log has one for it.</summary>
-    public int Weight { get; init; } = MemberPlace.DefaultWeight;
+    public int Weight { get; init; } = MemberPlacement.DefaultWeight;
 
     /// <summary>How many bytes per second this node transfers when partitions move.</summary>
     public long MoveRate { get; init; } = 32 << 20;
@@ -69,7 +69,7 @@ internal sealed record LeaderlessOptions(string Node, string Data)
     public DiskBudget Budget { get; init; } = new();
 
     /// <summary>The source of random ids, threads and storage, which a simulation replaces.</summary>
-    public CopyMachine Machine { get; init; } = CopyMachine.Real;
+    public ReplicaEnvironment Environment { get; init; } = ReplicaEnvironment.Real;
 
     /// <summary>Builds the settings from a node's options, its data folder and the monitor of its disk space.</summary>
     public static LeaderlessOptions Of(NodeOptions options, string data, NodeSpace? space) =>

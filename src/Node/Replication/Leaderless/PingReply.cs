@@ -10,10 +10,10 @@ namespace RaftCluster.Node.Replication.Leaderless;
 internal readonly record struct PingReply(long Time, bool HasUndeliveredRows)
 {
     /// <summary>Reads a response.</summary>
-    public static PingReply Of(CopyAnswer response) =>
+    public static PingReply Of(ReplicaResponse response) =>
         new(BitConverter.ToInt64(response.Record.Span), response.Record.Span[sizeof(long)..] is [1, ..]);
 
     /// <summary>Writes the response. Older versions read the time alone.</summary>
-    public CopyAnswer ToResponse() =>
-        CopyAnswer.WithRecord(HasUndeliveredRows ? [.. BitConverter.GetBytes(Time), 1] : BitConverter.GetBytes(Time));
+    public ReplicaResponse ToResponse() =>
+        ReplicaResponse.WithRecord(HasUndeliveredRows ? [.. BitConverter.GetBytes(Time), 1] : BitConverter.GetBytes(Time));
 }

@@ -18,7 +18,7 @@ internal sealed class ReplicaBackup : IReplicaRows
     /// <summary>This many bytes may be written to a file even on a low disk.</summary>
     private const long BytesAllowedOnLowDisk = 1 << 20;
 
-    private readonly CopyParts _services;
+    private readonly LeaderlessServices _services;
     private readonly RowPages _pages;
     private readonly ReplicaServer _server;
     private readonly Table[] _tables;
@@ -28,16 +28,16 @@ internal sealed class ReplicaBackup : IReplicaRows
     /// Each voter's responses to one ping for each table. They tell its clock, and how complete its replica of each
     /// table is.
     /// </summary>
-    private readonly Task<CopyAnswer[]?>[] _pings;
+    private readonly Task<ReplicaResponse[]?>[] _pings;
 
-    private ReplicaBackup(CopyParts services, RowPages pages, ReplicaServer server, Table[] tables, bool isLocal)
+    private ReplicaBackup(LeaderlessServices services, RowPages pages, ReplicaServer server, Table[] tables, bool isLocal)
     {
         _services = services;
         _pages = pages;
         _tables = tables;
         _isLocal = isLocal;
         _server = server;
-        var pings = Array.ConvertAll(tables, table => CopyRequest.ForTable(ReplicaRequestKind.Ping, table.Created));
+        var pings = Array.ConvertAll(tables, table => ReplicaRequest.ForTable(ReplicaRequestKind.Ping, table.Created));
         _pings =
         [
             .. services.Gossip.Membership.Nodes.Select(node =>
@@ -58,7 +58,7 @@ internal sealed class ReplicaBackup : IReplicaRows
     /// <returns>Null when there are no such tables.</returns>
     /// <exception cref="IOException">Too few replicas respond.</exception>
     public static async Task<IReplicaRows?> StartAsync(
-        CopyParts services,
+        LeaderlessServices services,
         RowPages pages,
         ReplicaServer server,
         bool isLocal,
@@ -83,7 +83,7 @@ internal sealed class ReplicaBackup : IReplicaRows
             if (Partitions.ArePlaced(tables[at]))
             {
                 // Reading an empty range checks that enough owners of each partition respond.
-                var emptyRange = PlaceRange.Of(tables[at].Created) with
+                var emptyRange = StorageKeyRange.Of(tables[at].Created) with
                 {
                     To = StorageKeys.Of(tables[at].Created, []),
                 };
@@ -102,7 +102,7 @@ internal sealed class ReplicaBackup : IReplicaRows
                 await Task.WhenAny(pending).WaitAsync(stop).ConfigureAwait(false);
             }
 
-            backup.Require(tables[at], backup.CountUsableReplicas(at));
+            backup.ThrowIfTooFew(tables[at], backup.CountUsableReplicas(at));
         }
 
         return backup;
@@ -114,14 +114,14 @@ internal sealed class ReplicaBackup : IReplicaRows
         var responses = await Task.WhenAll(_pings).WaitAsync(stop).ConfigureAwait(false);
         // Expiry is judged by the slowest clock, so that a fast clock removes no row from the backup.
         var now = responses
-            .OfType<CopyAnswer[]>()
+            .OfType<ReplicaResponse[]>()
             .Select(replies => PingReply.Of(replies[0]).Time)
             .DefaultIfEmpty()
             .Min();
         var output = new ArrayBufferWriter<byte>();
         foreach (var (at, table) in _tables.Index())
         {
-            for (var remaining = PlaceRange.Of(table.Created); !remaining.IsEmpty; )
+            for (var remaining = StorageKeyRange.Of(table.Created); !remaining.IsEmpty; )
             {
                 var page = await (
                     Partitions.ArePlaced(table)
@@ -141,7 +141,7 @@ internal sealed class ReplicaBackup : IReplicaRows
     }
 
     /// <inheritdoc/>
-    public async Task<CopiesFile> SaveAsync(CancellationToken stop)
+    public async Task<ReplicasFile> SaveAsync(CancellationToken stop)
     {
         var path = Path.Combine(_services.Options.Data, $"{LocalReplicaManager.BackupPrefix}{Guid.NewGuid():n}");
         // Opening the replica deletes such files, so it must happen first.
@@ -171,7 +171,7 @@ internal sealed class ReplicaBackup : IReplicaRows
             }
 
             await file.FlushAsync(stop).ConfigureAwait(false);
-            return new CopiesFile(path, file.Length);
+            return new ReplicasFile(path, file.Length);
         }
         catch
         {
@@ -187,9 +187,9 @@ internal sealed class ReplicaBackup : IReplicaRows
         ReplicaRecord.TryRead(record) is not { } row || !Tombstones.IsDead(row, now);
 
     /// <summary>Reads a page of a table that all voters store, merged from all replicas that respond.</summary>
-    private async Task<CopyPage> ReadPageAsync(
+    private async Task<ReplicaPage> ReadPageAsync(
         Table table,
-        PlaceRange range,
+        StorageKeyRange range,
         int usableReplicas,
         CancellationToken stop
     )
@@ -204,7 +204,7 @@ internal sealed class ReplicaBackup : IReplicaRows
             .ConfigureAwait(false);
         var pages = replicaPages ?? [];
         stop.ThrowIfCancellationRequested();
-        Require(table, pages.Count);
+        ThrowIfTooFew(table, pages.Count);
         var replica = _services.Local.Open();
         if (
             _services.Gossip.Membership.LocalIndex < 0
@@ -213,18 +213,18 @@ internal sealed class ReplicaBackup : IReplicaRows
         )
         {
             // A replica that does not count for reads may still be the only one with a row.
-            pages.Add(CopyPage.Read(replica, range));
+            pages.Add(ReplicaPage.Read(replica, range));
         }
 
-        return _services.Tables.IsDropped(table.Created) ? throw Dropped(table) : RowPages.Merge(pages);
+        return _services.Tables.IsDropped(table.Created) ? throw DroppedError(table) : RowPages.Merge(pages);
     }
 
     /// <summary>
     /// Reads a page of a placed table. Unless the backup is local, it needs a majority of each partition's owners.
     /// </summary>
-    private async Task<CopyPage> ReadPlacedAsync(
+    private async Task<ReplicaPage> ReadPlacedAsync(
         Table table,
-        PlaceRange range,
+        StorageKeyRange range,
         RowOptions options,
         CancellationToken stop
     )
@@ -234,7 +234,7 @@ internal sealed class ReplicaBackup : IReplicaRows
         stop.ThrowIfCancellationRequested();
         if (_services.Tables.IsDropped(table.Created))
         {
-            throw Dropped(table);
+            throw DroppedError(table);
         }
 
         if (!_isLocal && _services.Layouts.Of(table.Created) is { IsLoading: true })
@@ -252,7 +252,7 @@ internal sealed class ReplicaBackup : IReplicaRows
             );
     }
 
-    private static IOException Dropped(Table table) =>
+    private static IOException DroppedError(Table table) =>
         new($"{table.Name} was dropped while the backup was made: make it again");
 
     /// <summary>
@@ -267,12 +267,12 @@ internal sealed class ReplicaBackup : IReplicaRows
 
     private bool IsEnough(int replicas) => _isLocal || replicas >= _services.Gossip.Membership.Majority;
 
-    private void Require(Table table, int replicas)
+    private void ThrowIfTooFew(Table table, int replicas)
     {
         if (!IsEnough(replicas))
         {
             throw _services.Tables.IsDropped(table.Created)
-                ? Dropped(table)
+                ? DroppedError(table)
                 : new IOException(
                     $"only {replicas} of {_services.Gossip.Membership.Nodes.Length} replicas of {table.Name} respond and are "
                         + $"complete, so the backup might lack "

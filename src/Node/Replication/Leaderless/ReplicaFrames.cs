@@ -18,9 +18,9 @@ internal static class ReplicaFrames
     private const int MinResponseLength = 1 + 1 + 4;
 
     /// <summary>Writes a frame of requests.</summary>
-    /// <param name="gossipState">The sender's <see cref="CopyFacts"/>.</param>
+    /// <param name="gossipState">The sender's <see cref="GossipState"/>.</param>
     /// <param name="requests">The requests.</param>
-    public static byte[] EncodeRequests(ReadOnlySpan<byte> gossipState, IReadOnlyList<CopyRequest> requests)
+    public static byte[] EncodeRequests(ReadOnlySpan<byte> gossipState, IReadOnlyList<ReplicaRequest> requests)
     {
         var length = Frame.HeadLength + 8 + 4 + gossipState.Length + 4;
         foreach (var request in requests)
@@ -38,7 +38,7 @@ internal static class ReplicaFrames
             BinaryPrimitives.WriteUInt16LittleEndian(rest[1..], checked((ushort)request.StorageKey.Length));
             request.StorageKey.CopyTo(rest[3..]);
             rest = rest[(3 + request.StorageKey.Length)..];
-            BinaryPrimitives.WriteUInt64LittleEndian(rest, request.Known);
+            BinaryPrimitives.WriteUInt64LittleEndian(rest, request.Argument);
             BinaryPrimitives.WriteInt32LittleEndian(rest[8..], request.Record.Length);
             request.Record.Span.CopyTo(rest[12..]);
             rest = rest[(12 + request.Record.Length)..];
@@ -50,19 +50,19 @@ internal static class ReplicaFrames
 
     /// <summary>Reads requests; their records are slices of <paramref name="body"/>, which they keep alive.</summary>
     /// <exception cref="InvalidDataException">The frame is corrupted or malformed.</exception>
-    public static (ReadOnlyMemory<byte> State, CopyRequest[] Requests) DecodeRequests(ReadOnlyMemory<byte> body)
+    public static (ReadOnlyMemory<byte> State, ReplicaRequest[] Requests) DecodeRequests(ReadOnlyMemory<byte> body)
     {
         var reader = VerifyChecksum(body.Span);
         var stateLength = reader.Length();
         var gossipState = body.Slice(reader.Position, reader.Bytes(stateLength).Length);
-        var requests = new CopyRequest[reader.Count(MinRequestLength)];
+        var requests = new ReplicaRequest[reader.Count(MinRequestLength)];
         for (var at = 0; at < requests.Length; at++)
         {
             var kind = (ReplicaRequestKind)reader.Byte();
             var storageKey = reader.Bytes(reader.UInt16()).ToArray();
-            var known = reader.UInt64();
+            var argument = reader.UInt64();
             var length = reader.Length();
-            requests[at] = new CopyRequest(kind, storageKey, known, body.Slice(reader.Position, length));
+            requests[at] = new ReplicaRequest(kind, storageKey, argument, body.Slice(reader.Position, length));
             reader.Skip(length);
         }
 
@@ -70,7 +70,7 @@ internal static class ReplicaFrames
     }
 
     /// <summary>Writes a frame of responses.</summary>
-    public static byte[] EncodeResponses(ReadOnlySpan<byte> gossipState, IReadOnlyList<CopyAnswer> responses)
+    public static byte[] EncodeResponses(ReadOnlySpan<byte> gossipState, IReadOnlyList<ReplicaResponse> responses)
     {
         var length = Frame.HeadLength + 8 + 4 + gossipState.Length + 4;
         foreach (var response in responses)
@@ -97,11 +97,11 @@ internal static class ReplicaFrames
 
     /// <summary>Reads the responses to some requests; nothing of <paramref name="body"/> is kept.</summary>
     /// <exception cref="InvalidDataException">The frame is corrupted or malformed.</exception>
-    public static (byte[] State, CopyAnswer[] Answers) DecodeResponses(ReadOnlyMemory<byte> body, int count)
+    public static (byte[] State, ReplicaResponse[] Answers) DecodeResponses(ReadOnlyMemory<byte> body, int count)
     {
         var reader = VerifyChecksum(body.Span);
         var gossipState = reader.Bytes(reader.Length()).ToArray();
-        var responses = new CopyAnswer[reader.Count(MinResponseLength)];
+        var responses = new ReplicaResponse[reader.Count(MinResponseLength)];
         if (responses.Length != count)
         {
             throw new InvalidDataException($"{responses.Length} responses to {count} requests");
@@ -111,7 +111,7 @@ internal static class ReplicaFrames
         {
             var reply = (ReplicaResponseKind)reader.Byte();
             var completeness = (Completeness)reader.Byte();
-            responses[at] = new CopyAnswer(reply, reader.Bytes(reader.Length()).ToArray())
+            responses[at] = new ReplicaResponse(reply, reader.Bytes(reader.Length()).ToArray())
             {
                 Completeness = completeness,
             };

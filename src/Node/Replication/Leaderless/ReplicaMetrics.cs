@@ -49,7 +49,7 @@ internal sealed class ReplicaMetrics
     /// <summary>
     /// Decodes a record. If it can't be read, this counts it in <see cref="Unreadable"/> and returns null.
     /// </summary>
-    public RowVersions? Read(ReadOnlyMemory<byte> record)
+    public RowVersions? DecodeOrCountUnreadable(ReadOnlyMemory<byte> record)
     {
         var row = ReplicaRecord.TryRead(record);
         if (row is null)
@@ -61,13 +61,13 @@ internal sealed class ReplicaMetrics
     }
 
     /// <summary>Counts the outcome of a request, and returns it.</summary>
-    public RowOutcome Count(RowOutcome outcome)
+    public RowOutcome CountOutcome(RowOutcome outcome)
     {
         var tally = outcome switch
         {
             RowOutcome.Written { IsEnough: false } or RowOutcome.Removed { IsEnough: false } => Sloppy,
             RowOutcome.Written or RowOutcome.Removed or RowOutcome.Found or RowOutcome.Absent => Done,
-            RowOutcome.TooFewCopies => TooFew,
+            RowOutcome.TooFewReplicas => TooFew,
             RowOutcome.Unconfirmed => Unknown,
             _ => Rejected,
         };

@@ -30,15 +30,15 @@ internal sealed class ReplicaPeers(
 
     /// <summary>Sends a request to another replica.</summary>
     /// <returns>The response; null when none came.</returns>
-    public Task<CopyAnswer?> RequestAsync(
+    public Task<ReplicaResponse?> RequestAsync(
         string node,
-        in CopyRequest request,
+        in ReplicaRequest request,
         PeerChannel channel = PeerChannel.CopyComparisons,
         bool keepsRecord = true
     )
     {
         var waiter = new Waiter(keepsRecord);
-        QueueTo(node, channel).Ask(request, waiter, 0);
+        QueueTo(node, channel).Submit(request, waiter, 0);
         return waiter.Task;
     }
 
@@ -51,9 +51,9 @@ internal sealed class ReplicaPeers(
     /// If false, only the first byte of each returned record is kept, because nothing limits their total length.
     /// </param>
     /// <returns>The responses; null if one is missing or is a rejection.</returns>
-    public async Task<CopyAnswer[]?> RequestAllAsync(
+    public async Task<ReplicaResponse[]?> RequestAllAsync(
         string node,
-        IEnumerable<CopyRequest> requests,
+        IEnumerable<ReplicaRequest> requests,
         CancellationToken stop,
         PeerChannel channel = PeerChannel.CopyComparisons,
         bool keepsRecords = true
@@ -64,7 +64,7 @@ internal sealed class ReplicaPeers(
             )
             .WaitAsync(stop)
             .ConfigureAwait(false);
-        return Array.TrueForAll(responses, response => response is { IsDone: true })
+        return Array.TrueForAll(responses, response => response is { IsAccepted: true })
             ? Array.ConvertAll(responses, response => response!.Value)
             : null;
     }
@@ -73,14 +73,14 @@ internal sealed class ReplicaPeers(
     /// Returns the indexes of the other replicas, healthy ones first. Each node prefers the nodes that follow it in the
     /// set, so that its requests share frames.
     /// </summary>
-    public int[] OrderByPreference(HolderSet replicaSet, PeerChannel channel)
+    public int[] OrderByPreference(ReplicaSet replicaSet, PeerChannel channel)
     {
         var order = new int[replicaSet.Nodes.Length - (replicaSet.LocalIndex < 0 ? 0 : 1)];
         var first = 0;
         var last = order.Length;
-        for (var step = 1; step <= order.Length; step++)
+        for (var offset = 1; offset <= order.Length; offset++)
         {
-            var at = (replicaSet.LocalIndex + step) % replicaSet.Nodes.Length;
+            var at = (replicaSet.LocalIndex + offset) % replicaSet.Nodes.Length;
             // Healthy replicas fill the order from the front, and the others from the back.
             if (QueueTo(replicaSet.Nodes[at], channel).IsHealthy)
             {
@@ -97,10 +97,10 @@ internal sealed class ReplicaPeers(
 
     /// <summary>Completes its task with the response to one request.</summary>
     private sealed class Waiter(bool keepsRecord)
-        : TaskCompletionSource<CopyAnswer?>(TaskCreationOptions.RunContinuationsAsynchronously),
+        : TaskCompletionSource<ReplicaResponse?>(TaskCreationOptions.RunContinuationsAsynchronously),
             IReplicaWaiter
     {
-        public void OnResponse(int replicaIndex, CopyAnswer? response) =>
+        public void OnResponse(int replicaIndex, ReplicaResponse? response) =>
             TrySetResult(
                 !keepsRecord && response is { Record.Length: > 1 } received
                     ? received with

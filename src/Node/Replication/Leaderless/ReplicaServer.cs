@@ -9,14 +9,14 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// or directly from this node. All writes of a frame are applied together, and share one sync.
 /// </summary>
 /// <param name="services">The shared services.</param>
-/// <param name="entropy">Knows which comparisons have finished.</param>
+/// <param name="antiEntropy">Knows which comparisons have finished.</param>
 /// <param name="transition">Prepares for gaining or losing the vote.</param>
 /// <param name="delivery">Knows whether this node has rows that the voters may lack.</param>
 /// <param name="jobs">Fills and compares partitions.</param>
 /// <param name="wakeMaintenance">Starts the comparisons that are due.</param>
 internal sealed class ReplicaServer(
-    CopyParts services,
-    AntiEntropy entropy,
+    LeaderlessServices services,
+    AntiEntropy antiEntropy,
     VoteTransition transition,
     LearnerDelivery delivery,
     PartitionJobs jobs,
@@ -38,7 +38,7 @@ internal sealed class ReplicaServer(
         var abandonedTables =
             sender is null || services.Gossip.State.Losses.IsEmpty
                 ? []
-                : services.Abandoned.UnknownTo(sender.Node, services.Guard.GossipStateOf(gossipState));
+                : services.Abandoned.TablesUnknownTo(sender.Node, services.Guard.GossipStateOf(gossipState));
         var responses = await RespondAsync(requests, abandonedTables).ConfigureAwait(false);
         // Send the gossip state from after the writes: a comparison under newer members may have scanned past these
         // rows before they were written.
@@ -50,9 +50,9 @@ internal sealed class ReplicaServer(
 
     /// <summary>Sends requests to any node's replica, including this node's.</summary>
     /// <returns>The responses; null if one is missing or is a rejection.</returns>
-    public async Task<CopyAnswer[]?> RequestAsync(
+    public async Task<ReplicaResponse[]?> RequestAsync(
         string node,
-        IEnumerable<CopyRequest> requests,
+        IEnumerable<ReplicaRequest> requests,
         CancellationToken stop,
         PeerChannel channel = PeerChannel.CopyComparisons,
         bool keepsRecords = true
@@ -72,7 +72,7 @@ internal sealed class ReplicaServer(
         }
 
         var responses = await RespondAsync([.. requests], abandonedTables: []).ConfigureAwait(false);
-        return Array.TrueForAll(responses, response => response.IsDone)
+        return Array.TrueForAll(responses, response => response.IsAccepted)
             ? Array.ConvertAll(responses, response => response with { Disk = services.Local.Open().Origin })
             : null;
     }
@@ -89,12 +89,12 @@ internal sealed class ReplicaServer(
     /// finally serves the layout and disk requests. <paramref name="abandonedTables"/> lists the tables that have
     /// abandoned the sender's disk.
     /// </summary>
-    private async ValueTask<CopyAnswer[]> RespondAsync(CopyRequest[] requests, long[] abandonedTables)
+    private async ValueTask<ReplicaResponse[]> RespondAsync(ReplicaRequest[] requests, long[] abandonedTables)
     {
         // The sender may rely on this node keeping the gossip state that it has sent.
         await services.Gossip.PersistAsync().ConfigureAwait(false);
-        var responses = new CopyAnswer[requests.Length];
-        var writes = new List<CopyWrite>();
+        var responses = new ReplicaResponse[requests.Length];
+        var writes = new List<ReplicaWrite>();
         var merges = new List<(int, IncomingMerge)>();
         var responseBytes = 0L;
         for (var at = 0; at < requests.Length; at++)
@@ -112,13 +112,13 @@ internal sealed class ReplicaServer(
             if (services.Tables.IsDropped(table))
             {
                 await services.Local.PersistDropAsync(table).ConfigureAwait(false);
-                responses[at] = CopyAnswer.Reject(ReplicaRejection.TableGone);
+                responses[at] = ReplicaResponse.Reject(ReplicaRejection.TableDropped);
                 continue;
             }
 
             if (IsBlocked(request.Kind, table) || abandonedTables.Contains(table))
             {
-                responses[at] = CopyAnswer.Reject(ReplicaRejection.NotYet);
+                responses[at] = ReplicaResponse.Reject(ReplicaRejection.NotYet);
                 continue;
             }
 
@@ -131,12 +131,12 @@ internal sealed class ReplicaServer(
             }
             else if (request.Kind == ReplicaRequestKind.Forget)
             {
-                responses[at] = CopyAnswer.Kept;
-                writes.Add(Forget(request.StorageKey, request.Known));
+                responses[at] = ReplicaResponse.Stored;
+                writes.Add(Forget(request.StorageKey, request.Argument));
             }
             else if (responseBytes > MaxResponseBytes)
             {
-                responses[at] = CopyAnswer.Reject(ReplicaRejection.TooMuch);
+                responses[at] = ReplicaResponse.Reject(ReplicaRejection.FrameFull);
             }
             else
             {
@@ -148,7 +148,7 @@ internal sealed class ReplicaServer(
                         : await ServeQueryAsync(replica, table, request).ConfigureAwait(false);
                 var exceedsFrame = responseBytes > 0 && responseBytes + response.Record.Length > MaxResponseBytes;
                 responses[at] = exceedsFrame
-                    ? CopyAnswer.Reject(ReplicaRejection.TooMuch)
+                    ? ReplicaResponse.Reject(ReplicaRejection.FrameFull)
                     : response with
                     {
                         Completeness = completeness,
@@ -171,12 +171,12 @@ internal sealed class ReplicaServer(
     /// Serves the layout and disk requests. This runs after the sync, because a new owner may have scanned past these
     /// rows before they were written, and the sender must then learn of the move.
     /// </summary>
-    private void RespondWithLayoutsAndDisk(CopyRequest[] requests, CopyAnswer[] responses)
+    private void RespondWithLayoutsAndDisk(ReplicaRequest[] requests, ReplicaResponse[] responses)
     {
         for (var at = 0; at < requests.Length; at++)
         {
 #if CHAOS
-            if (responses[at].IsDone && StateMachine.Mutant.Is(StateMachine.PlacementMutants.StepBeforeSync))
+            if (responses[at].IsAccepted && StateMachine.Mutant.Is(StateMachine.PlacementMutants.StepBeforeSync))
             {
                 continue;
             }
@@ -202,22 +202,22 @@ internal sealed class ReplicaServer(
     /// Returns a row's record, unless the sender has the same. A read for a write also names that write's attempt, and
     /// is rejected if a retry was announced.
     /// </summary>
-    private CopyAnswer Read(LocalReplica replica, in CopyRequest request)
+    private ReplicaResponse Read(LocalReplica replica, in ReplicaRequest request)
     {
         var record = replica.Find(request.StorageKey);
         if (
             WriteAttempt.Read(request.Record.Span) is { } attempt
-            && !services.Local.Attempts.TryRead(attempt, record.Span)
+            && !services.Local.Attempts.TryRecordRead(attempt, record.Span)
         )
         {
-            return CopyAnswer.Reject(ReplicaRejection.Superseded);
+            return ReplicaResponse.Reject(ReplicaRejection.Superseded);
         }
 
-        return ReplicaRecord.HashOf(record.Span) == request.Known ? CopyAnswer.Same : CopyAnswer.WithRecord(record);
+        return ReplicaRecord.HashOf(record.Span) == request.Argument ? ReplicaResponse.Same : ReplicaResponse.WithRecord(record);
     }
 
     /// <summary>Builds the change that removes a tombstone, unless its record no longer has the given hash.</summary>
-    private CopyWrite Forget(byte[] storageKey, ulong hash) =>
+    private ReplicaWrite Forget(byte[] storageKey, ulong hash) =>
         new(
             storageKey,
             stored =>
@@ -236,22 +236,22 @@ internal sealed class ReplicaServer(
     /// Serves a request that is neither a read nor a write of one row. <see cref="ReplicaRequestKind"/> describes each
     /// kind.
     /// </summary>
-    private async ValueTask<CopyAnswer> ServeQueryAsync(LocalReplica replica, long table, CopyRequest request)
+    private async ValueTask<ReplicaResponse> ServeQueryAsync(LocalReplica replica, long table, ReplicaRequest request)
     {
         var partition = StorageKeys.PartitionOf(request.StorageKey);
-        var rest = PlaceRange.Of(partition) with { From = request.StorageKey };
+        var rest = StorageKeyRange.Of(partition) with { From = request.StorageKey };
         switch (request.Kind)
         {
-            case ReplicaRequestKind.Compare or ReplicaRequestKind.CompareBack:
-                return CopyPage.RespondToCompare(replica, request);
-            case ReplicaRequestKind.State:
-                return CopyAnswer.WithRecord(CopyState.Count(replica, rest, services.Clock.Now));
+            case ReplicaRequestKind.Compare or ReplicaRequestKind.CompareDescending:
+                return ReplicaPage.RespondToCompare(replica, request);
+            case ReplicaRequestKind.Count:
+                return ReplicaResponse.WithRecord(ReplicaStatistics.CountPage(replica, rest, services.Clock.Now));
             case ReplicaRequestKind.Conflicts:
-                var open = StorageKeys.IsPlaced(partition)
-                    ? PartitionList.FindOpen(replica, request.StorageKey, (int)request.Known)
-                    : replica.Conflicts.First(replica, rest, CopyPage.MaxRows);
-                return CopyAnswer.WithRecord(
-                    RowHashes.Write([.. open.Select(storageKey => new KeptRow(storageKey, []))], isComplete: true)
+                var conflictKeys = StorageKeys.IsPlaced(partition)
+                    ? PartitionList.FindConflicts(replica, request.StorageKey, (int)request.Argument)
+                    : replica.Conflicts.FindFirst(replica, rest, ReplicaPage.MaxRows);
+                return ReplicaResponse.WithRecord(
+                    RowHashes.Write([.. conflictKeys.Select(storageKey => new StoredReplicaRow(storageKey, []))], isComplete: true)
                 );
             case ReplicaRequestKind.Ping:
                 await replica.DrainAsync().ConfigureAwait(false);
@@ -260,33 +260,33 @@ internal sealed class ReplicaServer(
                 services.Layouts.Learn(table, request.Record.Span);
                 await services.Layouts.PersistAsync(table).ConfigureAwait(false);
                 await replica.DrainAsync().ConfigureAwait(false);
-                return CopyAnswer.Kept;
+                return ReplicaResponse.Stored;
             case ReplicaRequestKind.Fill or ReplicaRequestKind.Repair:
                 return jobs.Respond(request);
-            case ReplicaRequestKind.Strays:
+            case ReplicaRequestKind.HintedRows:
                 return HintedRowDelivery.Respond(replica, partition);
             case ReplicaRequestKind.List:
                 return PartitionList.Respond(replica, request);
-            case ReplicaRequestKind.Repeat:
-                return CopyAnswer.WithRecord(services.Local.Attempts.Announce(request.Record.Span));
+            case ReplicaRequestKind.AnnounceRetry:
+                return ReplicaResponse.WithRecord(services.Local.Attempts.Announce(request.Record.Span));
             case ReplicaRequestKind.AcceptLoss:
                 await replica
                     .ChangeTablesAsync(tables => tables.Has(table) ? tables.With(table, Completeness.Complete) : tables)
                     .ConfigureAwait(false);
-                return CopyAnswer.Kept;
-            case ReplicaRequestKind.Settled or ReplicaRequestKind.Prepare:
+                return ReplicaResponse.Stored;
+            case ReplicaRequestKind.IsCaughtUp or ReplicaRequestKind.PrepareVoteChange:
                 // The request names the newest table, which this node may not know yet.
                 var isDone = false;
                 if (services.Tables.Leaderless.Any(known => known.Created == table))
                 {
                     isDone =
-                        request.Kind == ReplicaRequestKind.Settled
-                            ? entropy.IsCaughtUp(services.Gossip.Membership)
+                        request.Kind == ReplicaRequestKind.IsCaughtUp
+                            ? antiEntropy.IsCaughtUp(services.Gossip.Membership)
                             : transition.Prepare(services.Gossip.Membership);
                 }
 
                 wakeMaintenance();
-                return isDone ? CopyAnswer.Same : CopyAnswer.Reject(ReplicaRejection.NotYet);
+                return isDone ? ReplicaResponse.Same : ReplicaResponse.Reject(ReplicaRejection.NotYet);
             default:
                 throw new InvalidDataException($"a replica received a request of the unknown kind {request.Kind}");
         }

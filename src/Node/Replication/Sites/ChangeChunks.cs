@@ -14,27 +14,27 @@ namespace RaftCluster.Node.Replication.Sites;
 /// <param name="maxBytes">A chunk ends at the first <see cref="EndChunkIfFull"/> beyond this size.</param>
 internal sealed class ChangeChunks(long maxBytes)
 {
-    private readonly Queue<(ReadOnlyMemory<byte> Changes, long Weight)> _full = new();
-    private readonly Dictionary<string, bool> _isSmall = new(StringComparer.Ordinal);
-    private ArrayBufferWriter<byte> _open = new();
+    private readonly Queue<(ReadOnlyMemory<byte> Changes, long Weight)> _fullChunks = new();
+    private readonly Dictionary<string, bool> _isSmallTable = new(StringComparer.Ordinal);
+    private ArrayBufferWriter<byte> _openChunk = new();
     private long _bytes;
     private long _weight;
-    private StagedParts _staged;
+    private StagedChunks _staged;
 
     /// <summary>The changes after the full chunks, except for those that are staged.</summary>
-    public ReadOnlyMemory<byte> Rest => _open.WrittenMemory;
+    public ReadOnlyMemory<byte> Rest => _openChunk.WrittenMemory;
 
     /// <summary>The bytes of changes that are buffered in memory.</summary>
-    public long Bytes => _open.WrittenCount + _full.Sum(static chunk => (long)chunk.Changes.Length);
+    public long Bytes => _openChunk.WrittenCount + _fullChunks.Sum(static chunk => (long)chunk.Changes.Length);
 
     /// <summary>Adds a change of a row, and counts the size of the local row that it replaces.</summary>
     public void Add(IRowReader rows, SiteChange change, SharedRecord record)
     {
         // A table that is smaller than one chunk can't add much, so its rows are not read.
-        if (!_isSmall.TryGetValue(change.Table, out var isSmall))
+        if (!_isSmallTable.TryGetValue(change.Table, out var isSmall))
         {
             isSmall = rows.SizeOf(change.Table).Bytes < maxBytes;
-            _isSmall[change.Table] = isSmall;
+            _isSmallTable[change.Table] = isSmall;
         }
 
         Add(change);
@@ -47,7 +47,7 @@ internal sealed class ChangeChunks(long maxBytes)
     /// <summary>Adds a change that replaces no row.</summary>
     public void Add(SiteChange change)
     {
-        change.WriteTo(_open);
+        change.WriteTo(_openChunk);
         _bytes += change.Record.Length;
         _weight += change.Record.Length;
     }
@@ -64,10 +64,10 @@ internal sealed class ChangeChunks(long maxBytes)
     /// <summary>Ends the current chunk, unless it is empty.</summary>
     public void EndChunk()
     {
-        if (_open.WrittenCount > 0)
+        if (_openChunk.WrittenCount > 0)
         {
-            _full.Enqueue((_open.WrittenMemory, _weight));
-            _open = new ArrayBufferWriter<byte>();
+            _fullChunks.Enqueue((_openChunk.WrittenMemory, _weight));
+            _openChunk = new ArrayBufferWriter<byte>();
             _bytes = 0;
             _weight = 0;
         }
@@ -86,11 +86,11 @@ internal sealed class ChangeChunks(long maxBytes)
     )
     {
         // A chunk leaves the queue only after it was applied, so that a failed attempt can be retried.
-        while (_full.TryPeek(out var chunk))
+        while (_fullChunks.TryPeek(out var chunk))
         {
             site = await local.ApplyAsync(site, _staged with { Weight = chunk.Weight }, chunk.Changes, tables, stop);
             _staged = default;
-            _full.Dequeue();
+            _fullChunks.Dequeue();
         }
 
         return site;
@@ -109,11 +109,11 @@ internal sealed class ChangeChunks(long maxBytes)
         (site, _staged, var unstaged) = await local.StageAsync(site, _staged with { Weight = _weight }, Rest, stop);
         // Keep only the bytes that were not staged. They are a slice of the buffer, so they are copied before it is
         // reset.
-        if (unstaged.Length < _open.WrittenCount)
+        if (unstaged.Length < _openChunk.WrittenCount)
         {
             var copy = unstaged.ToArray();
-            _open.ResetWrittenCount();
-            _open.Write(copy);
+            _openChunk.ResetWrittenCount();
+            _openChunk.Write(copy);
         }
 
         return site;

@@ -14,7 +14,7 @@ internal sealed record LinkedTable(Table Local, TableDefinition RemoteDefinition
     /// <summary>
     /// The entry in the other site's <see cref="SiteRow.Copied"/> that says that the table's initial copy is complete.
     /// </summary>
-    public CopiedTable Copy => new(Local.Name, Local.Definition.Sharing.Base, RemoteDefinition.Sharing.Base);
+    public CopiedTable CopyRecord => new(Local.Name, Local.Definition.Sharing.Base, RemoteDefinition.Sharing.Base);
 }
 
 /// <summary>
@@ -28,27 +28,27 @@ internal sealed record LinkedTable(Table Local, TableDefinition RemoteDefinition
 internal sealed class DefinitionSync(LocalSite local)
 {
     private readonly LineageTracker _lineages = new(local);
-    private readonly Dictionary<string, (long Revision, TableDefinition Theirs)> _agreed = new(StringComparer.Ordinal);
-    private readonly Dictionary<string, (string Text, TableDefinition Definition)> _read = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, (long Revision, TableDefinition Theirs)> _agreedDefinitions = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, (string Text, TableDefinition Definition)> _parsedDefinitions = new(StringComparer.Ordinal);
 
     /// <summary>Creates the tables that this site lacks, and adopts newer definitions.</summary>
     /// <returns>The tables that can be replicated, and the first reason why another one can't start.</returns>
     /// <exception cref="LinkException">
     /// A table that is already followed differs. Nothing may be applied then, because its changes would be skipped.
     /// </exception>
-    public async Task<(List<LinkedTable> Tables, LinkException? Problem)> DefineAsync(
+    public async Task<(List<LinkedTable> Tables, LinkException? Problem)> ReconcileAsync(
         OwnSite self,
         SiteRow site,
         PageHead head,
         CancellationToken stop
     )
     {
-        if (_read.Count > head.Tables.Length)
+        if (_parsedDefinitions.Count > head.Tables.Length)
         {
             // Otherwise the definitions of tables that are no longer advertised would accumulate.
-            _read.Clear();
-            _agreed.Clear();
-            _lineages.Forget();
+            _parsedDefinitions.Clear();
+            _agreedDefinitions.Clear();
+            _lineages.ClearCache();
         }
 
         var tables = new List<LinkedTable>();
@@ -57,7 +57,7 @@ internal sealed class DefinitionSync(LocalSite local)
         foreach (var advertised in head.Tables)
         {
             var copy = copies.GetValueOrDefault(advertised.Name);
-            var (linked, fault) = await DefineOneAsync(self, site, head, advertised, copy, stop);
+            var (linked, fault) = await ReconcileTableAsync(self, site, head, advertised, copy, stop);
             problem ??= fault;
             if (linked is not null)
             {
@@ -65,7 +65,7 @@ internal sealed class DefinitionSync(LocalSite local)
             }
         }
 
-        return (tables, problem ?? Departures.FindSilence(site, head) ?? FindTimeAhead(tables));
+        return (tables, problem ?? Departures.FindSilentTableError(site, head) ?? CheckHistoryAheadOfClock(tables));
     }
 
     /// <summary>
@@ -88,7 +88,7 @@ internal sealed class DefinitionSync(LocalSite local)
     }
 
     /// <summary>Whether rows that were written under one definition can be read under a later one.</summary>
-    private static bool CanFollow(TableDefinition older, TableDefinition newer, bool hasJoined) =>
+    private static bool IsValidSuccessor(TableDefinition older, TableDefinition newer, bool hasJoined) =>
         // The owner has checked each single change of the columns, and several changes can do what one can't.
         DefinitionChange.Decide(
             hasJoined && older.IsFree == newer.IsFree ? older with { Columns = newer.Columns } : older,
@@ -98,7 +98,7 @@ internal sealed class DefinitionSync(LocalSite local)
             is null;
 
     /// <returns>The table if it is shared, or else why it can't start; neither if it is ignored.</returns>
-    private async ValueTask<(LinkedTable? Table, LinkException? Problem)> DefineOneAsync(
+    private async ValueTask<(LinkedTable? Table, LinkException? Problem)> ReconcileTableAsync(
         OwnSite self,
         SiteRow site,
         PageHead head,
@@ -115,22 +115,22 @@ internal sealed class DefinitionSync(LocalSite local)
             );
         }
 
-        var known = local.FindTable(advertised.Name);
+        var localTable = local.FindTable(advertised.Name);
 
         // The table is followed if its initial copy was made under the current sharing at both sites.
-        var isFollowed = copy is { Here: not 0 } && copy.Here == known?.Definition.Sharing.Base;
+        var isFollowed = copy is { Here: not 0 } && copy.Here == localTable?.Definition.Sharing.Base;
         try
         {
-            var theirs = Read(advertised, self, site);
+            var theirs = ParseDefinition(advertised, self, site);
             isFollowed &= copy?.There == theirs.Sharing.Base;
-            var isSharedHere = known is { Definition.Sites.IsEmpty: false };
+            var isSharedHere = localTable is { Definition.Sites.IsEmpty: false };
             if (!isSharedHere && copy?.There == theirs.Sharing.Base)
             {
                 // This site has ended the sharing, and the other one has yet to learn that.
                 return default;
             }
 
-            if (known is { Definition.Sites: { IsEmpty: false } sites } && !sites.Contains(site.Name))
+            if (localTable is { Definition.Sites: { IsEmpty: false } sites } && !sites.Contains(site.Name))
             {
                 // Only a site that already shares the table can add another one.
                 return default;
@@ -139,24 +139,24 @@ internal sealed class DefinitionSync(LocalSite local)
             // Before the first copy, check that the two tables have more in common than their name.
             var (mismatch, joins) = isFollowed
                 ? default
-                : _lineages.Check(advertised, theirs, known?.Definition, copy, site, self.Name);
+                : _lineages.Check(advertised, theirs, localTable?.Definition, copy, site, self.Name);
             if (mismatch is not null)
             {
                 return (null, new LinkException(LinkReason.Definition, mismatch));
             }
 
             // Every page lists all tables, and most are unchanged.
-            if (!IsAgreed(known, theirs) && Decide(advertised.Name, known, theirs, self, head, joins) is { } adopted)
+            if (!IsAgreed(localTable, theirs) && ChooseDefinition(advertised.Name, localTable, theirs, self, head, joins) is { } adopted)
             {
-                known = await local.DefineAsync(advertised.Name, known, adopted, stop);
+                localTable = await local.DefineAsync(advertised.Name, localTable, adopted, stop);
             }
 
-            if (known?.Definition.Sites.Contains(site.Name) != true)
+            if (localTable?.Definition.Sites.Contains(site.Name) != true)
             {
                 return default;
             }
 
-            var linked = new LinkedTable(known, theirs, advertised);
+            var linked = new LinkedTable(localTable, theirs, advertised);
             if (self.Rules is null)
             {
                 // Under the first version of the merge rules, a site stores no lineages.
@@ -176,7 +176,7 @@ internal sealed class DefinitionSync(LocalSite local)
     /// Reports that this site's history is ahead of its clock. The other site only sees writes from the future, but
     /// this one knows that all its later writes will be too.
     /// </summary>
-    private LinkException? FindTimeAhead(List<LinkedTable> tables)
+    private LinkException? CheckHistoryAheadOfClock(List<LinkedTable> tables)
     {
         var ahead = (local.Store.Applied.Time - local.Now) / 1_000_000;
         if (tables.Count == 0 || ahead <= IncomingChanges.MaxClockLead.TotalSeconds)
@@ -196,10 +196,10 @@ internal sealed class DefinitionSync(LocalSite local)
     }
 
     // Whether the two definitions were already compared, and neither has changed since.
-    private bool IsAgreed(Table? known, TableDefinition theirs) =>
-        known is not null
-        && _agreed.TryGetValue(known.Name, out var agreed)
-        && agreed.Revision == known.Revision
+    private bool IsAgreed(Table? localTable, TableDefinition theirs) =>
+        localTable is not null
+        && _agreedDefinitions.TryGetValue(localTable.Name, out var agreed)
+        && agreed.Revision == localTable.Revision
         && ReferenceEquals(agreed.Theirs, theirs);
 
     /// <summary>
@@ -207,9 +207,9 @@ internal sealed class DefinitionSync(LocalSite local)
     /// stays. <paramref name="joins"/> says that the local table is newly shared, and joins one that other sites
     /// already share.
     /// </summary>
-    private TableDefinition? Decide(
+    private TableDefinition? ChooseDefinition(
         string table,
-        Table? known,
+        Table? localTable,
         TableDefinition theirs,
         OwnSite site,
         PageHead head,
@@ -218,11 +218,11 @@ internal sealed class DefinitionSync(LocalSite local)
     {
         var self = site.Name;
         var remoteSite = head.Site.Name;
-        if (known is not { Definition: var mine })
+        if (localTable is not { Definition: var mine })
         {
             // This cluster may replace a lost one, whose rows the others have. So its homes wait until it has caught
             // up.
-            var isHeld = site.Format >= PageFormats.Second && theirs.Homes.Any(home => home.Site == self);
+            var blocksHomes = site.Format >= PageFormats.Second && theirs.Homes.Any(home => home.Site == self);
             return theirs with
             {
                 Homes = HomeDefinition.InitialHomes(theirs.Homes, self),
@@ -230,7 +230,7 @@ internal sealed class DefinitionSync(LocalSite local)
                     theirs.Sharing.Edition,
                     local.Store.Applied.Revision,
                     SiteIds.New(self),
-                    isHeld
+                    blocksHomes
                 ),
             };
         }
@@ -254,8 +254,8 @@ internal sealed class DefinitionSync(LocalSite local)
         var isCompatible = isSame;
         if (!isSame && editionOrder != 0 && !isContested)
         {
-            var olderHasJoined = editionOrder > 0 ? HasJoined(known) : IsFollowed(known, remoteSite);
-            isCompatible = CanFollow(older, newer, olderHasJoined);
+            var olderHasJoined = editionOrder > 0 ? HasJoined(localTable) : IsFollowed(localTable, remoteSite);
+            isCompatible = IsValidSuccessor(older, newer, olderHasJoined);
         }
 
         if (!isCompatible)
@@ -265,7 +265,7 @@ internal sealed class DefinitionSync(LocalSite local)
 
         var runsOldestVersion = head.Without is null;
         var dropsOwner = editionOrder > 0 && !theirs.Sites.Contains(mine.Sites[0]);
-        if (runsOldestVersion && dropsOwner && IsFollowed(known, mine.Sites[0]))
+        if (runsOldestVersion && dropsOwner && IsFollowed(localTable, mine.Sites[0]))
         {
             // A site of version 0.2.0 that the owner has removed believes that the owner has left. Ignore its
             // definition, because the owner still shares the table with this site.
@@ -291,7 +291,7 @@ internal sealed class DefinitionSync(LocalSite local)
             return Adopt(both, theirs.Sharing.Edition + (both.Length > theirs.Sites.Length ? 1 : 0));
         }
 
-        _agreed[table] = (known.Revision, theirs);
+        _agreedDefinitions[table] = (localTable.Revision, theirs);
         return null;
 
         TableDefinition Adopt(ImmutableArray<string> sites, long edition) =>
@@ -304,9 +304,9 @@ internal sealed class DefinitionSync(LocalSite local)
     }
 
     // Parses and validates an advertised definition. The result is cached until its text changes.
-    private TableDefinition Read(ToldTable advertised, OwnSite self, SiteRow site)
+    private TableDefinition ParseDefinition(ToldTable advertised, OwnSite self, SiteRow site)
     {
-        if (_read.TryGetValue(advertised.Name, out var read) && read.Text == advertised.Definition)
+        if (_parsedDefinitions.TryGetValue(advertised.Name, out var read) && read.Text == advertised.Definition)
         {
             return read.Definition;
         }
@@ -324,7 +324,7 @@ internal sealed class DefinitionSync(LocalSite local)
 
         // A home may belong to a site that has left, until another takes it over. So validate with the homes replaced.
         using var json = JsonDocument.Parse(
-            DefinitionWriter.Told(
+            DefinitionWriter.ForSites(
                 definition with
                 {
                     Homes = [.. definition.Homes.Select(home => home with { Site = site.Name })],
@@ -334,7 +334,7 @@ internal sealed class DefinitionSync(LocalSite local)
         var fault = DefinitionReader.Read(advertised.Name, json.RootElement, out _);
         if (fault is null && !(definition.Sites.Contains(self.Name) && definition.Sites.Contains(site.Name)))
         {
-            fault = new Fault("sites", "does not name both sites");
+            fault = new ValidationError("sites", "does not name both sites");
         }
 
         if (fault is not null)
@@ -345,7 +345,7 @@ internal sealed class DefinitionSync(LocalSite local)
             );
         }
 
-        _read[advertised.Name] = (advertised.Definition, definition);
+        _parsedDefinitions[advertised.Name] = (advertised.Definition, definition);
         return definition;
     }
 

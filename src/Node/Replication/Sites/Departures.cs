@@ -16,7 +16,7 @@ internal sealed class Departures(LocalSite local)
     /// Stops following the tables that a page's head lacks, and changes their definitions as the head indicates.
     /// </summary>
     /// <returns>Whether the site's row was written.</returns>
-    public async Task<bool> FollowAsync(OwnSite self, SiteRow site, PageHead head, CancellationToken stop)
+    public async Task<bool> HandleAsync(OwnSite self, SiteRow site, PageHead head, CancellationToken stop)
     {
         if (head.Site.Id != site.Id || head.Revision < site.Position)
         {
@@ -24,7 +24,7 @@ internal sealed class Departures(LocalSite local)
             return false;
         }
 
-        await FollowLeftAsync(self, site, head, stop);
+        await HandleLeftBeforeCopyAsync(self, site, head, stop);
         var advertised = head.Tables.Select(static table => table.Name).ToHashSet(StringComparer.Ordinal);
         var copied = site.Copied;
         foreach (var copy in site.Copied.Where(copy => !advertised.Contains(copy.Table)))
@@ -32,11 +32,11 @@ internal sealed class Departures(LocalSite local)
             var isUndecided = false;
             if (
                 local.FindTable(copy.Table) is { } table
-                && IsOf(copy, table)
+                && IsOfCurrentSharing(copy, table)
                 && table.Definition.Sites.Contains(site.Name)
             )
             {
-                var after = Decide(
+                var newDefinition = DefinitionAfterDeparture(
                     table.Definition,
                     self.Name,
                     site.Name,
@@ -44,10 +44,10 @@ internal sealed class Departures(LocalSite local)
                     head,
                     AreOthersSilent(table, self, site)
                 );
-                isUndecided = after is null;
-                if (after is not null)
+                isUndecided = newDefinition is null;
+                if (newDefinition is not null)
                 {
-                    _ = await local.DefineAsync(table.Name, table, WithRules(table, after), stop);
+                    _ = await local.DefineAsync(table.Name, table, WithMergeRulesRetained(table, newDefinition), stop);
                 }
             }
 
@@ -84,7 +84,7 @@ internal sealed class Departures(LocalSite local)
     /// <summary>
     /// The error for a table that a site has stopped sending without a reason; null if there is none.
     /// </summary>
-    public static LinkException? FindSilence(SiteRow site, PageHead head) =>
+    public static LinkException? FindSilentTableError(SiteRow site, PageHead head) =>
         site.Copied.FirstOrDefault(copy =>
             copy.Silent != 0 && head.Tables.All(advertised => advertised.Name != copy.Table)
         )
@@ -103,14 +103,14 @@ internal sealed class Departures(LocalSite local)
     /// <param name="mine">The current definition.</param>
     /// <param name="self">This site's name.</param>
     /// <param name="remoteSite">The other site's name.</param>
-    /// <param name="there">The id (base origin) of its sharing of the table.</param>
+    /// <param name="remoteBase">The id (base origin) of its sharing of the table.</param>
     /// <param name="head">The head of its page.</param>
     /// <param name="areOthersSilent">Whether the table's other sites have stopped, too.</param>
-    private static TableDefinition? Decide(
+    private static TableDefinition? DefinitionAfterDeparture(
         TableDefinition mine,
         string self,
         string remoteSite,
-        ulong there,
+        ulong remoteBase,
         PageHead head,
         bool areOthersSilent
     )
@@ -125,7 +125,7 @@ internal sealed class Departures(LocalSite local)
                 return SitesDefinition.Without(mine, remoteSite, self);
             }
         }
-        else if (without.FirstOrDefault(sharing => sharing.Base == there) is not { } continued)
+        else if (without.FirstOrDefault(sharing => sharing.Base == remoteBase) is not { } continued)
         {
             // The other site no longer shares the table with any site: it has left.
             return SitesDefinition.Without(mine, remoteSite, self);
@@ -140,14 +140,14 @@ internal sealed class Departures(LocalSite local)
         return areOthersSilent ? SitesDefinition.Unshared(mine) : null;
     }
 
-    private static bool IsOf(CopiedTable copy, Table table) =>
+    private static bool IsOfCurrentSharing(CopiedTable copy, Table table) =>
         copy.Here == table.Definition.Sharing.Base || IsSilent(copy, table);
 
     private static bool IsSilent(CopiedTable copy, Table table) =>
         copy.Silent != 0 && copy.Silent == table.Definition.Sharing.Base;
 
     /// <summary>Removes a site from the tables that it left before this site had copied them from it.</summary>
-    private async Task FollowLeftAsync(OwnSite self, SiteRow site, PageHead head, CancellationToken stop)
+    private async Task HandleLeftBeforeCopyAsync(OwnSite self, SiteRow site, PageHead head, CancellationToken stop)
     {
         foreach (var left in head.Left ?? [])
         {
@@ -165,16 +165,16 @@ internal sealed class Departures(LocalSite local)
             var mine = table.Definition;
             if (mine.Sharing.Base == left.Base && mine.Sites.Contains(site.Name) && head.Confirmed >= table.Revision)
             {
-                var after = WithRules(table, SitesDefinition.Without(mine, site.Name, self.Name));
-                _ = await local.DefineAsync(table.Name, table, after, stop);
+                var newDefinition = WithMergeRulesRetained(table, SitesDefinition.Without(mine, site.Name, self.Name));
+                _ = await local.DefineAsync(table.Name, table, newDefinition, stop);
             }
         }
     }
 
-    private TableDefinition WithRules(Table table, TableDefinition after)
+    private TableDefinition WithMergeRulesRetained(Table table, TableDefinition newDefinition)
     {
         using var rows = local.Store.Read();
-        return SharingChange.KeepRules(rows, table.Definition, after);
+        return SharingChange.RetainMergeRules(rows, table.Definition, newDefinition);
     }
 
     // Whether all third sites of the table have stopped advertising it too.

@@ -20,7 +20,7 @@ internal sealed record HistoryMark(long Revision, long Time)
             return null;
         }
 
-        using var iterator = rows.Changes(new ChangePlace(revision));
+        using var iterator = rows.Changes(new ChangePosition(revision));
         iterator.ShowsRanges = true;
         return iterator.NextTransaction() && iterator.Revision == revision
             ? new HistoryMark(revision, iterator.Time)

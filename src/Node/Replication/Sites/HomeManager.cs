@@ -20,14 +20,14 @@ internal sealed class HomeManager(LocalSite local, Func<string, PageHead?> caugh
     public static async Task BlockWritesAsync(LocalSite local, CancellationToken stop)
     {
         // Below this state version, the cluster can be downgraded to nodes that would ignore the block.
-        if (local.Consensus.StateVersion < EntryFormats.OfHeldHomes)
+        if (local.Consensus.StateVersion < EntryFormats.OfBlockedHomes)
         {
             return;
         }
 
-        foreach (var table in FindTables(local).Where(static table => !table.Definition.Sharing.IsHeld))
+        foreach (var table in FindTablesWithHomes(local).Where(static table => !table.Definition.Sharing.IsHeld))
         {
-            _ = await local.DefineAsync(table.Name, table, Held(table.Definition, isHeld: true), stop);
+            _ = await local.DefineAsync(table.Name, table, WithWritesBlocked(table.Definition, isBlocked: true), stop);
         }
     }
 
@@ -37,23 +37,23 @@ internal sealed class HomeManager(LocalSite local, Func<string, PageHead?> caugh
     /// </summary>
     public async Task UpdateAsync(CancellationToken stop)
     {
-        foreach (var table in FindTables(local))
+        foreach (var table in FindTablesWithHomes(local))
         {
-            if (Decide(table) is { } after)
+            if (NextDefinition(table) is { } after)
             {
                 _ = await local.DefineAsync(table.Name, table, after, stop);
             }
         }
     }
 
-    private static TableDefinition Held(TableDefinition definition, bool isHeld) =>
+    private static TableDefinition WithWritesBlocked(TableDefinition definition, bool isBlocked) =>
         definition with
         {
-            Sharing = definition.Sharing with { IsHeld = isHeld },
+            Sharing = definition.Sharing with { IsHeld = isBlocked },
         };
 
     // The definition that unblocks writes or takes over homes; null if nothing is due, or this site has not caught up.
-    private TableDefinition? Decide(Table table)
+    private TableDefinition? NextDefinition(Table table)
     {
         var mine = table.Definition;
         var departed = mine.Homes.Where(home => !mine.Sites.Contains(home.Site)).ToList();
@@ -69,7 +69,7 @@ internal sealed class HomeManager(LocalSite local, Func<string, PageHead?> caugh
 
         if (mine.Sharing.IsHeld)
         {
-            return Held(mine, isHeld: false);
+            return WithWritesBlocked(mine, isBlocked: false);
         }
 
         // A home may be taken over only if every site knows that it has left, and none has received its rows from it.
@@ -115,7 +115,7 @@ internal sealed class HomeManager(LocalSite local, Func<string, PageHead?> caugh
         return self is null ? null : (self, theirs);
     }
 
-    private static List<Table> FindTables(LocalSite local)
+    private static List<Table> FindTablesWithHomes(LocalSite local)
     {
         if (!local.Store.HasHomes)
         {

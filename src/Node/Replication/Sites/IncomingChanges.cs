@@ -23,7 +23,7 @@ internal static class IncomingChanges
 
     /// <summary>Parses the changes of a page.</summary>
     /// <exception cref="LinkException">The list is malformed.</exception>
-    public static List<SiteChange> ListOf(ReadOnlyMemory<byte> changes) =>
+    public static List<SiteChange> ParseList(ReadOnlyMemory<byte> changes) =>
         Parse(changes, static list => SiteChange.ReadAll(list).ToList());
 
     /// <summary>Reads and validates one change of a row.</summary>
@@ -56,11 +56,11 @@ internal static class IncomingChanges
         }
 
         var latest = SharedRows.LatestIn(row.Seen);
-        var ahead = (latest - now) / 1_000_000;
+        var secondsAhead = (latest - now) / 1_000_000;
 
         // A write from the future is accepted if all sites can take it: once the sender's clock is corrected, waiting
         // would only delay the same result.
-        if (ahead > MaxClockLead.TotalSeconds && (latest > MaximumTime || !PageFormats.AcceptsFutureTimes(rows)))
+        if (secondsAhead > MaxClockLead.TotalSeconds && (latest > MaximumTime || !PageFormats.AcceptsFutureTimes(rows)))
         {
             var remedy =
                 latest > MaximumTime
@@ -68,7 +68,7 @@ internal static class IncomingChanges
                     : "The link continues when all sites have state version 6, or when that time has come";
             throw new LinkException(
                 LinkReason.Clock,
-                $"it has a write of {change.Table} whose time is {ahead} s ahead: a clock is wrong, or was. {remedy}"
+                $"it has a write of {change.Table} whose time is {secondsAhead} s ahead: a clock is wrong, or was. {remedy}"
             );
         }
 
@@ -90,7 +90,7 @@ internal static class IncomingChanges
     }
 
     /// <summary>Reads and validates one change in the initial copy of a table, as <see cref="Check"/> does.</summary>
-    public static SharedRecord CheckLeaderless(in SiteChange change, Table table, long now, IRowReader rows) =>
+    public static SharedRecord CheckCopied(in SiteChange change, Table table, long now, IRowReader rows) =>
         change.Table == table.Name && change.Kind is SiteChangeKind.Row or SiteChangeKind.Lost
             ? Check(change, table, now, rows)
             : throw new LinkException(
@@ -103,9 +103,9 @@ internal static class IncomingChanges
     /// change that adopts the other site's vector; null if it adds nothing or is unusable. It must be applied after all
     /// rows of the copy, or those would count as deleted.
     /// </summary>
-    public static SiteChange? ForgottenOf(LocalSite local, Table table, PageHead first)
+    public static SiteChange? ForgottenTombstonesChange(LocalSite local, Table table, PageHead firstPageHead)
     {
-        if (first.Forgotten is not { } encoded || local.Rules is null)
+        if (firstPageHead.Forgotten is not { } encoded || local.Rules is null)
         {
             return null;
         }
@@ -138,7 +138,7 @@ internal static class IncomingChanges
             return kind == SiteChangeKind.Replaced
                 || rows.Get(SystemTables.Conflicts, SharedRows.LostKey(table.Name, theirs.Key.Span, stamp), revision)
                     is not { } stored
-                || ConflictRecord.MoreWinners(ConflictRecord.Read(stored.Value), ConflictRecord.WinnersOf(theirs))
+                || ConflictRecord.AddWinners(ConflictRecord.Read(stored.Value), ConflictRecord.WinnersOf(theirs))
                     is not null;
         }
 

@@ -26,16 +26,16 @@ internal sealed class IncomingPage(LocalSite local, OwnSite self, List<LinkedTab
     public ChangeChunks Chunks { get; } = new(MaxBytes);
 
     /// <summary>The tables that they change.</summary>
-    public IReadOnlyCollection<Table> Written => _written.Values;
+    public IReadOnlyCollection<Table> WrittenTables => _written.Values;
 
     /// <summary>How many transactions have arrived.</summary>
-    public int Transactions { get; private set; }
+    public int TransactionCount { get; private set; }
 
     /// <summary>
     /// Whether the page touches a table with homes, so that a forwarded write may be waiting for the link's position to
     /// pass it.
     /// </summary>
-    public bool IsAwaited { get; private set; }
+    public bool MayUnblockForwardedWrite { get; private set; }
 
     /// <summary>Whether the link follows a table, so that its changes are applied.</summary>
     public bool Follows(string table) => _tables.ContainsKey(table);
@@ -53,18 +53,18 @@ internal sealed class IncomingPage(LocalSite local, OwnSite self, List<LinkedTab
         var now = local.Now;
         var leasesToRenew = new HashSet<long>();
         using var rows = local.Store.Read();
-        foreach (var change in IncomingChanges.ListOf(changes))
+        foreach (var change in IncomingChanges.ParseList(changes))
         {
             if (change.Kind == SiteChangeKind.Commit)
             {
                 Chunks.Add(change);
                 Chunks.EndChunkIfFull();
-                Transactions++;
+                TransactionCount++;
             }
             else if (_tables.TryGetValue(change.Table, out var table))
             {
                 var record = IncomingChanges.Check(change, table, now, rows);
-                IsAwaited |= !table.Definition.Homes.IsEmpty;
+                MayUnblockForwardedWrite |= !table.Definition.Homes.IsEmpty;
                 // With two sites no change arrives twice, so the check for duplicates is skipped.
                 if (table.Definition.Sites.Length == 2 || IncomingChanges.IsNew(rows, table, change.Kind, record))
                 {
@@ -73,7 +73,7 @@ internal sealed class IncomingPage(LocalSite local, OwnSite self, List<LinkedTab
                     var isJustLost = change.Kind == SiteChangeKind.Lost && self.Rules is not null;
                     Chunks.Add(rows, isJustLost ? change with { Kind = SiteChangeKind.JustLost } : change, record);
                     _written[table.Name] = table;
-                    if (self.Rules is not null && SharedLeases.EndedEarly(local, rows, table, record) is > 0 and var id)
+                    if (self.Rules is not null && SharedLeases.FindLeaseExpiredEarly(local, rows, table, record) is > 0 and var id)
                     {
                         leasesToRenew.Add(id);
                     }

@@ -18,7 +18,7 @@ internal sealed class LineageTracker(LocalSite local)
     private readonly Dictionary<string, (long Revision, ToldTable Told)> _recorded = new(StringComparer.Ordinal);
 
     /// <summary>Makes the next page check all tables again.</summary>
-    public void Forget() => _recorded.Clear();
+    public void ClearCache() => _recorded.Clear();
 
     /// <summary>Checks a table that is not followed yet.</summary>
     /// <param name="advertised">What the other site advertises about it.</param>
@@ -47,15 +47,15 @@ internal sealed class LineageTracker(LocalSite local)
             return (rejection, false);
         }
 
-        if (_admission.Reject(new TableMeeting(site.Name, advertised, mine, theirs, here, there), self) is { } blocked)
+        if (_admission.Reject(new TablePair(site.Name, advertised, mine, theirs, here, there), self) is { } blocked)
         {
             return (blocked, false);
         }
 
         // A new table must choose the one table that it joins, so wait until the other site has done that. If two
         // unrelated tables chose it instead, it would connect them.
-        var isAwaited = there.IsNew && !here.IsNew && !here.IsSameTable(there) && site.Format >= PageFormats.Second;
-        if (isAwaited)
+        var mustWaitForOtherSite = there.IsNew && !here.IsNew && !here.IsSameTable(there) && site.Format >= PageFormats.Second;
+        if (mustWaitForOtherSite)
         {
             return (ShareAdvice.OfNewcomer(advertised.Name, site.Name), false);
         }
@@ -91,7 +91,7 @@ internal sealed class LineageTracker(LocalSite local)
 
         var here = TableLineage.Of(row.Text, table.Local.Definition.Sharing);
         var there = TableLineage.Of(advertised.Lineage, table.RemoteDefinition.Sharing);
-        if (!isFollowed && Reject(advertised, here, there, followed: 0) is not null)
+        if (!isFollowed && Reject(advertised, here, there, followedBase: 0) is not null)
         {
             throw new LinkException(LinkReason.Starting, $"the table {name} has merged with another one meanwhile");
         }
@@ -99,15 +99,15 @@ internal sealed class LineageTracker(LocalSite local)
         var mine = table.Local.Definition;
         var merged = here.With(there);
         // This site owns the table, and a site that had left it has returned.
-        if (mine.Sites[0] == self && here.SeesReturnIn(merged))
+        if (mine.Sites[0] == self && here.ShowsReturningSite(merged))
         {
             // A site that was away may have mistaken the old departure for a new one. A new edition restates the list
             // of sites.
-            var restated = mine with
+            var nextEdition = mine with
             {
                 Sharing = mine.Sharing with { Edition = mine.Sharing.Edition + 1 },
             };
-            table = table with { Local = await local.DefineAsync(name, table.Local, restated, stop) ?? table.Local };
+            table = table with { Local = await local.DefineAsync(name, table.Local, nextEdition, stop) ?? table.Local };
         }
 
         if (merged.ToText() != row.Text)
@@ -121,7 +121,7 @@ internal sealed class LineageTracker(LocalSite local)
 
     // Why two tables must stay apart; null if they may merge. The last argument is the id of the other site's sharing
     // that this site has copied; 0 for none.
-    private static string? Reject(ToldTable advertised, TableLineage here, TableLineage there, ulong followed)
+    private static string? Reject(ToldTable advertised, TableLineage here, TableLineage there, ulong followedBase)
     {
         if (here.IsSameTable(there))
         {
@@ -133,12 +133,12 @@ internal sealed class LineageTracker(LocalSite local)
             return ShareAdvice.OfLeftHere(advertised.Name);
         }
 
-        if (there.HasLeft(here, followed))
+        if (there.HasLeft(here, followedBase))
         {
             return ShareAdvice.OfLeftThere(advertised.Name);
         }
 
         // A newly shared table is meant to merge with the first one that it meets.
-        return here.IsNew || there.IsNew ? null : ShareAdvice.OfNamesake(advertised.Name);
+        return here.IsNew || there.IsNew ? null : ShareAdvice.OfUnrelatedTables(advertised.Name);
     }
 }

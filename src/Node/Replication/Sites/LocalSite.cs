@@ -91,7 +91,7 @@ internal sealed record LocalSite(
     /// </summary>
     public async Task<SiteRow> ApplyAsync(
         SiteRow site,
-        StagedParts staged,
+        StagedChunks staged,
         ReadOnlyMemory<byte> changes,
         IEnumerable<Table> tables,
         CancellationToken stop
@@ -100,12 +100,12 @@ internal sealed record LocalSite(
         Invariant.Holds(site.Revision > 0, "a link writes only a row that it has read");
         (site, staged, changes) = await StageAsync(site, staged, changes, stop);
         (site, var puts) = site.ToPuts(MayStoreCopiedSeparately(site));
-        var prefix = staged.Count > 0 ? StagedParts.PrefixOf(site.Name) : [];
+        var prefix = staged.Count > 0 ? StagedChunks.PrefixOf(site.Name) : [];
         // One transaction: if the tables and the site's row are unchanged, merge the changes and write the row.
         var merge = new Transaction(
             [.. tables.Take(Transaction.MaximumRequirements).Select(static table => table.Requirement!.Value)],
             [site.Unchanged()],
-            [new Operation.MergeChanges(site.Id, changes, prefix), .. puts, .. DropLeftOver(site.Name, staged)],
+            [new Operation.MergeChanges(site.Id, changes, prefix), .. puts, .. DropAbandonedChunks(site.Name, staged)],
             []
         );
         site = site with { Revision = await ProposeAsync(merge, site.EntryFormat, stop, staged.Weight) };
@@ -119,21 +119,21 @@ internal sealed record LocalSite(
 
     /// <summary>Stages changes in the store, except for the last ones, which fit into one entry.</summary>
     /// <returns>The row with its new revision, all chunks staged so far, and those last changes.</returns>
-    public async Task<(SiteRow Site, StagedParts Staged, ReadOnlyMemory<byte> Left)> StageAsync(
+    public async Task<(SiteRow Site, StagedChunks Staged, ReadOnlyMemory<byte> Left)> StageAsync(
         SiteRow site,
-        StagedParts staged,
+        StagedChunks staged,
         ReadOnlyMemory<byte> changes,
         CancellationToken stop
     )
     {
-        while (changes.Length > StagedParts.MaxChunkBytes)
+        while (changes.Length > StagedChunks.MaxChunkBytes)
         {
-            var next = staged.ToNext(site, changes[..StagedParts.MaxChunkBytes]);
+            var next = staged.StageNext(site, changes[..StagedChunks.MaxChunkBytes]);
             staged = staged with { Count = staged.Count + 1 };
             var needed = Math.Max(staged.Weight, _maxTriedWeight.GetValueOrDefault(site.Name));
             _maxTriedWeight[site.Name] = needed;
             site = site with { Revision = await ProposeAsync(next, EntryFormats.OfLeaderless, stop, needed) };
-            changes = changes[StagedParts.MaxChunkBytes..];
+            changes = changes[StagedChunks.MaxChunkBytes..];
         }
 
         return (site, staged, changes);
@@ -201,10 +201,10 @@ internal sealed record LocalSite(
         // confirmation lets history be compacted.
         if (
             (weight > 0 || transaction.Then is [Operation.MergeChanges { Changes.IsEmpty: false }, ..])
-            && CheckDiskSpace(encoded, weight) is { } full
+            && CheckDiskSpace(encoded, weight) is { } spaceProblem
         )
         {
-            throw new LinkException(LinkReason.Here, full);
+            throw new LinkException(LinkReason.Here, spaceProblem);
         }
 
         using var limit = new TimeLimit(_proposalTimeout, Time, stop);
@@ -219,7 +219,7 @@ internal sealed record LocalSite(
                 LinkReason.Version,
                 "not all nodes here run a version with shared tables: 'raftctl status' shows them"
             ),
-            Proposal.NoRoom tight => throw new LinkException(
+            Proposal.NoSpace tight => throw new LinkException(
                 LinkReason.Here,
                 $"the disk of {tight.Node} has too little free space for the changes: give it more space"
             ),
@@ -246,9 +246,9 @@ internal sealed record LocalSite(
     /// <summary>
     /// Drops the staged chunks of an interrupted attempt, whose changes a third site may have delivered first.
     /// </summary>
-    private Operation[] DropLeftOver(string site, StagedParts staged)
+    private Operation[] DropAbandonedChunks(string site, StagedChunks staged)
     {
         using var rows = Store.Read();
-        return staged.Count == 0 && StagedParts.AreIn(rows, site) ? [StagedParts.Drop(site)] : [];
+        return staged.Count == 0 && StagedChunks.ExistFor(rows, site) ? [StagedChunks.Drop(site)] : [];
     }
 }

@@ -29,8 +29,8 @@ internal sealed class LostVersionRetention(IProposer consensus, IStateMachine st
     private static readonly TimeSpan _proposalTimeout = TimeSpan.FromSeconds(10);
 
     private long? _checkedAt;
-    private long _lowChecks;
-    private long _forgottenUpTo;
+    private long _lowDiskChecks;
+    private long _removedUpToRevision;
 
     /// <summary>Whether the cluster rejects writes for lack of disk space.</summary>
     public Func<bool> IsDiskLow { get; init; } = static () => false;
@@ -47,21 +47,21 @@ internal sealed class LostVersionRetention(IProposer consensus, IStateMachine st
     public async ValueTask RunAsync(CancellationToken stop)
     {
         var isDue = _checkedAt is not { } last || time.GetElapsedTime(last) >= _period;
-        _lowChecks = IsDiskLow() ? _lowChecks + 1 : 0;
+        _lowDiskChecks = IsDiskLow() ? _lowDiskChecks + 1 : 0;
         // While the disk stays low, the versions up to the oldest retained revision are removed too; 0 otherwise.
-        var upTo = _lowChecks >= ChecksWhileLow ? OldestRevision() : 0;
+        var compactedRevision = _lowDiskChecks >= ChecksWhileLow ? OldestRevision() : 0;
         var isComplete = true;
         foreach (var (table, count) in store.Conflicts.Lost)
         {
-            if (isDue || count > MaxVersions || upTo > _forgottenUpTo)
+            if (isDue || count > MaxVersions || compactedRevision > _removedUpToRevision)
             {
-                isComplete &= await ForgetAsync(table, upTo, stop);
+                isComplete &= await RemoveDueAsync(table, compactedRevision, stop);
             }
         }
 
         _checkedAt = isDue ? time.GetTimestamp() : _checkedAt;
         // After an incomplete removal, the next run tries again.
-        _forgottenUpTo = isComplete ? upTo : 0;
+        _removedUpToRevision = isComplete ? compactedRevision : 0;
     }
 
     private long OldestRevision()
@@ -71,9 +71,9 @@ internal sealed class LostVersionRetention(IProposer consensus, IStateMachine st
     }
 
     /// <returns>Whether all due versions were removed.</returns>
-    private async ValueTask<bool> ForgetAsync(string table, long upTo, CancellationToken stop)
+    private async ValueTask<bool> RemoveDueAsync(string table, long compactedRevision, CancellationToken stop)
     {
-        foreach (var keys in InBatches(Find(table, upTo)))
+        foreach (var keys in InBatches(FindDue(table, compactedRevision)))
         {
             using var limit = new TimeLimit(_proposalTimeout, time, stop);
             var removal = Transaction.Of([
@@ -115,12 +115,12 @@ internal sealed class LostVersionRetention(IProposer consensus, IStateMachine st
     }
 
     // The keys and sizes of a table's lost versions that are too old, too many, or not newer than the given revision.
-    private List<(byte[] Key, int Length)> Find(string table, long upTo)
+    private List<(byte[] Key, int Length)> FindDue(string table, long compactedRevision)
     {
         using var rows = store.Read();
         var oldest = rows.Position.Time - (MaxAge.Ticks / TimeSpan.TicksPerMicrosecond);
-        var gone = new List<(byte[], int)>();
-        var kept = new List<(long Noted, byte[] Key, int Length)>();
+        var due = new List<(byte[], int)>();
+        var retained = new List<(long Noted, byte[] Key, int Length)>();
         foreach (var row in rows.Range(SystemTables.Conflicts, SharedRows.KeysOf(table), rows.Position.Revision))
         {
             if (LostAt(row.Value) is not { } lostAt)
@@ -128,27 +128,27 @@ internal sealed class LostVersionRetention(IProposer consensus, IStateMachine st
                 continue;
             }
 
-            if (lostAt < oldest || row.Revision <= upTo)
+            if (lostAt < oldest || row.Revision <= compactedRevision)
             {
-                gone.Add((row.Key.ToArray(), row.Value.Length));
+                due.Add((row.Key.ToArray(), row.Value.Length));
             }
             else
             {
-                kept.Add((lostAt, row.Key.ToArray(), row.Value.Length));
+                retained.Add((lostAt, row.Key.ToArray(), row.Value.Length));
             }
         }
 
-        if (kept.Count > MaxVersions)
+        if (retained.Count > MaxVersions)
         {
             // Remove a tenth more than needed, or each new version would cause another full scan.
-            kept.Sort(static (one, other) => one.Noted.CompareTo(other.Noted));
-            gone.AddRange(
-                kept.Take((int)(kept.Count - MaxVersions + (MaxVersions / 10)))
+            retained.Sort(static (one, other) => one.Noted.CompareTo(other.Noted));
+            due.AddRange(
+                retained.Take((int)(retained.Count - MaxVersions + (MaxVersions / 10)))
                     .Select(static row => (row.Key, row.Length))
             );
         }
 
-        return gone;
+        return due;
     }
 
     /// <summary>When a version lost; null for the record of an open conflict.</summary>

@@ -21,7 +21,7 @@ internal sealed partial class OrphanedRows(LocalSite local, ILogger log)
     /// The pause between two searches is this many times as long as the last search, which limits their share of the
     /// leader's time.
     /// </summary>
-    private const int TimeShare = 50;
+    private const int PauseFactor = 50;
 
     /// <summary>When this leader first found orphaned rows on each lease.</summary>
     private Dictionary<long, long> _foundAt = [];
@@ -33,13 +33,13 @@ internal sealed partial class OrphanedRows(LocalSite local, ILogger log)
     /// </summary>
     public async Task SweepAsync(CancellationToken stop)
     {
-        if (local.Time.GetElapsedTime(_lastSearch.Ended) < _lastSearch.Took * TimeShare)
+        if (local.Time.GetElapsedTime(_lastSearch.Ended) < _lastSearch.Took * PauseFactor)
         {
             return;
         }
 
         var now = local.Time.GetTimestamp();
-        var orphans = Find();
+        var orphans = FindOrphans();
         _lastSearch = (local.Time.GetTimestamp(), local.Time.GetElapsedTime(now));
         var newlyFound = orphans.Count(one => one.Grace > TimeSpan.Zero && !_foundAt.ContainsKey(one.Lease));
         if (newlyFound > 0)
@@ -50,7 +50,7 @@ internal sealed partial class OrphanedRows(LocalSite local, ILogger log)
         _foundAt = orphans.ToDictionary(static one => one.Lease, one => _foundAt.GetValueOrDefault(one.Lease, now));
         foreach (var due in orphans.Where(one => local.Time.GetElapsedTime(_foundAt[one.Lease]) >= one.Grace))
         {
-            await EndAsync(due, stop);
+            await ExpireAsync(due, stop);
         }
     }
 
@@ -63,7 +63,7 @@ internal sealed partial class OrphanedRows(LocalSite local, ILogger log)
             ? Encoding.UTF8.GetString(row.Key.Span[..row.Key.Span.IndexOf((byte)0)])
             : row.Table;
 
-    private List<Orphans> Find()
+    private List<Orphans> FindOrphans()
     {
         using var rows = local.Store.Read();
         var found = new List<Orphans>();
@@ -83,7 +83,7 @@ internal sealed partial class OrphanedRows(LocalSite local, ILogger log)
                     found.Add(new Orphans(id, created, expiry.LeaseSite, TimeSpan.Zero));
                 }
             }
-            else if (RowsWithoutHolder(rows, id, expiry.LeaseSite).Any())
+            else if (RowsNotSharedWith(rows, id, expiry.LeaseSite).Any())
             {
                 found.Add(new Orphans(id, created, expiry.LeaseSite, TimeSpan.FromMilliseconds(expiry.TtlMs)));
             }
@@ -92,15 +92,15 @@ internal sealed partial class OrphanedRows(LocalSite local, ILogger log)
         return found;
     }
 
-    private async Task EndAsync(Orphans orphans, CancellationToken stop)
+    private async Task ExpireAsync(Orphans orphans, CancellationToken stop)
     {
         List<RowName> ending;
         using (var rows = local.Store.Read())
         {
             // If the lease is known to have ended, all its rows expire. Otherwise only those of tables that its site
             // has left.
-            var holder = orphans.Grace == TimeSpan.Zero ? (ulong?)null : orphans.Holder;
-            ending = [.. RowsWithoutHolder(rows, orphans.Lease, holder)];
+            var leaseSite = orphans.Grace == TimeSpan.Zero ? (ulong?)null : orphans.LeaseSite;
+            ending = [.. RowsNotSharedWith(rows, orphans.Lease, leaseSite)];
         }
 
         foreach (var chunk in ending.Chunk(RowsPerBatch))
@@ -114,14 +114,14 @@ internal sealed partial class OrphanedRows(LocalSite local, ILogger log)
     /// The rows on a lease whose tables are not shared with the site whose name has the given hash; all of its rows for
     /// null.
     /// </summary>
-    private IEnumerable<RowName> RowsWithoutHolder(IRowReader rows, long lease, ulong? holder) =>
+    private IEnumerable<RowName> RowsNotSharedWith(IRowReader rows, long lease, ulong? leaseSite) =>
         rows.RowsOfLease(lease)
             .Where(static row => row.Table != SystemTables.Locks)
             .GroupBy(TableOf)
             .Where(table =>
                 local
                     .Definitions.Find(rows, table.Key, rows.Position.Revision)
-                    ?.Definition.Sites.Any(site => SiteNames.HashOf(site) == holder) != true
+                    ?.Definition.Sites.Any(site => SiteNames.HashOf(site) == leaseSite) != true
             )
             .SelectMany(static table => table);
 
@@ -136,7 +136,7 @@ internal sealed partial class OrphanedRows(LocalSite local, ILogger log)
     /// <summary>A proxy lease with orphaned rows.</summary>
     /// <param name="Lease">Its id.</param>
     /// <param name="Created">The revision that created it.</param>
-    /// <param name="Holder">The site of the client's lease.</param>
+    /// <param name="LeaseSite">The site of the client's lease.</param>
     /// <param name="Grace">How long the rows stay; zero if the client's lease is known to have ended.</param>
-    private sealed record Orphans(long Lease, long Created, ulong Holder, TimeSpan Grace);
+    private sealed record Orphans(long Lease, long Created, ulong LeaseSite, TimeSpan Grace);
 }

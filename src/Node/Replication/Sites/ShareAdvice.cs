@@ -11,20 +11,20 @@ internal static class ShareAdvice
 {
     /// <summary>The other site shares a table, and the local table of that name is not shared.</summary>
     public static string OfUnshared(string table, TableDefinition theirs, string remoteSite) =>
-        $"it shares {table}, and the table {table} here is not shared: {Remedy(table, theirs, remoteSite)} here to merge "
+        $"it shares {table}, and the table {table} here is not shared: {HowToShare(table, theirs, remoteSite)} here to merge "
         + $"the two{(MergeDefinition.HasSums(theirs) ? ", whose sums then add up" : "")}, or drop one of them";
 
     /// <summary>The other site still shares a table that this one has left.</summary>
     public static string OfLeftHere(string table) =>
-        $"its {table} is a table that this site has stopped sharing. {ChoiceOfTwoAges(table)}";
+        $"its {table} is a table that this site has stopped sharing. {ChooseEarlierOrLaterTable(table)}";
 
     /// <summary>The other site has left the table here, and shares another one of that name.</summary>
     public static string OfLeftThere(string table) =>
-        $"it has stopped sharing the table {table} here, and its {table} is a later one. {ChoiceOfTwoAges(table)}";
+        $"it has stopped sharing the table {table} here, and its {table} is a later one. {ChooseEarlierOrLaterTable(table)}";
 
     /// <summary>Each of the two tables has been shared with others, and nothing connects them.</summary>
-    public static string OfNamesake(string table) =>
-        $"its {table} and the {table} here are two tables, and each has been shared with other sites. {Choice(table)}";
+    public static string OfUnrelatedTables(string table) =>
+        $"its {table} and the {table} here are two tables, and each has been shared with other sites. {ChooseTable(table)}";
 
     /// <summary>The other site has just shared its table, which has not joined the local one yet.</summary>
     public static string OfNewcomer(string table, string remoteSite) =>
@@ -47,7 +47,7 @@ internal static class ShareAdvice
     }
 
     /// <summary>This cluster replaces a lost one, and has not reached a third site of the table yet.</summary>
-    public static string OfUnheardSite(string table, string site) =>
+    public static string OfUnreachedSite(string table, string site) =>
         $"its {table} may be a table that the other sites have dropped, so this site first synchronizes with {site}: link the two "
         + $"with 'raftctl site add'. If {site} is unreachable and the table is the right one, run 'raftctl table join "
         + $"{table}' here";
@@ -68,27 +68,27 @@ internal static class ShareAdvice
             ? $"both sites have defined the table {table}, and the definitions differ: "
                 + $"make them the same with PUT /v1/tables/{table}?force=true, or unshare it at one site"
             : $"it shares {table} with the rule {theirs.Conflicts.Name()}, and this site with {mine.Conflicts.Name()}: "
-                + $"to follow it, run 'raftctl table unshare {table}', and then {Remedy(table, theirs, remoteSite)}";
+                + $"to follow it, run 'raftctl table unshare {table}', and then {HowToShare(table, theirs, remoteSite)}";
 
     /// <summary>
     /// The advice if one table is the successor of the other. A site that has left a table rejoins it only under a new
     /// sharing.
     /// </summary>
-    private static string ChoiceOfTwoAges(string table) =>
-        $"{Choice(table)}. If the earlier table stays, also unshare it at its sites, drop it at all of them but one, "
+    private static string ChooseEarlierOrLaterTable(string table) =>
+        $"{ChooseTable(table)}. If the earlier table stays, also unshare it at its sites, drop it at all of them but one, "
         + "and share it again there";
 
     /// <summary>
     /// Asks the operator to choose, because only the operator knows which table has the right rows. The later one can
     /// be empty.
     /// </summary>
-    private static string Choice(string table) =>
+    private static string ChooseTable(string table) =>
         $"Look at the rows of both, and choose the table that stays. At the sites of the other one, run 'raftctl table "
         + $"unshare {table}', and then drop it, or share and join it again. The owner of the table that stays may "
         + "have to add those sites again";
 
     // The command or request that shares the local table in the same way as the other site does.
-    private static string Remedy(string table, TableDefinition theirs, string remoteSite)
+    private static string HowToShare(string table, TableDefinition theirs, string remoteSite)
     {
         var rule = theirs.Conflicts.Name();
         // The command has no option for the rules of columns, and a shell would misread key prefixes with other

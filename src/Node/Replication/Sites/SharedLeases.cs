@@ -56,7 +56,7 @@ internal static class SharedLeases
 
         using var rows = local.Store.Read();
         // For each table, the first transaction after it was shared.
-        var sharings = tables.ToDictionary(
+        var sharingStarts = tables.ToDictionary(
             static table => table.Local.Name,
             table => HistoryMark.Of(rows, table.Local.Definition.Sharing.Since + 1),
             StringComparer.Ordinal
@@ -71,14 +71,14 @@ internal static class SharedLeases
 
             // An earlier leader may have received keep-alives. One TTL after the sharing started, those have run out,
             // and a renewal would only bring back rows that the other sites have expired.
-            bool MayLive(HistoryMark? sharing) =>
+            bool MayHaveBeenKeptAlive(HistoryMark? sharing) =>
                 created < sharing?.Revision
                 && local.Now < sharing?.Time + (1000 * lease.TtlMs)
                 && IsOfEarlierLeader(local, rows, created);
             var isKeptAlive = local.IsKeptAlive(id);
-            var isCandidate = isKeptAlive || sharings.Values.Any(MayLive);
+            var isCandidate = isKeptAlive || sharingStarts.Values.Any(MayHaveBeenKeptAlive);
             bool NeedsRenewal(RowName row) =>
-                sharings.TryGetValue(row.Table, out var sharing) && (isKeptAlive || MayLive(sharing));
+                sharingStarts.TryGetValue(row.Table, out var sharing) && (isKeptAlive || MayHaveBeenKeptAlive(sharing));
             if (isCandidate && rows.RowsOfLease(id).Any(NeedsRenewal))
             {
                 leases.Add(id);
@@ -92,7 +92,7 @@ internal static class SharedLeases
     public static bool HasDeadlines(LocalSite local)
     {
         using var rows = local.Store.Read();
-        return ExpiryLeases.Replicated(rows).Any();
+        return ExpiryLeases.WithReplicatedDeadline(rows).Any();
     }
 
     /// <summary>Whether a row of a table is on a lease that a client has created here.</summary>
@@ -105,11 +105,11 @@ internal static class SharedLeases
     /// The lease of a row that another site has expired too early; 0 for none. Keep-alives from before the sharing are
     /// not in the log, so that site knew only the first deadline. Renewing the lease before the merge keeps the row.
     /// </summary>
-    public static long EndedEarly(LocalSite local, IRowReader rows, Table table, SharedRecord theirs)
+    public static long FindLeaseExpiredEarly(LocalSite local, IRowReader rows, Table table, SharedRecord theirs)
     {
         var revision = rows.Position.Revision;
         if (
-            !theirs.Expiries.HasEnded(theirs.Versions.Newest!)
+            !theirs.Expiries.IsExpiredVersion(theirs.Versions.Newest!)
             || rows.Get(table.Name, theirs.Key.Span, revision)?.Lease is not (> 0 and var id)
             || !local.IsKeptAlive(id)
         )
@@ -135,7 +135,7 @@ internal static class SharedLeases
         }
 
         // A new leader still applies entries of earlier terms, so only the history tells exactly.
-        using var iterator = rows.Changes(new ChangePlace(revision));
+        using var iterator = rows.Changes(new ChangePosition(revision));
         return iterator.NextTransaction() && iterator.Term < local.Consensus.LedTerm;
     }
 

@@ -19,7 +19,7 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
 {
     private const int RecordsPerBatch = 5000;
 
-    private readonly Dictionary<string, (long, long)> _swept = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, (long, long)> _sweptHorizons = new(StringComparer.Ordinal);
 
     /// <summary>
     /// Sweeps each table whose horizon (see <see cref="FindHorizons"/>) has changed since its last sweep.
@@ -28,14 +28,14 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
     {
         foreach (
             var (table, horizon) in FindHorizons()
-                .Where(found => _swept.GetValueOrDefault(found.Table.Name) != found.Horizon)
+                .Where(found => _sweptHorizons.GetValueOrDefault(found.Table.Name) != found.Horizon)
         )
         {
             KeyRange? keys = SharedRows.KeysOf(table.Name);
             while (keys is { } rest)
             {
                 var changes = new ArrayBufferWriter<byte>();
-                keys = Find(table, rest, horizon, changes);
+                keys = CollectForgettable(table, rest, horizon, changes);
                 if (changes.WrittenCount > 0)
                 {
                     _ = await local.ProposeAsync(
@@ -52,7 +52,7 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
                 stop.ThrowIfCancellationRequested();
             }
 
-            _swept[table.Name] = horizon;
+            _sweptHorizons[table.Name] = horizon;
         }
     }
 
@@ -101,7 +101,7 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
 
     /// <summary>Scans a batch of records, and writes a change for each tombstone that can be forgotten.</summary>
     /// <returns>The remaining keys; null for none.</returns>
-    private KeyRange? Find(
+    private KeyRange? CollectForgettable(
         Table table,
         KeyRange keys,
         (long Revision, long Time) horizon,

@@ -15,7 +15,7 @@ internal static class SharingChange
     /// <param name="before">The current definition, which is shared.</param>
     /// <param name="requested">A definition without <c>sites</c>; afterwards the completed one.</param>
     /// <returns>The validation error; null if it is valid.</returns>
-    public static Fault? Complete(TableDefinition before, ref TableDefinition requested)
+    public static ValidationError? InheritSharing(TableDefinition before, ref TableDefinition requested)
     {
         requested = requested with { Sites = before.Sites, Conflicts = before.Conflicts, Homes = before.Homes };
         if (requested.IsFree)
@@ -43,7 +43,7 @@ internal static class SharingChange
     /// <param name="rows">A read view.</param>
     /// <param name="before">The current definition; null for a new table.</param>
     /// <param name="after">The new definition.</param>
-    public static TableDefinition KeepRules(IRowReader rows, TableDefinition? before, TableDefinition after)
+    public static TableDefinition RetainMergeRules(IRowReader rows, TableDefinition? before, TableDefinition after)
     {
         // Nothing is retained unless a sharing ends and leaves a table with columns, some of which have merge rules.
         // The last term is true while the cluster may still be downgraded: it has neither later merge rules nor
@@ -77,7 +77,7 @@ internal static class SharingChange
     /// <param name="isForced">Whether this site overrules one that is lost.</param>
     /// <param name="after">The requested definition, and afterwards the one to store.</param>
     /// <returns>The validation error; null if it is valid.</returns>
-    public static Fault? Decide(IRowReader rows, Table? known, bool isForced, ref TableDefinition after)
+    public static ValidationError? ValidateAndApply(IRowReader rows, Table? known, bool isForced, ref TableDefinition after)
     {
         var self = OwnSite.Read(rows)?.Name;
         var before = known?.Definition;
@@ -86,7 +86,7 @@ internal static class SharingChange
         {
             if (!isForced && before is { Sites.IsEmpty: false } && SharedLeases.HasRowOnClientLease(rows, known!.Name))
             {
-                return new Fault(
+                return new ValidationError(
                     "sites",
                     "can't end while rows are on leases of this site's clients, since the other sites can't follow "
                         + "those leases then: revoke the leases first, or unshare the table with --force"
@@ -97,7 +97,7 @@ internal static class SharingChange
             var leavesHomeBehind = before is { Sites.Length: > 2 } && before.Homes.Any(home => home.Site == self);
             if (!isForced && leavesHomeBehind)
             {
-                return new Fault(
+                return new ValidationError(
                     "home",
                     $"has rows that are written at {self}, and the other sites continue: give them away first with "
                         + "'raftctl table home'. If no other site has this table any more, unshare it with --force"
@@ -109,7 +109,7 @@ internal static class SharingChange
 
         if (self is null || !after.Sites.Contains(self))
         {
-            return new Fault(
+            return new ValidationError(
                 "sites",
                 self is null
                     ? "needs a name for this cluster: run 'raftctl site name NAME' first"
@@ -117,9 +117,9 @@ internal static class SharingChange
             );
         }
 
-        if (HomeDefinition.Decide(before, after, self, isForced, out var homes) is { } elsewhere)
+        if (HomeDefinition.Decide(before, after, self, isForced, out var homes) is { } homeError)
         {
-            return elsewhere;
+            return homeError;
         }
 
         // Case 2: the sharing starts.
@@ -130,7 +130,7 @@ internal static class SharingChange
             after = after with { Homes = homes, Sharing = sharing };
             var hasSums = MergeDefinition.HasSums(after);
             return hasSums && after.Sites[0] != self && hasRows
-                ? new Fault(
+                ? new ValidationError(
                     "sites",
                     $"names {after.Sites[0]} first, and the sums in the rows here would be added to those there: drop the table here, and it is copied"
                 )
@@ -141,11 +141,11 @@ internal static class SharingChange
         var isSame = SitesDefinition.IsSameShape(before, after) && before.Sites.SequenceEqual(after.Sites);
         // Forcing a lost site out does not unblock writes to this site's homes: it must still catch up with the others.
         // Only forcing an unchanged definition does.
-        var isHeld = before.Sharing.IsHeld && !(isForced && isSame);
+        var blocksHomes = before.Sharing.IsHeld && !(isForced && isSame);
         after = after with
         {
             Homes = homes,
-            Sharing = before.Sharing with { Edition = before.Sharing.Edition + (isSame ? 0 : 1), IsHeld = isHeld },
+            Sharing = before.Sharing with { Edition = before.Sharing.Edition + (isSame ? 0 : 1), IsHeld = blocksHomes },
         };
         if (isSame || before.Sites[0] == self)
         {
@@ -160,7 +160,7 @@ internal static class SharingChange
         };
         return isForced
             ? null
-            : new Fault(
+            : new ValidationError(
                 "sites",
                 $"names {before.Sites[0]} first, where the table is defined: change it there, and the others follow. If that site is lost for good, add force=true"
             );

@@ -22,7 +22,7 @@ internal readonly record struct SiteBacklog(long Revisions, TimeSpan Age)
             return default;
         }
 
-        using var iterator = rows.Changes(new ChangePlace(Math.Max(last + 1, rows.OldestRevision)));
+        using var iterator = rows.Changes(new ChangePosition(Math.Max(last + 1, rows.OldestRevision)));
         iterator.ShowsRanges = true;
         for (var skipped = 0; iterator.NextTransaction(); skipped++)
         {

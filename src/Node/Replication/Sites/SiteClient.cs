@@ -16,7 +16,7 @@ namespace RaftCluster.Node.Replication.Sites;
 internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisposable
 {
     /// <summary>How long a site holds a request open while it has no changes.</summary>
-    public static readonly TimeSpan Poll = TimeSpan.FromSeconds(2);
+    public static readonly TimeSpan LongPollTime = TimeSpan.FromSeconds(2);
 
     private const int MaxRejectionLength = 64 << 10;
 
@@ -113,28 +113,28 @@ internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisp
         );
         // The page format and the id of the cached table list go into this header, because older sites reject a query
         // parameter that they don't know.
-        var known = _tableLists.Of(site);
+        var cachedList = _tableLists.LastListOf(site);
         request.Headers.TryAddWithoutValidation(
             "Accept",
-            $"{SitePage.ContentType}; format={self.Format}; list={SiteIds.Text(known?.Id ?? 0)}"
+            $"{SitePage.ContentType}; format={self.Format}; list={SiteIds.Text(cachedList?.Id ?? 0)}"
         );
         var response = await SendAsync(site, request, HttpCompletionOption.ResponseHeadersRead, limit.Token);
         if (response.Content.Headers.ContentType?.MediaType != SitePage.ContentType)
         {
             using var rejection = response;
             await rejection.Content.LoadIntoBufferAsync(MaxRejectionLength, limit.Token);
-            throw Rejection(self.Name, site, rejection, await rejection.Content.ReadAsByteArrayAsync(limit.Token));
+            throw ToLinkException(self.Name, site, rejection, await rejection.Content.ReadAsByteArrayAsync(limit.Token));
         }
 
         var page = await body.ReadHeadAsync(response, self.Format, idleTimeout, stop);
         // The head may list only the tables that differ from the cached list.
-        return page with { Head = _tableLists.Complete(site, known, page.Head) };
+        return page with { Head = _tableLists.FromDelta(site, cachedList, page.Head) };
     }
 
     /// <inheritdoc/>
     public void Dispose() => _http.Dispose();
 
-    private static LinkException Rejection(string self, string site, HttpResponseMessage response, byte[] body)
+    private static LinkException ToLinkException(string self, string site, HttpResponseMessage response, byte[] body)
     {
         if (response.Content.Headers.ContentType?.MediaType != "application/problem+json")
         {

@@ -30,13 +30,13 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
 {
     private const int MaxBytes = 8 << 20;
 
-    private readonly HashSet<string> _done = new(StringComparer.Ordinal);
-    private CopiedTable? _table;
+    private readonly HashSet<string> _comparedTables = new(StringComparer.Ordinal);
+    private CopiedTable? _currentTable;
     private byte[] _after = [];
     private SiteChange? _forgotten;
 
     /// <summary>What it has found so far.</summary>
-    public ComparedRows Found { get; private set; } = new(round, Repaired: repaired);
+    public ComparedRows Findings { get; private set; } = new(round, Repaired: repaired);
 
     /// <summary>
     /// Whether the link has everything that the site had at the start. An earlier page would lack rows.
@@ -61,26 +61,26 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
     )
     {
         // Continue with the current table, or else start the next one. If none is left, store the result.
-        var table = tables.Find(one => one.Copy == _table) ?? tables.Find(one => !_done.Contains(one.Local.Name));
+        var table = tables.Find(one => one.CopyRecord == _currentTable) ?? tables.Find(one => !_comparedTables.Contains(one.Local.Name));
         if (table is null)
         {
-            Found = Found with { Skipped = SkippedTables.Find(local, self, head, tables) };
-            _ = await local.ApplyAsync(site with { Compared = Found with { Ended = local.Now } }, default, [], stop);
+            Findings = Findings with { Skipped = SkippedTables.Find(local, self, head, tables) };
+            _ = await local.ApplyAsync(site with { Compared = Findings with { Ended = local.Now } }, default, [], stop);
             return true;
         }
 
-        if (table.Copy != _table)
+        if (table.CopyRecord != _currentTable)
         {
             _after = [];
         }
 
-        _table = table.Copy;
+        _currentTable = table.CopyRecord;
         var query = TableTransfer.QueryOf(table.Local.Name, site.Position, _after);
         // Compare hashes first, and fetch the rows only if they differ. Sites with the first page format send no
         // hashes.
         var page = site.Format >= PageFormats.Second ? await fetch($"{query}&digest=true") : null;
-        var same = page is null ? null : CountIfSame(self, site, table.Local, page.Head);
-        page = same is null ? await fetch(query) : page!;
+        var identicalRows = page is null ? null : CountIfSame(self, site, table.Local, page.Head);
+        page = identicalRows is null ? await fetch(query) : page!;
         if (page.Head.Next == 0 || page.Head.Site.Id != site.Id)
         {
             // The site has lost that history or has a new id. The link handles that.
@@ -91,12 +91,12 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
         // row.
         if (_after.Length == 0)
         {
-            _forgotten = IncomingChanges.ForgottenOf(local, table.Local, page.Head);
+            _forgotten = IncomingChanges.ForgottenTombstonesChange(local, table.Local, page.Head);
         }
 
-        if (same is { } count)
+        if (identicalRows is { } count)
         {
-            Found = Found with { Rows = Found.Rows + count };
+            Findings = Findings with { Rows = Findings.Rows + count };
         }
         else
         {
@@ -104,7 +104,7 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
         }
 
         // The table has more pages. The versions that lost come last, and are not compared.
-        if (page.Head.After is { } after && !SitePageBuilder.IsAmongLost(after))
+        if (page.Head.After is { } after && !SitePageBuilder.IsInLostVersions(after))
         {
             _after = after;
             return false;
@@ -117,8 +117,8 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
             _ = await local.ApplyAsync(site, last.Rest, [table.Local], stop);
         }
 
-        _ = _done.Add(table.Local.Name);
-        _table = null;
+        _ = _comparedTables.Add(table.Local.Name);
+        _currentTable = null;
         return false;
     }
 
@@ -149,10 +149,10 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
         using (var rows = local.Store.Read())
         {
             // Each site drops lost versions on its own schedule, so they don't count as differences.
-            var received = IncomingChanges.ListOf(page.Changes).Where(static one => one.Kind != SiteChangeKind.Lost);
+            var received = IncomingChanges.ParseList(page.Changes).Where(static one => one.Kind != SiteChangeKind.Lost);
             foreach (var change in received)
             {
-                var record = IncomingChanges.CheckLeaderless(change, table, local.Now, rows);
+                var record = IncomingChanges.CheckCopied(change, table, local.Now, rows);
                 count++;
                 if (IncomingChanges.IsNew(rows, table, change.Kind, record))
                 {
@@ -171,12 +171,12 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
         chunks.EndChunk();
         site = await chunks.ApplyFullAsync(local, site, [table], stop);
         using var merged = local.Store.Read();
-        var left = lacking.Count(record => IncomingChanges.IsNew(merged, table, SiteChangeKind.Row, record));
-        Found = Found with
+        var stillDifferent = lacking.Count(record => IncomingChanges.IsNew(merged, table, SiteChangeKind.Row, record));
+        Findings = Findings with
         {
-            Rows = Found.Rows + count,
-            Repaired = Found.Repaired + lacking.Count - left,
-            Left = Found.Left + left,
+            Rows = Findings.Rows + count,
+            Repaired = Findings.Repaired + lacking.Count - stillDifferent,
+            Left = Findings.Left + stillDifferent,
         };
         return site;
     }

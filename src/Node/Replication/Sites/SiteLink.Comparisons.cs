@@ -4,7 +4,7 @@ namespace RaftCluster.Node.Replication.Sites;
 internal sealed partial class SiteLink
 {
     private SiteComparison? _comparison;
-    private (long Ended, TimeSpan Took) _lastPage;
+    private (long Ended, TimeSpan Took) _lastComparedPage;
 
     /// <summary>How long after one comparison the next starts.</summary>
     public TimeSpan ComparisonPeriod { get; init; } = TimeSpan.FromHours(6);
@@ -15,15 +15,15 @@ internal sealed partial class SiteLink
     // Runs one step of a comparison, if one is due. Comparisons are numbered in rounds, which both sites share.
     private async Task CompareAsync(PageHead head, List<LinkedTable> followed, CancellationToken stop)
     {
-        var (self, site) = Read();
-        var done = site.Compared ?? new ComparedRows(0);
-        var age = TimeSpan.FromMicroseconds(Math.Abs(local.Now - done.Ended));
+        var (self, site) = ReadSites();
+        var lastResult = site.Compared ?? new ComparedRows(0);
+        var age = TimeSpan.FromMicroseconds(Math.Abs(local.Now - lastResult.Ended));
         var isDue = followed.Count > 0 && age >= ComparisonPeriod;
         // The current round is the highest that either site has started, an operator has requested, or the timer calls
         // for.
-        var round = Math.Max(Math.Max(site.Round, head.Round), Math.Max(RequestedRound(), isDue ? done.Round + 1 : 0));
+        var round = Math.Max(Math.Max(site.Round, head.Round), Math.Max(RequestedRound(), isDue ? lastResult.Round + 1 : 0));
         // Stop if that round is finished, or the page ends before the stored position.
-        if (round == done.Round || head.Next - 1 < site.Position)
+        if (round == lastResult.Round || head.Next - 1 < site.Position)
         {
             return;
         }
@@ -37,9 +37,9 @@ internal sealed partial class SiteLink
             return;
         }
 
-        if (_comparison is null || _comparison.Found.Round != round)
+        if (_comparison is null || _comparison.Findings.Round != round)
         {
-            _comparison = new SiteComparison(local, round, _comparison?.Found.Repaired ?? 0, head.Revision);
+            _comparison = new SiteComparison(local, round, _comparison?.Findings.Repaired ?? 0, head.Revision);
         }
 
         // Wait while a table is being copied, or the link has not reached the revision at which the comparison started.
@@ -49,7 +49,7 @@ internal sealed partial class SiteLink
         }
 
         // A comparison uses at most half of the link's time.
-        if (local.Time.GetElapsedTime(_lastPage.Ended) < _lastPage.Took)
+        if (local.Time.GetElapsedTime(_lastComparedPage.Ended) < _lastComparedPage.Took)
         {
             return;
         }
@@ -63,10 +63,10 @@ internal sealed partial class SiteLink
             query => GetPageAsync(self, site, query, stop),
             stop
         );
-        _lastPage = (local.Time.GetTimestamp(), local.Time.GetElapsedTime(started));
+        _lastComparedPage = (local.Time.GetTimestamp(), local.Time.GetElapsedTime(started));
         if (hasEnded)
         {
-            var found = _comparison.Found;
+            var found = _comparison.Findings;
             if (found.Repaired + found.Left > 0)
             {
                 LogDiffered(log, name, found.Repaired, found.Left);
@@ -79,7 +79,7 @@ internal sealed partial class SiteLink
         }
 
         _comparison = hasEnded ? null : _comparison;
-        State = State with { Comparing = _comparison?.Found };
+        State = State with { Comparing = _comparison?.Findings };
     }
 
     [LoggerMessage(

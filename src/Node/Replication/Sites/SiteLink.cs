@@ -29,11 +29,11 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
     /// </summary>
     private static readonly TimeSpan _batchDelay = TimeSpan.FromMilliseconds(10);
 
-    private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(100);
-    private static readonly TimeSpan _idleTimeout = SiteClient.Poll + TimeSpan.FromSeconds(4);
+    private static readonly TimeSpan _retryPause = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan _idleTimeout = SiteClient.LongPollTime + TimeSpan.FromSeconds(4);
 
-    private readonly DefinitionSync _tables = new(local);
-    private readonly Queue<TimeSpan> _offsets = new();
+    private readonly DefinitionSync _definitions = new(local);
+    private readonly Queue<TimeSpan> _clockOffsets = new();
     private readonly SiteRollbackDetector _rollback = new(local);
 
     // The link's position in memory, which may be ahead of the stored one. It is valid while the site's row has the
@@ -43,7 +43,7 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
 
     // The other site's newest revision at an earlier moment. Once the link has passed it, it is caught up as of that
     // moment.
-    private (long Revision, long At) _goal;
+    private (long Revision, long At) _catchUpTarget;
     private TableTransfer? _transfer;
     private bool _isCaughtUp;
     private int _addressIndex;
@@ -76,14 +76,14 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
                 var fault = LinkException.Of(failed);
                 if (!stop.IsCancellationRequested && fault.Reason != LinkReason.Starting)
                 {
-                    Report(fault);
+                    ReportFault(fault);
                 }
 
                 _addressIndex = _addressIndex + 1;
                 _failures = Math.Min(_failures + 1, 10);
                 _isCaughtUp = false;
                 _timeouts += failed is OperationCanceledException ? 1 : 0;
-                await Task.Delay(_pause * _failures, local.Time, stop)
+                await Task.Delay(_retryPause * _failures, local.Time, stop)
                     .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
@@ -91,7 +91,7 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
 
     private async Task StepAsync(CancellationToken stop)
     {
-        var (self, site) = Read();
+        var (self, site) = ReadSites();
         if (site.IsSuspended)
         {
             throw new LinkException(LinkReason.Here, ShareAdvice.OfRestored(self.Name));
@@ -105,10 +105,10 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
         }
 
         var from = _cursor.Next;
-        var waitIfCaughtUp = _comparison is null ? SiteClient.Poll : _batchDelay;
+        var waitIfCaughtUp = _comparison is null ? SiteClient.LongPollTime : _batchDelay;
         var wait = Duration.Format(_isCaughtUp ? waitIfCaughtUp : TimeSpan.Zero);
         var query = string.Create(CultureInfo.InvariantCulture, $"from={from}&wait={wait}");
-        using var body = new PageBody(StagedParts.MaxChunkBytes, local.Time);
+        using var body = new PageBody(StagedChunks.MaxChunkBytes, local.Time);
         var page = await GetPageAsync(self, site, query, body, stop);
         var head = page.Head;
         _isCaughtUp = false;
@@ -132,7 +132,7 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
         // Handle the tables that the other site no longer advertises, unless it was rolled back.
         if (
             !HistoryMark.Differ(_cursor.Mark, head.Before)
-            && await new Departures(local).FollowAsync(self, site, head, stop)
+            && await new Departures(local).HandleAsync(self, site, head, stop)
         )
         {
             return;
@@ -181,9 +181,9 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
         }
 
         // 3. Reconcile the definitions, and copy the tables that are not followed yet.
-        var (tables, problem) = await _tables.DefineAsync(self, site, head, stop);
+        var (tables, problem) = await _definitions.ReconcileAsync(self, site, head, stop);
         var copies = site.Copied.ToHashSet();
-        var followed = tables.FindAll(table => copies.Contains(table.Copy));
+        var followed = tables.FindAll(table => copies.Contains(table.CopyRecord));
         // A new table is copied at the revision of those that are followed, so that no transaction is split between
         // them. So it waits until the link has passed its definition.
         var missing = tables
@@ -203,17 +203,17 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
                 : page;
 #endif
         // 4. Apply the page. A change of homes is adopted only after the writes that came before it.
-        var count = await ApplyPageAsync(self, site, page, body, followed, stop);
+        var transactionCount = await ApplyPageAsync(self, site, page, body, followed, stop);
         foreach (var table in followed.Where(table => table.Advertised.Revision < head.Next))
         {
-            await _tables.AdoptHomesAsync(table, self.Name, name, stop);
+            await _definitions.AdoptHomesAsync(table, self.Name, name, stop);
         }
 
         // 5. Publish the state, and run a step of a comparison if one is due.
-        Report(problem);
+        ReportFault(problem);
         UpdateState(head, followed, tables.Except(followed).FirstOrDefault()?.Local.Name);
         await CompareAsync(head, followed, stop);
-        if (_isCaughtUp && count > 1)
+        if (_isCaughtUp && transactionCount > 1)
         {
             await Task.Delay(_batchDelay, local.Time, stop);
         }
@@ -268,7 +268,7 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
         CancellationToken stop
     )
     {
-        if (_transfer is not { } copy || !copy.IsOf(site, tables) || (revision ?? copy.Revision) != copy.Revision)
+        if (_transfer is not { } copy || !copy.Matches(site, tables) || (revision ?? copy.Revision) != copy.Revision)
         {
             await SharedLeases.RenewKeptAliveAsync(local, tables, stop);
             var otherSites = Math.Max(1, tables.Max(static table => table.Local.Definition.Sites.Length) - 1);
@@ -276,7 +276,7 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
                 local,
                 site.Id,
                 revision ?? head.Revision,
-                tables.ConvertAll(static table => table.Copy),
+                tables.ConvertAll(static table => table.CopyRecord),
                 otherSites
             );
             _transfer = copy;
@@ -285,9 +285,9 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
         var pages = 0;
         await copy.RunAsync(site, tables, GetCopyPageAsync, stop);
         // The revision of the followed tables is compacted there, so all tables must be copied again.
-        if (copy.IsRevisionGone && revision is not null)
+        if (copy.IsRevisionCompacted && revision is not null)
         {
-            await RestartAsync(Read().Site, head, stop);
+            await RestartAsync(ReadSites().Site, head, stop);
         }
 
         _transfer = null;
@@ -298,7 +298,7 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
             if (++pages > 2)
             {
                 // A page was checked and applied, so whatever stalled the link has ended.
-                Report(problem);
+                ReportFault(problem);
             }
 
             return GetPageAsync(self, site, query, stop);
@@ -322,23 +322,23 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
         await incoming.AddAsync(page.Changes, stop);
         while (!body.IsAtEnd)
         {
-            site = await incoming.Chunks.FreeMemoryAsync(local, site, incoming.Written, stop);
+            site = await incoming.Chunks.FreeMemoryAsync(local, site, incoming.WrittenTables, stop);
             await incoming.AddAsync(await body.ReadAsync(stop), stop);
         }
 
         // The changes of a table that is not followed are skipped, so its earlier copy is no longer valid.
         var copied = site.Copied.Select(copy => incoming.Follows(copy.Table) ? copy : copy with { Here = 0 }).ToList();
-        var hasRows = incoming.Written.Count > 0;
+        var hasRows = incoming.WrittenTables.Count > 0;
         var moved = _cursor.Moved || head.Moved;
         // A page without rows to apply is not worth a log entry. Its position is stored only now and then, as a
         // confirmation that lets the other site compact its history.
         var isWorthStoring = moved || head.Confirmed - site.Confirmed >= MinRevisionsToStore;
         var isDue =
-            isWorthStoring && !head.Tables.IsEmpty && local.Time.GetElapsedTime(_cursor.Noted) >= SiteClient.Poll / 2;
-        var mustStore = hasRows || incoming.IsAwaited || isDue;
+            isWorthStoring && !head.Tables.IsEmpty && local.Time.GetElapsedTime(_cursor.Noted) >= SiteClient.LongPollTime / 2;
+        var mustStore = hasRows || incoming.MayUnblockForwardedWrite || isDue;
         if (mustStore || !copied.SequenceEqual(site.Copied))
         {
-            site = await incoming.Chunks.ApplyFullAsync(local, site, incoming.Written, stop);
+            site = await incoming.Chunks.ApplyFullAsync(local, site, incoming.WrittenTables, stop);
             site = site with
             {
                 Position = head.Next - 1,
@@ -348,33 +348,33 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
             };
             await (
                 hasRows
-                    ? incoming.Chunks.ApplyRestAsync(local, site, incoming.Written, stop)
+                    ? incoming.Chunks.ApplyRestAsync(local, site, incoming.WrittenTables, stop)
                     : local.ApplyAsync(site, default, [], stop)
             );
         }
 
         _cursor = _cursor with { Next = head.Next, Moved = moved, Mark = head.Last };
-        return incoming.Transactions;
+        return incoming.TransactionCount;
     }
 
-    private void UpdateState(PageHead head, List<LinkedTable> followed, string? toCopy)
+    private void UpdateState(PageHead head, List<LinkedTable> followed, string? tableToCopy)
     {
         var now = local.Time.GetTimestamp();
         var behind = head.Revision - head.Next + 1;
         var caughtUpAt = State.CaughtUpAt;
-        if (State.Fault is null && toCopy is null && (behind == 0 || head.Next > _goal.Revision))
+        if (State.Fault is null && tableToCopy is null && (behind == 0 || head.Next > _catchUpTarget.Revision))
         {
             // A link that never quite catches up still has everything as of an earlier moment.
-            caughtUpAt = behind == 0 ? now : Math.Max(caughtUpAt, _goal.At);
-            _goal = (head.Revision, now);
+            caughtUpAt = behind == 0 ? now : Math.Max(caughtUpAt, _catchUpTarget.At);
+            _catchUpTarget = (head.Revision, now);
         }
 
-        _isCaughtUp = behind == 0 && toCopy is null;
+        _isCaughtUp = behind == 0 && tableToCopy is null;
         State = State with
         {
             Behind = behind,
             CaughtUpAt = caughtUpAt,
-            Copying = toCopy,
+            Copying = tableToCopy,
             RemoteRound = head.Round,
             RemoteComparison = head.Compared,
             CaughtUpHead =
@@ -430,17 +430,17 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
 
         // A slow response makes the remote clock look late, so the greatest of the last four offsets is reported.
         var ahead = TimeSpan.FromMicroseconds(head.Clock - local.Now);
-        _offsets.Enqueue(ahead);
-        if (_offsets.Count > 4)
+        _clockOffsets.Enqueue(ahead);
+        if (_clockOffsets.Count > 4)
         {
-            _offsets.Dequeue();
+            _clockOffsets.Dequeue();
         }
 
         State = State with
         {
             LastResponseAt = local.Time.GetTimestamp(),
             Version = head.Version,
-            ClockOffset = _offsets.Max(),
+            ClockOffset = _clockOffsets.Max(),
             Confirmed = head.Confirmed,
             AdvertisedTables = head.Tables,
             HistoryAhead = TimeSpan.FromMicroseconds(head.Time - head.Clock),
@@ -454,7 +454,7 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
             );
     }
 
-    private (OwnSite Own, SiteRow Site) Read()
+    private (OwnSite Own, SiteRow Site) ReadSites()
     {
         using var rows = local.Store.Read();
         return (
@@ -465,7 +465,7 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
     }
 
     // Records why the link is stalled (null if it works), and logs only when that changes.
-    private void Report(LinkException? fault)
+    private void ReportFault(LinkException? fault)
     {
         if (fault is not null && fault.Reason != State.Fault?.Reason)
         {

@@ -21,7 +21,7 @@ internal sealed record SitePage(PageHead Head, ReadOnlyMemory<byte> Changes)
 {
     public const string ContentType = "application/vnd.raftcluster.site-changes";
 
-    private const int Prefix = 1 + 4;
+    private const int PrefixLength = 1 + 4;
 
     /// <summary>
     /// One of <see cref="PageFormats"/>. A link stalls at a page that is newer than its site accepts.
@@ -38,7 +38,7 @@ internal sealed record SitePage(PageHead Head, ReadOnlyMemory<byte> Changes)
 
     /// <summary>The offset of the changes in a page that starts with these bytes.</summary>
     public static long StartOfChanges(ReadOnlySpan<byte> page) =>
-        page.Length < Prefix ? Prefix : Prefix + (long)BinaryPrimitives.ReadInt32LittleEndian(page[1..]);
+        page.Length < PrefixLength ? PrefixLength : PrefixLength + (long)BinaryPrimitives.ReadInt32LittleEndian(page[1..]);
 
     /// <summary>The same page with a hash in place of its changes.</summary>
     public SitePage ToDigest() =>
@@ -63,12 +63,12 @@ internal sealed record SitePage(PageHead Head, ReadOnlyMemory<byte> Changes)
             );
         }
 
-        var length = page.Length < Prefix ? -1 : BinaryPrimitives.ReadInt32LittleEndian(page.Span[1..]);
+        var length = page.Length < PrefixLength ? -1 : BinaryPrimitives.ReadInt32LittleEndian(page.Span[1..]);
         return
             length >= 0
-            && length <= page.Length - Prefix
-            && JsonSerializer.Deserialize(page.Span.Slice(Prefix, length), SiteJson.Default.PageHead) is { } head
-            ? new SitePage(head, page[(Prefix + length)..]) { Format = page.Span[0] }
+            && length <= page.Length - PrefixLength
+            && JsonSerializer.Deserialize(page.Span.Slice(PrefixLength, length), SiteJson.Default.PageHead) is { } head
+            ? new SitePage(head, page[(PrefixLength + length)..]) { Format = page.Span[0] }
             : throw new LinkException(LinkReason.Malformed, "its response is cut short");
     }
 }

@@ -41,9 +41,9 @@ internal sealed class SitePageBuilder
     private readonly ArrayBufferWriter<byte> _changes = new();
     private IRowReader _rows;
     private Progress? _resumeAt;
-    private bool _moved;
-    private long _read;
-    private int _count;
+    private bool _hasOtherThanPositions;
+    private long _bytesRead;
+    private int _changeCount;
 
     /// <param name="rows">A read view.</param>
     /// <param name="definitions">Finds tables.</param>
@@ -112,7 +112,7 @@ internal sealed class SitePageBuilder
     private enum Stage : byte
     {
         Rows,
-        Removed,
+        Tombstones,
         Lost,
     }
 
@@ -120,17 +120,17 @@ internal sealed class SitePageBuilder
     public byte Format { get; init; } = PageFormats.First;
 
     /// <summary>The oldest of <see cref="PageFormats"/> that can hold the page's changes.</summary>
-    public byte NeedsFormat { get; private set; } = PageFormats.First;
+    public byte RequiredFormat { get; private set; } = PageFormats.First;
 
     /// <summary>
     /// Whether <see cref="Follow"/> met a change of a table definition, which the site may need to know.
     /// </summary>
-    public bool MetDefinition { get; private set; }
+    public bool SawDefinitionChange { get; private set; }
 
     /// <summary>
     /// Whether the page's last transaction was too long for one chunk, and continues in <see cref="ReadRest"/>.
     /// </summary>
-    public bool HasRest => _resumeAt is not null;
+    public bool HasMoreChunks => _resumeAt is not null;
 
     /// <summary>A clock's time in microseconds since 1970.</summary>
     public static long Now(TimeProvider clock) => UnixTime.ToMicroseconds(clock.GetUtcNow());
@@ -142,7 +142,7 @@ internal sealed class SitePageBuilder
             .Where(static table => !table.Definition.Sites.IsEmpty);
 
     /// <summary>Whether a position in a copy is past all rows and tombstones.</summary>
-    public static bool IsAmongLost(byte[] after) => after is [(byte)Stage.Lost, ..];
+    public static bool IsInLostVersions(byte[] after) => after is [(byte)Stage.Lost, ..];
 
     /// <summary>Reads transactions from a revision on. The last one may continue in <see cref="ReadRest"/>.</summary>
     public SitePage Follow(long from)
@@ -164,13 +164,13 @@ internal sealed class SitePageBuilder
 
         var next = from;
         var last = first;
-        using var iterator = _rows.Changes(new ChangePlace(from));
+        using var iterator = _rows.Changes(new ChangePosition(from));
         iterator.ShowsRanges = true;
         while (
-            _count < MaxChanges
+            _changeCount < MaxChanges
             && next - from < MaxScanned
             && _changes.WrittenCount < MaxBytes
-            && _read < MaxReadBytes
+            && _bytesRead < MaxReadBytes
             && iterator.NextTransaction()
         )
         {
@@ -180,7 +180,7 @@ internal sealed class SitePageBuilder
             last = new HistoryMark(iterator.Revision, iterator.Time);
         }
 
-        return PageOf(_head with { Next = next, Moved = _moved, Before = first, Last = last });
+        return PageOf(_head with { Next = next, Moved = _hasOtherThanPositions, Before = first, Last = last });
     }
 
     /// <summary>
@@ -238,7 +238,7 @@ internal sealed class SitePageBuilder
             head = head with { Forgotten = new SharedRecord(default, RowVersions.Of(forgotten, [])).ToArray() };
         }
 
-        var last = withLost ? Stage.Lost : Stage.Removed;
+        var last = withLost ? Stage.Lost : Stage.Tombstones;
         for (var stage = (Stage)after.FirstOrDefault(); stage <= last; stage++, after = [])
         {
             var keys = stage == Stage.Rows ? KeyRange.All : SharedRows.KeysOf(name);
@@ -256,7 +256,7 @@ internal sealed class SitePageBuilder
                     stage switch
                     {
                         Stage.Rows => name,
-                        Stage.Removed => SystemTables.Versions,
+                        Stage.Tombstones => SystemTables.Versions,
                         _ => SystemTables.Conflicts,
                     },
                     keys,
@@ -265,8 +265,8 @@ internal sealed class SitePageBuilder
             )
             {
                 Copy(table, stage, row, revision);
-                _read += stage == Stage.Removed ? row.Value.Length : 0;
-                if (++scanned == MaxScanned || _changes.WrittenCount >= MaxBytes / 2 || _read >= MaxReadBytes)
+                _bytesRead += stage == Stage.Tombstones ? row.Value.Length : 0;
+                if (++scanned == MaxScanned || _changes.WrittenCount >= MaxBytes / 2 || _bytesRead >= MaxReadBytes)
                 {
                     return PageOf(
                         head with
@@ -289,9 +289,9 @@ internal sealed class SitePageBuilder
             case Stage.Rows:
                 var stored = _rows.Get(SystemTables.Versions, SharedRows.KeyOf(table.Name, row.Key.Span), revision);
                 var record = SharedRows.Of(row.Key, stored?.Value, row.Value, table.Definition.Sharing.Base);
-                Add(SiteChangeKind.Row, table, WithLease(record, row, revision));
+                Add(SiteChangeKind.Row, table, WithExpiryFromLease(record, row, revision));
                 break;
-            case Stage.Removed when SharedRecord.Read(row.Value) is { Versions.Newest.IsDelete: true } removed:
+            case Stage.Tombstones when SharedRecord.Read(row.Value) is { Versions.Newest.IsDelete: true } removed:
                 Add(SiteChangeKind.Row, table, removed);
                 break;
             case Stage.Lost:
@@ -312,7 +312,7 @@ internal sealed class SitePageBuilder
                 // The transaction is read to its end. If it wrote rows and also dropped lost versions, a second pass
                 // tells the site to drop those too. Lost versions that are removed for their age or number come without
                 // a write, and each site removes them itself.
-                if (at is { HasRecords: true, DropsLost: true, IsSecondPass: false } && Format >= PageFormats.Second)
+                if (at is { HasRecords: true, DropsLostVersion: true, IsSecondPass: false } && Format >= PageFormats.Second)
                 {
                     iterator.Rewind();
                     at.IsSecondPass = true;
@@ -323,7 +323,7 @@ internal sealed class SitePageBuilder
                 if (at.Position.Revision != 0 || _changes.WrittenCount > before)
                 {
                     SiteChange.Commit.WriteTo(_changes);
-                    _count++;
+                    _changeCount++;
                 }
 
                 return null;
@@ -335,10 +335,10 @@ internal sealed class SitePageBuilder
                 continue;
             }
 
-            _moved |= !iterator.Table.SequenceEqual("$sites"u8);
-            MetDefinition |= iterator.Table.SequenceEqual("$tables"u8);
+            _hasOtherThanPositions |= !iterator.Table.SequenceEqual("$sites"u8);
+            SawDefinitionChange |= iterator.Table.SequenceEqual("$tables"u8);
             at.HasRecords |= iterator.Table.SequenceEqual("$versions"u8);
-            at.DropsLost |= DropsLost(iterator);
+            at.DropsLostVersion |= DropsLostVersion(iterator);
             AddChange(iterator);
         }
 
@@ -360,12 +360,12 @@ internal sealed class SitePageBuilder
             return;
         }
 
-        var end = iterator.Key.IndexOf((byte)0);
+        var tableNameEnd = iterator.Key.IndexOf((byte)0);
         // Skip a key without a row key (the vector of forgotten tombstones), and changes from before the table was
         // shared.
         if (
-            end == iterator.Key.Length - 1
-            || !_tables.TryGetValue(Encoding.UTF8.GetString(iterator.Key[..end]), out var table)
+            tableNameEnd == iterator.Key.Length - 1
+            || !_tables.TryGetValue(Encoding.UTF8.GetString(iterator.Key[..tableNameEnd]), out var table)
             || iterator.Revision <= table.Definition.Sharing.Since
             || iterator.ReadAfter() is not { } written
         )
@@ -373,7 +373,7 @@ internal sealed class SitePageBuilder
             return;
         }
 
-        _read += written.Value.Length;
+        _bytesRead += written.Value.Length;
         if (!isRecord)
         {
             // A sender marks a lost version that came here in a table copy. If that was from a third site, it gets a
@@ -387,7 +387,7 @@ internal sealed class SitePageBuilder
         {
             var record = SharedRecord.Read(written.Value);
             var row = _rows.Get(table.Name, record.Key.Span, iterator.Revision);
-            Add(SiteChangeKind.Row, table, WithLease(record.With(row?.Value), row, iterator.Revision));
+            Add(SiteChangeKind.Row, table, WithExpiryFromLease(record.WithValue(row?.Value), row, iterator.Revision));
             // These versions were dropped for a later one with the same value. The site may have stored them as lost.
             foreach (var agreed in Format >= PageFormats.Second ? record.Agreed : [])
             {
@@ -396,16 +396,16 @@ internal sealed class SitePageBuilder
         }
     }
 
-    private static bool DropsLost(IChangeIterator iterator) =>
+    private static bool DropsLostVersion(IChangeIterator iterator) =>
         iterator.Kind == ChangeOperation.Delete
         && iterator.Table.SequenceEqual("$conflicts"u8)
-        && SharedRows.IsLost(iterator.Key);
+        && SharedRows.IsLostVersionKey(iterator.Key);
 
     // In the second pass: if the current change drops a lost version of a shared table, tells the site to drop it too.
     private void AddIfReplaced(IChangeIterator iterator)
     {
         if (
-            DropsLost(iterator)
+            DropsLostVersion(iterator)
             && _tables.TryGetValue(
                 Encoding.UTF8.GetString(iterator.Key[..iterator.Key.IndexOf((byte)0)]),
                 out var table
@@ -429,7 +429,7 @@ internal sealed class SitePageBuilder
     /// Adds a row's expiry from its lease, if its record has none. That is so for rows from before the table was
     /// shared, or before expiries were replicated (the second page format; the third adds clients' leases).
     /// </summary>
-    private SharedRecord WithLease(SharedRecord record, Row? row, long revision)
+    private SharedRecord WithExpiryFromLease(SharedRecord record, Row? row, long revision)
     {
         if (
             row is not { Lease: > 0 }
@@ -457,7 +457,7 @@ internal sealed class SitePageBuilder
         };
     }
 
-    private SitePage PageOf(PageHead head) => new(head, _changes.WrittenMemory) { Format = NeedsFormat };
+    private SitePage PageOf(PageHead head) => new(head, _changes.WrittenMemory) { Format = RequiredFormat };
 
     // Adds a record to the page, in the form that the site's format allows.
     private void Add(SiteChangeKind kind, Table table, SharedRecord record)
@@ -466,7 +466,7 @@ internal sealed class SitePageBuilder
         {
             // A site with the first format can't read a merged row with branches (one state for each concurrent write),
             // so its link stalls at this page.
-            NeedsFormat = record.Versions.Merged is { IsBranched: true } ? PageFormats.Second : NeedsFormat;
+            RequiredFormat = record.Versions.Merged is { IsBranched: true } ? PageFormats.Second : RequiredFormat;
             // An older site keeps the row until it learns that the row has expired.
             record = Format switch
             {
@@ -476,10 +476,10 @@ internal sealed class SitePageBuilder
             };
             record = record.Agreed.IsEmpty ? record : record with { Agreed = [] };
             new SiteChange(kind, table.Name, record.ToArray()).WriteTo(_changes);
-            _count++;
+            _changeCount++;
         }
     }
 
     /// <summary>How far a transaction was sent. The second pass sends the lost versions that it dropped.</summary>
-    private record struct Progress(ChangePlace Position, bool HasRecords, bool DropsLost, bool IsSecondPass);
+    private record struct Progress(ChangePosition Position, bool HasRecords, bool DropsLostVersion, bool IsSecondPass);
 }

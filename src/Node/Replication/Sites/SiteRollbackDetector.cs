@@ -12,7 +12,7 @@ internal sealed class SiteRollbackDetector(LocalSite local)
 {
     private static readonly TimeSpan _confirmationTimeout = TimeSpan.FromSeconds(10);
 
-    private (long, HistoryMark?) _checked;
+    private (long, HistoryMark?) _lastChecked;
 
     /// <summary>
     /// Takes a new id if this site was rolled back, as after a restore. The other sites then compare all tables with
@@ -25,10 +25,10 @@ internal sealed class SiteRollbackDetector(LocalSite local)
     public async ValueTask<bool> RecoverAsync(OwnSite self, PageHead head, CancellationToken stop)
     {
         // Most pages repeat the confirmation of the one before, which need not be checked again.
-        var isAlreadyChecked = head.IsIdRetired != true && _checked == (head.Confirmed, head.Mark);
-        if (isAlreadyChecked || !IsLost(head))
+        var isAlreadyChecked = head.IsIdRetired != true && _lastChecked == (head.Confirmed, head.Mark);
+        if (isAlreadyChecked || !ShowsLostTransaction(head))
         {
-            _checked = (head.Confirmed, head.Mark);
+            _lastChecked = (head.Confirmed, head.Mark);
             return false;
         }
 
@@ -38,12 +38,12 @@ internal sealed class SiteRollbackDetector(LocalSite local)
         _ =
             await ReadBarrier.WaitAsync(local.Consensus, limit.Token)
             ?? throw new LinkException(LinkReason.Here, "this cluster commits no writes now");
-        if (!IsLost(head))
+        if (!ShowsLostTransaction(head))
         {
             return false;
         }
 
-        Transaction naming;
+        Transaction newIdentity;
         using (var rows = local.Store.Read())
         {
             if (OwnSite.Read(rows) is not { } current || current.Id != self.Id)
@@ -57,17 +57,17 @@ internal sealed class SiteRollbackDetector(LocalSite local)
                 Cluster = ~current.Cluster,
                 SetBackTime = local.Now,
             };
-            naming = OwnSite.For(self.Name, current.Cluster, former).ToReplace(rows);
+            newIdentity = OwnSite.For(self.Name, current.Cluster, former).ToReplace(rows);
         }
 
         await HomeManager.BlockWritesAsync(local, stop);
-        _ = await local.ProposeAsync(naming, stop);
+        _ = await local.ProposeAsync(newIdentity, stop);
         return true;
     }
 
     // Whether the other site knows a later id of this site, a later revision, or another transaction at the same
     // revision.
-    private bool IsLost(PageHead head)
+    private bool ShowsLostTransaction(PageHead head)
     {
         using var rows = local.Store.Read();
         return head.IsIdRetired == true

@@ -78,7 +78,7 @@ internal sealed record SiteRow(
     /// <summary>
     /// The key of the row that holds <see cref="Copied"/> if that is stored separately. It is no valid site name.
     /// </summary>
-    public static byte[] KeyOfLeaderlessRow(string name) => Encoding.UTF8.GetBytes($"$copied/{name}");
+    public static byte[] KeyOfCopiedList(string name) => Encoding.UTF8.GetBytes($"$copied/{name}");
 
     /// <summary>Reads all sites.</summary>
     /// <returns>This cluster's identity, null while it has none; and the other sites.</returns>
@@ -128,9 +128,9 @@ internal sealed record SiteRow(
 
     /// <summary>Returns the operations that write its row, and the separate list if that has changed.</summary>
     /// <returns>The site as it is stored then, and the writes.</returns>
-    public (SiteRow Site, Operation[] Puts) ToPuts(bool isApart)
+    public (SiteRow Site, Operation[] Puts) ToPuts(bool storesCopiedSeparately)
     {
-        if (!isApart || (IsCopiedApart && Copied.SequenceEqual(Stored)))
+        if (!storesCopiedSeparately || (IsCopiedApart && Copied.SequenceEqual(Stored)))
         {
             return (this, [ToPut()]);
         }
@@ -141,7 +141,7 @@ internal sealed record SiteRow(
             site,
             [
                 site.ToPut(),
-                new Operation.Put(SystemTables.Sites, KeyOfLeaderlessRow(Name), list, SystemTables.ContentType),
+                new Operation.Put(SystemTables.Sites, KeyOfCopiedList(Name), list, SystemTables.ContentType),
             ]
         );
     }
@@ -167,7 +167,7 @@ internal sealed record SiteRow(
         };
         if (
             !site.IsCopiedApart
-            || rows.Get(SystemTables.Sites, KeyOfLeaderlessRow(site.Name), rows.Position.Revision) is not { } list
+            || rows.Get(SystemTables.Sites, KeyOfCopiedList(site.Name), rows.Position.Revision) is not { } list
         )
         {
             return site;

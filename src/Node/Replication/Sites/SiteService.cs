@@ -36,7 +36,7 @@ internal sealed class SiteService : IAsyncDisposable
     private readonly ILogger _log;
     private readonly CancellationTokenSource _stop = new();
     private readonly SemaphoreSlim _wake = new(0);
-    private readonly TaskCompletionSource _named = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource _identityAssigned = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly ConcurrentDictionary<string, (SiteLink Link, CancellationTokenSource Stop, Task Run)> _links = new(
         StringComparer.Ordinal
     );
@@ -60,7 +60,7 @@ internal sealed class SiteService : IAsyncDisposable
         Warnings = new SiteWarnings(local, LinkOf, options.SiteBacklog, log);
         if (FindNewIdentity() is null)
         {
-            _named.SetResult();
+            _identityAssigned.SetResult();
         }
 
         _homes = new HomeManager(local, CaughtUpHeadOf);
@@ -83,24 +83,24 @@ internal sealed class SiteService : IAsyncDisposable
     /// Whether writes are safe. False until a restored site has its new id, and a cluster that has just started has its
     /// <see cref="SpareOrigin"/>. Before that, a write would claim to have seen writes that the site has lost.
     /// </summary>
-    public bool IsNamed => _named.Task.IsCompleted && _origin.IsSafe();
+    public bool HasIdentity => _identityAssigned.Task.IsCompleted && _origin.IsSafe();
 
     /// <summary>Whether this node is the leader, and so runs the links.</summary>
     public bool IsLeader => _local.Consensus.LedTerm != 0;
 
-    /// <summary>Waits for <see cref="IsNamed"/>.</summary>
+    /// <summary>Waits for <see cref="HasIdentity"/>.</summary>
     /// <returns>False when it was cancelled first.</returns>
-    public async Task<bool> WaitForNameAsync(CancellationToken cancellation)
+    public async Task<bool> WaitForIdentityAsync(CancellationToken cancellation)
     {
-        if (!IsNamed)
+        if (!HasIdentity)
         {
             Wake();
-            await Task.WhenAll(_named.Task, _origin.Decided)
+            await Task.WhenAll(_identityAssigned.Task, _origin.Decided)
                 .WaitAsync(cancellation)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
-        return IsNamed;
+        return HasIdentity;
     }
 
     /// <summary>Makes the leader check its identity and its links now, instead of at the next poll.</summary>
@@ -114,7 +114,7 @@ internal sealed class SiteService : IAsyncDisposable
 
     /// <summary>Starts a new comparison of the rows of this site and another one.</summary>
     /// <returns>False when there is no such site.</returns>
-    public bool Compare(IRowReader rows, string name)
+    public bool RequestComparison(IRowReader rows, string name)
     {
         if (GetStatuses(rows).Find(site => site.Row.Name == name) is not { } known)
         {
@@ -172,7 +172,7 @@ internal sealed class SiteService : IAsyncDisposable
     // tombstones.
     private async Task LeadAsync(long term, CancellationToken leadershipEnded)
     {
-        var lost = new LostVersionRetention(_local.Consensus, _local.Store, _local.Time)
+        var lostVersions = new LostVersionRetention(_local.Consensus, _local.Store, _local.Time)
         {
             IsDiskLow = _local.IsDiskLow,
         };
@@ -180,7 +180,7 @@ internal sealed class SiteService : IAsyncDisposable
         var orphans = new OrphanedRows(_local, _log);
         Volatile.Write(ref _leaderSince, _local.Store.Applied.Revision);
         // The tombstone sweep scales with the backlog limit: hourly with the default of a week.
-        var sweep = TimeSpan.FromSeconds(Math.Clamp(_options.SiteBacklog.TotalSeconds / (7 * 24), 1, 3600));
+        var sweepInterval = TimeSpan.FromSeconds(Math.Clamp(_options.SiteBacklog.TotalSeconds / (7 * 24), 1, 3600));
         await Task.WhenAll(
             RepeatAsync(
                 () => WaitForWakeAsync(leadershipEnded),
@@ -189,7 +189,7 @@ internal sealed class SiteService : IAsyncDisposable
             ),
             RepeatAsync(
                 () => Task.Delay(_pollInterval, _local.Time, leadershipEnded),
-                () => lost.RunAsync(leadershipEnded).AsTask(),
+                () => lostVersions.RunAsync(leadershipEnded).AsTask(),
                 leadershipEnded
             ),
             RepeatAsync(
@@ -198,7 +198,7 @@ internal sealed class SiteService : IAsyncDisposable
                 leadershipEnded
             ),
             RepeatAsync(
-                () => Task.Delay(sweep, _local.Time, leadershipEnded),
+                () => Task.Delay(sweepInterval, _local.Time, leadershipEnded),
                 () => _links.IsEmpty ? Task.CompletedTask : tombstones.SweepAsync(leadershipEnded),
                 leadershipEnded
             )
@@ -246,10 +246,10 @@ internal sealed class SiteService : IAsyncDisposable
     // each site, and the blocks on writes that end once the links have caught up.
     private async Task ReconcileAsync(CancellationToken leadershipEnded)
     {
-        await NameAsync(leadershipEnded);
+        await EnsureIdentityAsync(leadershipEnded);
         await _origin.AcquireAsync(leadershipEnded);
         string[] configured;
-        var before = _id;
+        var previousId = _id;
         using (var rows = _local.Store.Read())
         {
             configured = [.. SiteRow.ReadAll(rows).Others.Select(static site => site.Name)];
@@ -257,7 +257,7 @@ internal sealed class SiteService : IAsyncDisposable
         }
 
         // If this site's id has changed, restart all links: their state says nothing about what it lacks now.
-        await StopLinksAsync(_id == before ? _links.Keys.Except(configured) : _links.Keys);
+        await StopLinksAsync(_id == previousId ? _links.Keys.Except(configured) : _links.Keys);
         if (configured.Length > 0 && FindNewFormat() is { } formatUpdate)
         {
             _ = await _local.ProposeAsync(formatUpdate, leadershipEnded);
@@ -295,14 +295,14 @@ internal sealed class SiteService : IAsyncDisposable
             ? state.AdvertisedTables
             : null;
 
-    private async Task NameAsync(CancellationToken leadershipEnded)
+    private async Task EnsureIdentityAsync(CancellationToken leadershipEnded)
     {
         try
         {
-            if (FindNewIdentity() is { } naming)
+            if (FindNewIdentity() is { } identityUpdate)
             {
                 await HomeManager.BlockWritesAsync(_local, leadershipEnded);
-                _ = await _local.ProposeAsync(naming, leadershipEnded);
+                _ = await _local.ProposeAsync(identityUpdate, leadershipEnded);
             }
         }
         catch (LinkException fault) when (fault.Reason == LinkReason.Version)
@@ -310,7 +310,7 @@ internal sealed class SiteService : IAsyncDisposable
             // Old nodes are still there, so no table is shared, and writes needn't wait for a name.
         }
 
-        _ = _named.TrySetResult();
+        _ = _identityAssigned.TrySetResult();
     }
 
     /// <summary>The transaction that gives a new or restored site its id; null if none is needed.</summary>
@@ -325,12 +325,12 @@ internal sealed class SiteService : IAsyncDisposable
 
         // A restored cluster (one that already has a name) may be a copy for a test, which must not touch the live
         // sites. So its links are suspended.
-        var naming = WithFormat(OwnSite.For(name, _options.ClusterId, self)).ToReplace(rows);
+        var identityUpdate = WithFormat(OwnSite.For(name, _options.ClusterId, self)).ToReplace(rows);
         var suspensions = SiteRow
             .ReadAll(rows)
             .Others.Where(_ => self is not null)
             .Select(static site => (site with { IsSuspended = true }).ToPut());
-        return naming with { Then = [.. naming.Then, .. suspensions] };
+        return identityUpdate with { Then = [.. identityUpdate.Then, .. suspensions] };
     }
 
     /// <summary>

@@ -16,7 +16,7 @@ internal sealed class TableAdmission(LocalSite local)
     /// <summary>Why the local table may not join the other one now; null if it may.</summary>
     /// <param name="pair">The two tables.</param>
     /// <param name="self">This site's name.</param>
-    public string? Reject(TableMeeting pair, string self)
+    public string? Reject(TablePair pair, string self)
     {
         if (!pair.Here.IsNew || pair.Here.IsSameTable(pair.There))
         {
@@ -25,7 +25,7 @@ internal sealed class TableAdmission(LocalSite local)
 
         // If the other site has already copied the local table, the two are joined, and blocking would come too late.
         var isCopiedThere = pair.Advertised.Follows != 0 && pair.Advertised.Follows == pair.Here.Base;
-        return isCopiedThere ? null : RejectOldRows(pair, self) ?? RejectDropped(pair, self);
+        return isCopiedThere ? null : RejectOldRows(pair, self) ?? RejectIfPossiblyDropped(pair, self);
     }
 
     private static bool IsOfSite(ulong origin, string site) =>
@@ -36,7 +36,7 @@ internal sealed class TableAdmission(LocalSite local)
     /// rows can't be told from those that were deleted since, nor its sums from those that the others have already
     /// counted.
     /// </summary>
-    private string? RejectOldRows(TableMeeting pair, string self)
+    private string? RejectOldRows(TablePair pair, string self)
     {
         // A site without the table only copies the other one.
         if (pair.Mine is not { Sites.IsEmpty: false } mine)
@@ -75,7 +75,7 @@ internal sealed class TableAdmission(LocalSite local)
     /// of that name, or it has not responded yet and this cluster replaces a lost one. A site that knows neither of two
     /// tables can't tell which one was dropped.
     /// </summary>
-    private string? RejectDropped(TableMeeting pair, string self)
+    private string? RejectIfPossiblyDropped(TablePair pair, string self)
     {
         var table = pair.Advertised.Name;
         var replacesLostSite = pair.Here.Left.IsEmpty && pair.There.Merged.Any(origin => IsOfSite(origin, self));
@@ -85,10 +85,10 @@ internal sealed class TableAdmission(LocalSite local)
             {
                 if (replacesLostSite && !pair.Here.MayJoin)
                 {
-                    return ShareAdvice.OfUnheardSite(table, site);
+                    return ShareAdvice.OfUnreachedSite(table, site);
                 }
             }
-            else if (tables.FirstOrDefault(advertised => advertised.Name == table) is { } other && IsRival(pair, other))
+            else if (tables.FirstOrDefault(advertised => advertised.Name == table) is { } other && IsCompetingTable(pair, other))
             {
                 return ShareAdvice.OfTwoTables(table, site);
             }
@@ -98,7 +98,7 @@ internal sealed class TableAdmission(LocalSite local)
     }
 
     // Whether a third site advertises a different table of that name, which this site could join instead.
-    private static bool IsRival(TableMeeting pair, ToldTable advertised)
+    private static bool IsCompetingTable(TablePair pair, ToldTable advertised)
     {
         var sharing = StoredDefinition.Read(Encoding.UTF8.GetBytes(advertised.Definition)).Sharing;
         var other = TableLineage.Of(advertised.Lineage, sharing);
@@ -119,7 +119,7 @@ internal sealed class TableAdmission(LocalSite local)
 /// <param name="Theirs">The definition there.</param>
 /// <param name="Here">The lineage here.</param>
 /// <param name="There">The lineage there.</param>
-internal sealed record TableMeeting(
+internal sealed record TablePair(
     string RemoteSite,
     ToldTable Advertised,
     TableDefinition? Mine,

@@ -114,7 +114,7 @@ internal sealed record TableLineage(
     /// Whether <paramref name="other"/> has a sharing that is unknown here, of a site whose earlier sharing has merged
     /// here. That site has left the table and returned.
     /// </summary>
-    public bool SeesReturnIn(TableLineage other) =>
+    public bool ShowsReturningSite(TableLineage other) =>
         other.Members().Except(Members()).Any(added => Merged.Any(known => SiteNames.AreOfOneSite(known, added)));
 
     /// <summary>The lineage after merging with the other's table.</summary>

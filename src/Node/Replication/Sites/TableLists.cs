@@ -13,15 +13,15 @@ internal sealed class TableLists
     private readonly ConcurrentDictionary<string, TableList> _last = new(StringComparer.Ordinal);
 
     /// <summary>The last list of a site; null for none.</summary>
-    public TableList? Of(string site) => _last.GetValueOrDefault(site);
+    public TableList? LastListOf(string site) => _last.GetValueOrDefault(site);
 
     /// <summary>On the sender: removes from a head what the requesting site already has.</summary>
     /// <param name="site">The requesting site.</param>
-    /// <param name="known">The id of the list that it has.</param>
+    /// <param name="cachedByReceiver">The id of the list that it has.</param>
     /// <param name="head">The complete head.</param>
-    public PageHead Shorten(string site, ulong known, PageHead head)
+    public PageHead ToDelta(string site, ulong cachedByReceiver, PageHead head)
     {
-        var last = Of(site);
+        var last = LastListOf(site);
         // Without lists the tables that are shared with other sites only. It is cached with the tables.
         var without = head.Without ?? [];
         var hasSameWithout = last is not null && last.Without.SequenceEqual(without);
@@ -37,14 +37,14 @@ internal sealed class TableLists
         }
 
         // The receiver has another list than the cached one, so it gets the complete head.
-        if (last?.Id != known)
+        if (last?.Id != cachedByReceiver)
         {
             return head with { List = list.Id };
         }
 
         // Send an empty delta if nothing has changed, and otherwise the changed tables and the names of the removed
         // ones.
-        return list.Id == known
+        return list.Id == cachedByReceiver
             ? head with
             {
                 List = list.Id,
@@ -68,16 +68,16 @@ internal sealed class TableLists
 
     /// <summary>On the receiver: restores what a head leaves out.</summary>
     /// <param name="site">The responding site.</param>
-    /// <param name="known">The list whose id was sent in the request; null for none.</param>
+    /// <param name="cachedByReceiver">The list whose id was sent in the request; null for none.</param>
     /// <param name="head">The head as it was received.</param>
     /// <exception cref="LinkException">The head is a delta, but no list is cached.</exception>
-    public PageHead Complete(string site, TableList? known, PageHead head)
+    public PageHead FromDelta(string site, TableList? cachedByReceiver, PageHead head)
     {
         // A head with a list of removed tables, even an empty one, is a delta.
         if (head.Gone is { } gone)
         {
             var before =
-                known
+                cachedByReceiver
                 ?? throw new LinkException(
                     LinkReason.Malformed,
                     "it sends changes of a list of tables that it never sent"

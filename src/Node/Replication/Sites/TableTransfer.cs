@@ -44,7 +44,7 @@ internal sealed class TableTransfer(
     public string Table => copies[Math.Min(_tableIndex, copies.Count - 1)].Table;
 
     /// <summary>Whether the other site compacted that revision before the copy was complete.</summary>
-    public bool IsRevisionGone { get; private set; }
+    public bool IsRevisionCompacted { get; private set; }
 
     /// <summary>The query string for the page of a table after a position.</summary>
     public static string QueryOf(string table, long revision, byte[] after) =>
@@ -54,8 +54,8 @@ internal sealed class TableTransfer(
         );
 
     /// <summary>Whether it copies these tables from this site.</summary>
-    public bool IsOf(SiteRow site, IEnumerable<LinkedTable> tables) =>
-        site.Id == source && tables.Select(static table => table.Copy).SequenceEqual(copies);
+    public bool Matches(SiteRow site, IEnumerable<LinkedTable> tables) =>
+        site.Id == source && tables.Select(static table => table.CopyRecord).SequenceEqual(copies);
 
     /// <summary>
     /// Copies the remaining pages, and records the tables as copied in the site's row. It ends early if the other site
@@ -72,10 +72,10 @@ internal sealed class TableTransfer(
         CancellationToken stop
     )
     {
-        var here = tables.Select(static table => table.Local).ToList();
+        var localTables = tables.Select(static table => table.Local).ToList();
         using (var rows = local.Store.Read())
         {
-            _wereTablesEmpty ??= here.TrueForAll(table => rows.SizeOf(table.Name).Rows == 0);
+            _wereTablesEmpty ??= localTables.TrueForAll(table => rows.SizeOf(table.Name).Rows == 0);
         }
 
         // The copy must make progress whatever clients do, so it takes its memory without waiting.
@@ -88,13 +88,13 @@ internal sealed class TableTransfer(
             var page = await fetching;
             if (page.Head.Next == 0 || page.Head.Site.Id != source)
             {
-                IsRevisionGone = true;
+                IsRevisionCompacted = true;
                 return;
             }
 
             // A table's first page carries the version vector of its forgotten tombstones, which is applied after all
             // rows.
-            if (_after.Length == 0 && IncomingChanges.ForgottenOf(local, here[_tableIndex], page.Head) is { } forgotten)
+            if (_after.Length == 0 && IncomingChanges.ForgottenTombstonesChange(local, localTables[_tableIndex], page.Head) is { } forgotten)
             {
                 _forgotten.Add(forgotten);
             }
@@ -124,9 +124,9 @@ internal sealed class TableTransfer(
             Copied = [.. site.Copied.Where(old => copies.All(copy => copy.Table != old.Table)), .. copies],
             Compared = site.Compared ?? new ComparedRows(0, local.Now),
         };
-        await _buffered.ApplyRestAsync(local, site, here, stop);
+        await _buffered.ApplyRestAsync(local, site, localTables, stop);
 
-        async Task ApplyAsync() => site = await _buffered.ApplyFullAsync(local, site, here, stop);
+        async Task ApplyAsync() => site = await _buffered.ApplyFullAsync(local, site, localTables, stop);
     }
 
     // Validates a page, and buffers the rows that this site lacks.
@@ -134,9 +134,9 @@ internal sealed class TableTransfer(
     {
         using var rows = local.Store.Read();
         var now = local.Now;
-        foreach (var change in IncomingChanges.ListOf(page.Changes))
+        foreach (var change in IncomingChanges.ParseList(page.Changes))
         {
-            var record = IncomingChanges.CheckLeaderless(change, table.Local, now, rows);
+            var record = IncomingChanges.CheckCopied(change, table.Local, now, rows);
             if (_wereTablesEmpty == true || IncomingChanges.IsNew(rows, table.Local, change.Kind, record))
             {
                 _buffered.Add(rows, change, record);

@@ -71,9 +71,9 @@ internal static class EntryText
             return;
         }
 
-        if (transaction.Transaction is { } several)
+        if (transaction.Transaction is { } fullTransaction)
         {
-            TransactionText.Append(text, several);
+            TransactionText.Append(text, fullTransaction);
             return;
         }
 
@@ -125,9 +125,9 @@ internal static class EntryText
             json.WriteEndObject();
         }
 
-        if ((transaction.Transaction ?? transaction.Clearing?.First) is { } several)
+        if ((transaction.Transaction ?? transaction.Clearing?.First) is { } fullTransaction)
         {
-            TransactionText.Write(json, several);
+            TransactionText.Write(json, fullTransaction);
             json.WriteEndObject();
             return;
         }

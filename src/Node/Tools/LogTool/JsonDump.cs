@@ -49,8 +49,8 @@ internal sealed class JsonDump : IDump, IDisposable
 
         switch (step.Finding)
         {
-            case LogFinding.Void gone:
-                _json.WriteString("since", gone.Since);
+            case LogFinding.Void obsolete:
+                _json.WriteString("since", obsolete.Since);
                 break;
             case LogFinding.SegmentBegins begins:
                 _json.WriteNumber("sequence", begins.Sequence);
@@ -98,13 +98,13 @@ internal sealed class JsonDump : IDump, IDisposable
             EntryText.Write(_json, entry.Payload.Span);
         }
 
-        if (replaces is { } gone)
+        if (replaces is { } obsolete)
         {
             _json.WriteStartObject("replaces");
-            _json.WriteNumber("first", gone.First);
-            _json.WriteNumber("last", gone.Last);
-            _json.WriteNumber("firstTerm", gone.FirstTerm);
-            _json.WriteNumber("lastTerm", gone.LastTerm);
+            _json.WriteNumber("first", obsolete.First);
+            _json.WriteNumber("last", obsolete.Last);
+            _json.WriteNumber("firstTerm", obsolete.FirstTerm);
+            _json.WriteNumber("lastTerm", obsolete.LastTerm);
             _json.WriteEndObject();
         }
     }

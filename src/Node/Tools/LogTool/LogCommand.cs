@@ -41,7 +41,7 @@ internal static class LogCommand
             return ExitCode.DataFolder;
         }
 
-        if (location.User is { } user)
+        if (location.LockHolder is { } user)
         {
             error.WriteLine(
                 $"raftcluster-node: {user} uses this folder: what it writes meanwhile may be missing, and its last batch look torn"

@@ -7,8 +7,8 @@ namespace RaftCluster.Node.Tools.LogTool;
 
 /// <summary>Where a log is on this machine's disk.</summary>
 /// <param name="Folder">The folder with its segments.</param>
-/// <param name="User">The process that uses it now; null when none does.</param>
-internal sealed record LogLocation(string Folder, string? User)
+/// <param name="LockHolder">The process that uses it now; null when none does.</param>
+internal sealed record LogLocation(string Folder, string? LockHolder)
 {
     /// <summary>Finds the log of a node's data folder, or of the log folder in it.</summary>
     /// <param name="path">The folder.</param>
@@ -67,7 +67,7 @@ internal sealed record LogLocation(string Folder, string? User)
             // A record that was being written during the first read looks damaged, but is only incomplete.
             if (
                 finding is LogFinding.Damaged damaged
-                && User is not null
+                && LockHolder is not null
                 && !LogInspector.Read(Folder).Contains(damaged)
             )
             {

@@ -36,12 +36,12 @@ internal sealed class TextDump(TextWriter writer) : IDump
 
     private static string Of(LogEntry entry, string? malformed)
     {
-        var holds = entry.Kind switch
+        var content = entry.Kind switch
         {
             LogEntryKind.Command when !entry.Payload.IsEmpty => malformed ?? EntryText.Of(entry.Payload.Span),
             _ => "",
         };
-        return $"{entry.Index, 10}  {entry.Term, 4}  {Kinds.Name(entry.Kind), -13}  {entry.Payload.Length, 8}  {holds}".TrimEnd();
+        return $"{entry.Index, 10}  {entry.Term, 4}  {Kinds.Name(entry.Kind), -13}  {entry.Payload.Length, 8}  {content}".TrimEnd();
     }
 
     private static string Of(Replaced? replaced) =>

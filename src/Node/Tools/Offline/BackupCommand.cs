@@ -231,7 +231,7 @@ internal static partial class BackupCommand
             );
         }
 
-        foreach (var table in restored.Later)
+        foreach (var table in restored.PostponedTables)
         {
             error.WriteLine(
                 $"raftcluster-node: {table} rejects requests until its rows are loaded: let the other nodes join, run "
@@ -277,7 +277,7 @@ internal static partial class BackupCommand
             output.WriteLine(RevisionRaise.IdReuseWarning);
         }
 
-        if (raisedTo is null && restore.Raises is null)
+        if (raisedTo is null && restore.RaisesRevision is null)
         {
             output.WriteLine(RevisionRaise.NoEtcdClients);
         }
@@ -377,7 +377,7 @@ internal static partial class BackupCommand
 
         restore = new BackupRestore(data, node, Addresses.Format(url), endPoint.ToString(), arguments["--cluster"])
         {
-            Raises = raises,
+            RaisesRevision = raises,
             RowsLater = arguments.Has("--rows-later"),
         };
         return null;

@@ -28,7 +28,7 @@ namespace RaftCluster.Node.Tools.Offline;
 internal sealed record BackupRestore(string Data, string Node, string Http, string Peer, string? Cluster)
 {
     /// <summary>Whether to raise the revision; null to do it when etcd's clients have used the cluster.</summary>
-    public bool? Raises { get; init; }
+    public bool? RaisesRevision { get; init; }
 
     /// <summary>Whether to leave out the rows of placed tables, for <c>raftctl backup load</c> to add later.</summary>
     public bool RowsLater { get; init; }
@@ -71,12 +71,12 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
             using (folder)
             {
                 var restored = await BuildFolderAsync(chain, folder!).ConfigureAwait(false);
-                new CopyLineage(Recovery.IdOf(restored.Identity), []).Save(folder!.Path);
+                new ReplicaLineage(Recovery.IdOf(restored.Identity), []).Save(folder!.Path);
                 using var audit = AuditLog.Of(data, Node);
                 await audit
                     .RecordAsync(AuditAction.OfUser("restore", json => Write(json, restored)))
                     .ConfigureAwait(false);
-                fault = folder!.Claim(restored.Identity, StatedOptions.All);
+                fault = folder!.Claim(restored.Identity, SpecifiedOptions.All);
                 isDone = fault is null;
                 return (fault, restored);
             }
@@ -99,13 +99,13 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
         var log = Path.Combine(folder.Path, LogFolder.Name);
         disk.CreateFolder(log);
         // 2. Assemble the rows, and collect those of the tables without a leader.
-        chain.SkipsCopies = RowsLater;
+        chain.SkipsLeaderlessRows = RowsLater;
         var position = chain.Assemble(Path.Combine(folder.Path, StorePointer.First.Folder));
         var last = chain.Last;
-        var later = RowsLater
+        var postponedTables = RowsLater
             ? RestoredReplicas.LeavePlacedOut(chain, Path.Combine(folder.Path, StorePointer.First.Folder))
             : [];
-        if (later.Length > 0)
+        if (postponedTables.Length > 0)
         {
             DurableFile.Replace(
                 Path.Combine(folder.Path, LocalReplicaManager.RowsLaterName),
@@ -118,16 +118,16 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
             Path.Combine(folder.Path, StorePointer.First.Folder),
             position.Revision
         );
-        var copies = Path.Combine(folder.Path, StorePointer.First.Folder, CopiesFile.Name);
-        if (File.Exists(copies))
+        var replicaRows = Path.Combine(folder.Path, StorePointer.First.Folder, ReplicasFile.Name);
+        if (File.Exists(replicaRows))
         {
             // The node imports these rows when it starts.
-            File.Move(copies, Path.Combine(folder.Path, CopiesFile.Restored));
+            File.Move(replicaRows, Path.Combine(folder.Path, ReplicasFile.Restored));
             disk.SyncFolder(folder.Path);
         }
 
         // 3. Raise the revision or shift the ids, so that the new cluster reuses no fence or lease id.
-        var raises = Raises ?? last.EtcdClients;
+        var raises = RaisesRevision ?? last.EtcdClients;
         var start =
             RevisionRaise.KeepsIdsApart(raises, last.StateVersion) || last.EtcdClients
                 ? RevisionRaise.Run(
@@ -188,8 +188,8 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
             raises ? start.Revision : null
         )
         {
-            Leaderless = tables.FindAll(table => !later.Contains(table.Name)),
-            Later = later,
+            Leaderless = tables.FindAll(table => !postponedTables.Contains(table.Name)),
+            PostponedTables = postponedTables,
         };
     }
 
@@ -238,5 +238,5 @@ internal sealed record Restored(AppliedPosition Position, NodeIdentity Identity,
     public IReadOnlyList<RestoredTable> Leaderless { get; init; } = [];
 
     /// <summary>The placed tables whose rows were left out.</summary>
-    public IReadOnlyList<string> Later { get; init; } = [];
+    public IReadOnlyList<string> PostponedTables { get; init; } = [];
 }

@@ -21,7 +21,7 @@ internal static class BackupRows
             var first = new ArrayBufferWriter<byte>();
             ReplicaDump.Write(
                 first,
-                new KeptRow(StorageKeys.Of(0, []), BitConverter.GetBytes(reader.Header.CreatedAt.UtcTicks))
+                new StoredReplicaRow(StorageKeys.Of(0, []), BitConverter.GetBytes(reader.Header.CreatedAt.UtcTicks))
             );
             output.Write(first.WrittenSpan);
         }
@@ -40,7 +40,7 @@ internal static class BackupRows
         // An older backup does not list its tables, so those that had rows are used.
         foreach (var table in header.Leaderless.IsDefault ? tables.AsEnumerable() : header.Leaderless)
         {
-            ReplicaDump.Write(ends, new KeptRow(StorageKeys.Of(table, []), []));
+            ReplicaDump.Write(ends, new StoredReplicaRow(StorageKeys.Of(table, []), []));
         }
 
         output.Write(ends.WrittenSpan);
@@ -54,12 +54,12 @@ internal static class BackupRows
         using var reader = file.Open();
         if (reader.Header.IsIncrement)
         {
-            reader.Copies = _ => new Filter(output, isSelected);
+            reader.OpenLeaderlessTarget = _ => new Filter(output, isSelected);
             new IncrementReplay(reader, target: null).Run();
         }
         else
         {
-            reader.ReadFiles(part => part.Name == CopiesFile.Name ? new Filter(output, isSelected) : Stream.Null);
+            reader.ReadFiles(part => part.Name == ReplicasFile.Name ? new Filter(output, isSelected) : Stream.Null);
         }
 
         return reader.Header;

@@ -83,7 +83,7 @@ internal static class RecoverCommand
         TextWriter error
     )
     {
-        var recovery = new Recovery([.. folders.Select(SurvivingFolder.Read)]) { Raises = raises };
+        var recovery = new Recovery([.. folders.Select(SurvivingFolder.Read)]) { RaisesRevision = raises };
         var accepts = arguments.Has(Accept);
         var asJson = arguments.Has("--json");
         if (!asJson)

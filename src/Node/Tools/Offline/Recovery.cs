@@ -29,7 +29,7 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
     ];
 
     /// <summary>Whether to raise the revision; null to do it when etcd's clients have used the cluster.</summary>
-    public bool? Raises { get; init; }
+    public bool? RaisesRevision { get; init; }
 
     /// <summary>The revision at which the new cluster continues; null if it was not raised.</summary>
     public long? RaisedTo { get; private set; }
@@ -55,9 +55,9 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
     /// <summary>Why these folders can't be recovered; null if they can.</summary>
     public string? FindRejection()
     {
-        if (folders.FirstOrDefault(folder => folder.User is not null) is { } used)
+        if (folders.FirstOrDefault(folder => folder.LockHolder is not null) is { } used)
         {
-            return $"{used.User} uses {used.Path}: stop every node of the cluster first";
+            return $"{used.LockHolder} uses {used.Path}: stop every node of the cluster first";
         }
 
         if (Newest is null)
@@ -104,7 +104,7 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
                 .AsTask()
                 .GetAwaiter()
                 .GetResult();
-            var raises = Raises ?? chosen.HasEtcdClients();
+            var raises = RaisesRevision ?? chosen.HasEtcdClients();
             var newIdentity = RewriteIdentity(chosen, now);
             // This must come last: once the log has the new entry, the node must never contact the old cluster again.
             RaisedTo = ForkAsync(chosen, newIdentity, raises, now).GetAwaiter().GetResult();
@@ -150,8 +150,8 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
         // Save the lineage, which records the history that the new one continues, before the identity. A node that does
         // not know its ancestor would treat its own replicas as foreign.
         var parent = IdOf(before) ^ (chosen.Members?.Origin ?? 0);
-        CopyLineage
-            .Of(IdOf(identity), parent, chosen.Last.Index, before.Epoch, CopyLineage.Load(chosen.Path))
+        ReplicaLineage
+            .Of(IdOf(identity), parent, chosen.Last.Index, before.Epoch, ReplicaLineage.Load(chosen.Path))
             .Save(chosen.Path);
 
         // Write the identity before the rest. With the new cluster id the node can't talk to the old cluster, even if a
@@ -196,7 +196,7 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
         DateTimeOffset now
     )
     {
-        var lineage = CopyLineage.Load(chosen.Path)!;
+        var lineage = ReplicaLineage.Load(chosen.Path)!;
         if (!raises && !MayHaveLeaderlessTables(chosen))
         {
             lineage.ForkedAt(0).Save(chosen.Path);
@@ -264,6 +264,6 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
 
     private static string DescribeHistory(SurvivingFolder folder) =>
         folder.Lineage is { HasWrites: true } lineage
-            ? $"{folder.Path} has a write of {UnixTime.FromMicroseconds(lineage.Earliest):u}"
+            ? $"{folder.Path} has a write of {UnixTime.FromMicroseconds(lineage.EarliestWriteTime):u}"
             : $"{folder.Path} knows no write";
 }

@@ -24,14 +24,14 @@ internal sealed record RestoredTable(string Name, long Rows, string? File)
 /// <summary>Restores each table without a leader from the last backup that has its rows.</summary>
 internal static class RestoredReplicas
 {
-    /// <summary>Collects the rows of all such tables in the file <see cref="CopiesFile.Name"/>, and syncs it.</summary>
+    /// <summary>Collects the rows of all such tables in the file <see cref="ReplicasFile.Name"/>, and syncs it.</summary>
     /// <param name="chain">The backups.</param>
     /// <param name="folder">The folder in which <see cref="BackupChain.Assemble"/> assembled them.</param>
     /// <param name="revision">The revision at which that stopped.</param>
     public static List<RestoredTable> Gather(BackupChain chain, string folder, long revision)
     {
-        var path = Path.Combine(folder, CopiesFile.Name);
-        var earlier = Path.Combine(folder, CopiesFile.Earlier);
+        var path = Path.Combine(folder, ReplicasFile.Name);
+        var earlier = Path.Combine(folder, ReplicasFile.Earlier);
         var header = chain.Backups[^1].Header;
         var reachesEnd = header.Revision <= revision;
         // A segment may have created a table of which no file has rows.
@@ -45,7 +45,7 @@ internal static class RestoredReplicas
         var counts = Count(path, header);
         // Whether that backup has the table's rows. Backup format 2 does not list its tables, and has no record of an
         // empty one.
-        bool Has(Table table) =>
+        bool IsInLastBackup(Table table) =>
             header.Leaderless.IsDefault
                 ? counts.ContainsKey(table.Created) || (reachesEnd && header.HasReplicas)
                 : header.Leaderless.Contains(table.Created);
@@ -53,7 +53,7 @@ internal static class RestoredReplicas
         // A table that the backup lacks is taken from the one before, if it existed by then. A table's id is the
         // revision that created it.
         var older = tables
-            .Where(table => !Has(table) && File.Exists(earlier) && table.Created <= chain.Backups[^2].Header.Revision)
+            .Where(table => !IsInLastBackup(table) && File.Exists(earlier) && table.Created <= chain.Backups[^2].Header.Revision)
             .Select(table => table.Created)
             .ToHashSet();
         var olderCounts = older.Count > 0 ? Count(earlier, chain.Backups[^2].Header) : [];
@@ -75,12 +75,12 @@ internal static class RestoredReplicas
                     : new RestoredTable(
                         table.Name,
                         counts.GetValueOrDefault(table.Created),
-                        Has(table) ? chain.Backups[^1].Input.Name : null
+                        IsInLastBackup(table) ? chain.Backups[^1].Input.Name : null
                     )
                     {
                         MayLackColumns =
                             !reachesEnd
-                            && Has(table)
+                            && IsInLastBackup(table)
                             && !table.Definition.IsFree
                             && table.Definition.Columns.Any(static column => !column.Nullable),
                     }
@@ -95,7 +95,7 @@ internal static class RestoredReplicas
         var placed = TablesOf(folder)
             .Where(Partitions.ArePlaced)
             .ToDictionary(table => table.Created, table => table.Name);
-        using var file = new FileStream(Path.Combine(folder, CopiesFile.Name), FileMode.Create, FileAccess.Write);
+        using var file = new FileStream(Path.Combine(folder, ReplicasFile.Name), FileMode.Create, FileAccess.Write);
         BackupRows.WriteRows(chain.Backups[^1].Input, file, table => !placed.ContainsKey(table));
         return [.. placed.Values];
     }

@@ -188,7 +188,7 @@ internal static class RevisionRaise
             where !found.HasBacklog(view, progress)
             let moved = progress with
             {
-                Reached = new EventPlace(target + 1, 0),
+                Reached = new EventPosition(target + 1, 0),
             }
             select Transaction.Of(
                 new Operation.SaveProgress(name, ProgressPart.Position, moved.ToArray(), Definition: found.Row.Revision)

@@ -10,7 +10,7 @@ using RaftCluster.Node.Platform.Faults;
 using RaftCluster.Node.Tools.LogTool;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
-using LogPlace = RaftCluster.Node.Consensus.Snapshots.LogPlace;
+using LogPlace = RaftCluster.Node.Consensus.Snapshots.LogPosition;
 
 namespace RaftCluster.Node.Tools.Offline;
 
@@ -26,13 +26,13 @@ internal sealed record SurvivingFolder(string Path)
     public NodeIdentity? Identity { get; init; }
 
     /// <summary>The process that uses it now; null for none.</summary>
-    public string? User { get; init; }
+    public string? LockHolder { get; init; }
 
     /// <summary>The term its node was in.</summary>
     public long Term { get; init; }
 
     /// <summary>The last entry that it holds, in its log or in its rows.</summary>
-    public LogPlace Last { get; init; }
+    public LogPosition Last { get; init; }
 
     /// <summary>The rows on disk. Later log entries are applied at the next start.</summary>
     public StoreSurvey? Rows { get; init; }
@@ -63,7 +63,7 @@ internal sealed record SurvivingFolder(string Path)
 
         if (DataFolder.FindLockHolder(found.Path) is { } user)
         {
-            return found.WithProblem($"{user} uses it: stop that node first") with { User = user };
+            return found.WithProblem($"{user} uses it: stop that node first") with { LockHolder = user };
         }
 
         try
@@ -84,12 +84,12 @@ internal sealed record SurvivingFolder(string Path)
     /// <exception cref="IOException">The log can't be read.</exception>
     public bool HasEtcdClients()
     {
-        var note = EntryCodec.EncodeTransaction(Notes.RecordEtcdClients);
+        var marker = EntryCodec.EncodeTransaction(Notes.RecordEtcdClients);
         return Rows!.HasEtcdClients
             || LogTool
                 .LogLocation.Find(Path, out _)!
                 .Read()
-                .Any(finding => finding is LogFinding.Written written && written.Entry.Payload.Span.IndexOf(note) >= 0);
+                .Any(finding => finding is LogFinding.Written written && written.Entry.Payload.Span.IndexOf(marker) >= 0);
     }
 
     /// <summary>Whether this folder, which has the newer log, belongs to a different history than the other.</summary>
@@ -108,7 +108,7 @@ internal sealed record SurvivingFolder(string Path)
             .Read()
             .Any(finding =>
                 finding is LogFinding.Written { Entry: { Kind: LogEntryKind.Command, Payload: var entry } }
-                && EntryCodec.ReadHeader(entry.Span).Time <= other.Lineage.Earliest
+                && EntryCodec.ReadHeader(entry.Span).Time <= other.Lineage.EarliestWriteTime
             );
     }
 
@@ -138,7 +138,7 @@ internal sealed record SurvivingFolder(string Path)
         }
 
         var log = Verification.Of(location);
-        var found = this with { Term = log.VoteTerm ?? 0, Last = new LogPlace(log.Last.Index, log.Last.Term) };
+        var found = this with { Term = log.VoteTerm ?? 0, Last = new LogPosition(log.Last.Index, log.Last.Term) };
         found = log.VoteTerm is null ? found.WithProblem("it has no vote file") : found;
         return log.FirstDamage is { } damage ? found.WithProblem($"its log is damaged: {damage}") : found;
     }
@@ -147,7 +147,7 @@ internal sealed record SurvivingFolder(string Path)
     {
         var pointer = StorePointer.Read(LocalDisk.Instance, Path);
         var found = this with { Pointer = pointer };
-        if (pointer.Phase is RebuildPhase.Clearing or RebuildPhase.Noted)
+        if (pointer.Phase is RebuildPhase.Clearing or RebuildPhase.DamageRecorded)
         {
             return found.WithProblem($"its node found it damaged: {pointer.Reason}");
         }
@@ -165,7 +165,7 @@ internal sealed record SurvivingFolder(string Path)
         // A snapshot installation was interrupted, so the rows are ahead of the log. The next start finishes it.
         var last =
             pointer.Index > Last.Index && rows.Position.Index >= pointer.Index
-                ? new LogPlace(pointer.Index, pointer.Term)
+                ? new LogPosition(pointer.Index, pointer.Term)
                 : Last;
         var lineage = new Lineage(FirstWrite.TimeIn(LocalDisk.Instance, Path), rows.Position.Time);
         found = found with { Rows = rows, Last = last, Lineage = lineage };

@@ -21,7 +21,7 @@ public sealed partial class ReplicaStore
     /// </param>
     /// <param name="descending">Whether to begin at the end.</param>
     /// <param name="gaps">The known empty ranges, which save seeks. This read adds those that it finds.</param>
-    public IReadOnlyList<KeptRow> ReadByKey(
+    public IReadOnlyList<StoredReplicaRow> ReadByKey(
         (byte[] From, byte[] To)[] ranges,
         int max,
         long maxBytes,
@@ -29,7 +29,7 @@ public sealed partial class ReplicaStore
         IKeyGaps gaps
     )
     {
-        var read = new List<KeptRow>();
+        var read = new List<StoredReplicaRow>();
 
         // A merge of the partitions. Each is queued by the key of its next record, or by a bound of that key which no
         // seek has confirmed yet.
@@ -72,7 +72,7 @@ public sealed partial class ReplicaStore
                 // again.
                 remaining[at] = descending ? (remaining[at].From, [.. storageKey, 0]) : (storageKey, remaining[at].To);
                 Invariant.Holds(at == last || Seek(at), "the iterator finds a queued record again");
-                read.Add(new KeptRow(storageKey, ToManagedArray(iterator.Value)));
+                read.Add(new StoredReplicaRow(storageKey, ToManagedArray(iterator.Value)));
                 maxBytes -= storageKey.Length + read[^1].Record.Length;
                 remaining[at] = descending ? (remaining[at].From, storageKey) : ([.. storageKey, 0], remaining[at].To);
                 Enqueue(at, iterator.Move(descending));

@@ -15,7 +15,7 @@ public sealed unsafe partial class ReplicaStore
     public long WorkingSpace =>
         WhileOpen(() =>
         {
-            var memory = InMemory();
+            var memory = MemtableBytes();
             return Math.Min(_space.Files + memory, SpaceReclaim.MaxRewriteBytes) + memory;
         });
 
@@ -26,7 +26,7 @@ public sealed unsafe partial class ReplicaStore
         WhileOpen(() =>
         {
             var files = Files();
-            return files.KeyBytes + files.ValueBytes + InMemory();
+            return files.KeyBytes + files.ValueBytes + MemtableBytes();
         });
 
     /// <summary>Sets the disk space that background rewrites may use.</summary>
@@ -41,7 +41,7 @@ public sealed unsafe partial class ReplicaStore
     /// Whether there is enough free space for <see cref="Flush"/>. A flush that hits a full disk is fatal to the store.
     /// </summary>
     /// <param name="free">How many bytes the disk has left.</param>
-    public bool CanFlush(long free) => WhileOpen(() => free > InMemory());
+    public bool CanFlush(long free) => WhileOpen(() => free > MemtableBytes());
 
     /// <summary>
     /// Reclaims the space of replaced and removed records by rewriting the files, if the gain is large enough. It scans
@@ -74,7 +74,7 @@ public sealed unsafe partial class ReplicaStore
             return true;
         });
 
-    private long InMemory() => (long)_rocks.Number("rocksdb.cur-size-all-mem-tables", _rocks.Families[Rows]);
+    private long MemtableBytes() => (long)_rocks.Number("rocksdb.cur-size-all-mem-tables", _rocks.Families[Rows]);
 
     private FamilyFiles Files() => FamilyFiles.Of(_rocks, _rocks.Families[Rows]);
 

@@ -26,10 +26,10 @@ public sealed unsafe partial class ReplicaStore : IDisposable
     private readonly RocksFolder _rocks;
     private readonly SpaceLimit _space;
     private readonly WriteBatch _batch = new();
-    private readonly nint _unlogged;
-    private readonly nint _waiting;
-    private readonly nint _latest;
-    private readonly nint _persisted;
+    private readonly nint _writeWithoutWal;
+    private readonly nint _flushAndWait;
+    private readonly nint _readLatest;
+    private readonly nint _readPersisted;
     private UserCount _users = new();
     private bool _disposed;
 
@@ -39,20 +39,20 @@ public sealed unsafe partial class ReplicaStore : IDisposable
         _rocks = rocks;
         _space = space;
         space.OnOpened(rocks);
-        _unlogged = RocksApi.rocksdb_writeoptions_create();
-        RocksApi.rocksdb_writeoptions_disable_WAL(_unlogged, 1);
-        _waiting = RocksApi.rocksdb_flushoptions_create();
-        RocksApi.rocksdb_flushoptions_set_wait(_waiting, 1);
-        _latest = RocksApi.rocksdb_readoptions_create();
-        _persisted = RocksApi.rocksdb_readoptions_create();
-        RocksApi.rocksdb_readoptions_set_read_tier(_persisted, PersistedTier);
+        _writeWithoutWal = RocksApi.rocksdb_writeoptions_create();
+        RocksApi.rocksdb_writeoptions_disable_WAL(_writeWithoutWal, 1);
+        _flushAndWait = RocksApi.rocksdb_flushoptions_create();
+        RocksApi.rocksdb_flushoptions_set_wait(_flushAndWait, 1);
+        _readLatest = RocksApi.rocksdb_readoptions_create();
+        _readPersisted = RocksApi.rocksdb_readoptions_create();
+        RocksApi.rocksdb_readoptions_set_read_tier(_readPersisted, PersistedTier);
     }
 
     /// <summary>The last entry of the log that is applied.</summary>
     public long Applied { get; private set; }
 
     /// <summary>The last entry that is safe in the store's own files: the log must keep every later one.</summary>
-    public long Persisted => ReadApplied(_persisted);
+    public long Persisted => ReadApplied(_readPersisted);
 
     /// <summary>Opens the store in a folder, or creates it.</summary>
     /// <param name="folder">The folder, which is created if it is missing.</param>
@@ -70,7 +70,7 @@ public sealed unsafe partial class ReplicaStore : IDisposable
             try
             {
                 store.CheckFormat();
-                store.Applied = store.ReadApplied(store._latest);
+                store.Applied = store.ReadApplied(store._readLatest);
                 return store;
             }
             catch
@@ -102,7 +102,7 @@ public sealed unsafe partial class ReplicaStore : IDisposable
             BinaryPrimitives.WriteInt64LittleEndian(applied, index);
             _batch.Put(_rocks.Families[Meta], _appliedKey, applied);
             nint error = 0;
-            RocksApi.rocksdb_write(_rocks.Handle, _unlogged, _batch.Handle, &error);
+            RocksApi.rocksdb_write(_rocks.Handle, _writeWithoutWal, _batch.Handle, &error);
             ThrowOn(error);
             Applied = index;
         }
@@ -117,7 +117,7 @@ public sealed unsafe partial class ReplicaStore : IDisposable
 
     /// <summary>The record of a row; null when nothing is known of it.</summary>
     /// <param name="storageKey">The row's storage key, from <see cref="StorageKeys"/>.</param>
-    public byte[]? Find(ReadOnlySpan<byte> storageKey) => Get(Rows, storageKey, _latest);
+    public byte[]? Find(ReadOnlySpan<byte> storageKey) => Get(Rows, storageKey, _readLatest);
 
     /// <summary>
     /// The length of a row's record, found without taking memory for it; 0 when nothing is known of the row.
@@ -128,7 +128,7 @@ public sealed unsafe partial class ReplicaStore : IDisposable
         Enter();
         try
         {
-            using var value = Pin(Rows, storageKey, _latest);
+            using var value = Pin(Rows, storageKey, _readLatest);
             return value.Found ? value.Bytes.Length : 0;
         }
         finally
@@ -171,7 +171,7 @@ public sealed unsafe partial class ReplicaStore : IDisposable
     }
 
     /// <summary>Reads a metadata value of the replica; null if it was never written.</summary>
-    public byte[]? FindMetadata(ReadOnlySpan<byte> name) => Get(Meta, name, _latest);
+    public byte[]? FindMetadata(ReadOnlySpan<byte> name) => Get(Meta, name, _readLatest);
 
     /// <summary>Reads records in the order of their storage keys.</summary>
     /// <param name="from">The inclusive start.</param>
@@ -179,7 +179,7 @@ public sealed unsafe partial class ReplicaStore : IDisposable
     /// <param name="max">The maximum number of records.</param>
     /// <param name="maxBytes">The approximate maximum of bytes. The first record is always returned.</param>
     /// <param name="descending">Whether to begin at the end.</param>
-    public IReadOnlyList<KeptRow> Read(
+    public IReadOnlyList<StoredReplicaRow> Read(
         ReadOnlySpan<byte> from,
         ReadOnlySpan<byte> to,
         int max,
@@ -187,7 +187,7 @@ public sealed unsafe partial class ReplicaStore : IDisposable
         bool descending = false
     )
     {
-        var read = new List<KeptRow>();
+        var read = new List<StoredReplicaRow>();
         Enter();
         try
         {
@@ -198,7 +198,7 @@ public sealed unsafe partial class ReplicaStore : IDisposable
                 isValid = iterator.Move(descending)
             )
             {
-                var row = new KeptRow(iterator.Key.ToArray(), ToManagedArray(iterator.Value));
+                var row = new StoredReplicaRow(iterator.Key.ToArray(), ToManagedArray(iterator.Value));
                 maxBytes -= row.StorageKey.Length + row.Record.Length;
                 read.Add(row);
             }
@@ -220,7 +220,7 @@ public sealed unsafe partial class ReplicaStore : IDisposable
             nint error = 0;
             fixed (nint* families = _rocks.Families)
             {
-                RocksApi.rocksdb_flush_cfs(_rocks.Handle, _waiting, families, _rocks.Families.Length, &error);
+                RocksApi.rocksdb_flush_cfs(_rocks.Handle, _flushAndWait, families, _rocks.Families.Length, &error);
             }
 
             ThrowOn(error);
@@ -247,17 +247,17 @@ public sealed unsafe partial class ReplicaStore : IDisposable
         return record.ToArray();
     }
 
-    private void Add(ReplicaChange kind, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
+    private void Add(ReplicaChangeKind kind, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
         switch (kind)
         {
-            case ReplicaChange.Put:
+            case ReplicaChangeKind.Put:
                 _batch.Put(_rocks.Families[Rows], key, value);
                 break;
-            case ReplicaChange.Remove:
+            case ReplicaChangeKind.Remove:
                 _batch.Delete(_rocks.Families[Rows], key);
                 break;
-            case ReplicaChange.DropTable:
+            case ReplicaChangeKind.DropTable:
                 var end = StorageKeys.Of(StorageKeys.TableOf(key) + 1, []);
                 DeleteFiles(key, end);
                 _batch.DeleteRange(_rocks.Families[Rows], key, end);
@@ -271,7 +271,7 @@ public sealed unsafe partial class ReplicaStore : IDisposable
 
     private static ReplicaStore OpenFolder(string folder, RowStoreOptions options)
     {
-        using var tuning = new DatabaseTuning(options, OpenMode.OrMake);
+        using var tuning = new DatabaseTuning(options, OpenMode.OpenOrCreate);
         var space = new SpaceLimit(folder);
         var rows = tuning.For(Family.Rows);
         space.AttachTo(tuning.Store);
@@ -301,7 +301,7 @@ public sealed unsafe partial class ReplicaStore : IDisposable
 
     private void CheckFormat()
     {
-        if (Get(Meta, _formatKey, _latest) is { } format)
+        if (Get(Meta, _formatKey, _readLatest) is { } format)
         {
             if (format is not [Format])
             {
@@ -313,7 +313,7 @@ public sealed unsafe partial class ReplicaStore : IDisposable
 
         _batch.Put(_rocks.Families[Meta], _formatKey, [Format]);
         nint error = 0;
-        RocksApi.rocksdb_write(_rocks.Handle, _unlogged, _batch.Handle, &error);
+        RocksApi.rocksdb_write(_rocks.Handle, _writeWithoutWal, _batch.Handle, &error);
         _batch.Clear();
         ThrowOn(error);
         Flush();
@@ -364,10 +364,10 @@ public sealed unsafe partial class ReplicaStore : IDisposable
     {
         if (_users.Leave())
         {
-            RocksApi.rocksdb_readoptions_destroy(_latest);
-            RocksApi.rocksdb_readoptions_destroy(_persisted);
-            RocksApi.rocksdb_writeoptions_destroy(_unlogged);
-            RocksApi.rocksdb_flushoptions_destroy(_waiting);
+            RocksApi.rocksdb_readoptions_destroy(_readLatest);
+            RocksApi.rocksdb_readoptions_destroy(_readPersisted);
+            RocksApi.rocksdb_writeoptions_destroy(_writeWithoutWal);
+            RocksApi.rocksdb_flushoptions_destroy(_flushAndWait);
             _batch.Dispose();
             _rocks.Dispose();
             _space.Release();
@@ -386,4 +386,4 @@ public sealed unsafe partial class ReplicaStore : IDisposable
 /// <summary>One row as a replica stores it.</summary>
 /// <param name="StorageKey">The storage key: see <see cref="StorageKeys"/>.</param>
 /// <param name="Record">The encoded record: see <see cref="ReplicaRecord"/>.</param>
-public readonly record struct KeptRow(byte[] StorageKey, byte[] Record);
+public readonly record struct StoredReplicaRow(byte[] StorageKey, byte[] Record);

@@ -56,7 +56,7 @@ internal sealed unsafe class RocksFolder : IDisposable
 
             fixed (
                 nint* name = texts,
-                    its = familyOptions,
+                    optionsOfFamily = familyOptions,
                     family = families
             )
             {
@@ -66,12 +66,12 @@ internal sealed unsafe class RocksFolder : IDisposable
                         folder,
                         texts.Length,
                         name,
-                        its,
+                        optionsOfFamily,
                         family,
                         failOnLog: 0,
                         &error
                     )
-                    : RocksApi.rocksdb_open_column_families(options, folder, texts.Length, name, its, family, &error);
+                    : RocksApi.rocksdb_open_column_families(options, folder, texts.Length, name, optionsOfFamily, family, &error);
             }
         }
         finally

@@ -35,7 +35,7 @@ internal sealed record Branch(Stamp Stamp, ReadOnlyMemory<byte> Head, VersionVec
                 MergedColumn.Sum => all.Select(static one => one.Column)
                     .OfType<MergedColumn.Sum>()
                     .Aggregate(SumParts.Join),
-                MergedColumn.Many collection => JoinItems(collection.IsMap, all),
+                MergedColumn.Collection collection => JoinItems(collection.IsMap, all),
                 _ => JoinLatest(all),
             };
             if (column is not null)
@@ -51,7 +51,7 @@ internal sealed record Branch(Stamp Stamp, ReadOnlyMemory<byte> Head, VersionVec
     /// Picks one of two branches of the same write, which differ after a change of the expiry. The greater bytes win,
     /// so all replicas pick the same.
     /// </summary>
-    public Branch Or(Branch other)
+    public Branch ChooseBetween(Branch other)
     {
         if (ReferenceEquals(this, other))
         {
@@ -103,12 +103,12 @@ internal sealed record Branch(Stamp Stamp, ReadOnlyMemory<byte> Head, VersionVec
     /// <summary>
     /// Joins a set or a map. A write of an item stays unless a branch has seen it and no longer has it.
     /// </summary>
-    private static MergedColumn.Many JoinItems(bool isMap, List<(VersionVector Seen, MergedColumn? Column)> all)
+    private static MergedColumn.Collection JoinItems(bool isMap, List<(VersionVector Seen, MergedColumn? Column)> all)
     {
-        var present = all.Where(one => (one.Column as MergedColumn.Many)?.IsMap == isMap)
-            .Select(static one => (one.Seen, Items: new ItemIndex((MergedColumn.Many)one.Column!)))
+        var present = all.Where(one => (one.Column as MergedColumn.Collection)?.IsMap == isMap)
+            .Select(static one => (one.Seen, Items: new ItemIndex((MergedColumn.Collection)one.Column!)))
             .ToList();
-        var joined = new ItemIndex(MergedColumn.Many.None(isMap));
+        var joined = new ItemIndex(MergedColumn.Collection.None(isMap));
         foreach (var (identity, item) in present.SelectMany(static one => one.Items.All))
         {
             foreach (var (stamp, value) in item.Writes)

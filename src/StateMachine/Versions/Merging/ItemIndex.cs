@@ -25,7 +25,7 @@ internal sealed class ItemIndex
     private readonly bool _isMap;
 
     /// <summary>Copies the items of a column.</summary>
-    public ItemIndex(MergedColumn.Many column)
+    public ItemIndex(MergedColumn.Collection column)
     {
         _isMap = column.IsMap;
         foreach (var (text, writes) in column.Items)
@@ -91,7 +91,7 @@ internal sealed class ItemIndex
     }
 
     /// <summary>The column with these items.</summary>
-    public MergedColumn.Many ToColumn() =>
+    public MergedColumn.Collection ToColumn() =>
         new(
             _isMap,
             _items.Values.ToImmutableSortedDictionary(

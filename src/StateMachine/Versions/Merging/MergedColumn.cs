@@ -155,7 +155,7 @@ internal abstract record MergedColumn
     /// <param name="Items">
     /// Keyed by the element's JSON, or by the member's name as JSON: its writes, each with its value.
     /// </param>
-    public sealed record Many(
+    public sealed record Collection(
         bool IsMap,
         ImmutableSortedDictionary<string, ImmutableSortedDictionary<Stamp, ReadOnlyMemory<byte>>> Items
     ) : MergedColumn
@@ -184,7 +184,7 @@ internal abstract record MergedColumn
         /// <param name="items">Each element's JSON, or each member's name and value.</param>
         /// <param name="rowExisted">Whether the row existed, so that its items can stay.</param>
         /// <param name="stamp">The write.</param>
-        public Many Write(IEnumerable<(string Item, ReadOnlyMemory<byte> Says)> items, bool rowExisted, in Stamp stamp)
+        public Collection Write(IEnumerable<(string Item, ReadOnlyMemory<byte> Says)> items, bool rowExisted, in Stamp stamp)
         {
             var written = Items.Clear();
             foreach (var (item, memberValue) in items)
@@ -204,7 +204,7 @@ internal abstract record MergedColumn
 
         private protected override MergedColumn Merge(MergedColumn? other, VersionVector mine, VersionVector theirs)
         {
-            var theirState = (other as Many)?.Items ?? Items.Clear();
+            var theirState = (other as Collection)?.Items ?? Items.Clear();
             var merged = Items.Clear().ToBuilder();
             foreach (var item in Items.Keys.Union(theirState.Keys))
             {
@@ -234,7 +234,7 @@ internal abstract record MergedColumn
             ImmutableSortedDictionary<Stamp, ReadOnlyMemory<byte>>.Empty;
 
         /// <summary>A column without items.</summary>
-        public static Many None(bool isMap) =>
+        public static Collection None(bool isMap) =>
             new(
                 isMap,
                 ImmutableSortedDictionary.Create<string, ImmutableSortedDictionary<Stamp, ReadOnlyMemory<byte>>>(

@@ -20,13 +20,13 @@ public sealed class MergedEdit
     private readonly MergedRow _row;
     private readonly IReadOnlyDictionary<string, ColumnForm> _forms;
     private readonly ImmutableSortedDictionary<string, MergedColumn>.Builder _columns;
-    private readonly Dictionary<string, ItemIndex> _opened = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, ItemIndex> _editedCollections = new(StringComparer.Ordinal);
 
     // The stamp that the caller gave.
-    private readonly Stamp _write;
+    private readonly Stamp _originalStamp;
 
     // The stamp of the values that this write sets: the same time, with the id from WriterIdOf.
-    private readonly Stamp _stamp;
+    private readonly Stamp _writerStamp;
 
     // The writes that this one builds on, and itself.
     private VersionVector _seen;
@@ -38,11 +38,11 @@ public sealed class MergedEdit
     public MergedEdit(MergedRow row, in Stamp stamp, IReadOnlyDictionary<string, ColumnForm> forms)
     {
         _row = row;
-        _write = stamp;
+        _originalStamp = stamp;
         _forms = forms;
         _seen = row.Exists ? row.SeenByWrites : row.Seen;
-        _stamp = Stamp.At(stamp.Time, WriterOf(stamp.Origin));
-        _seen = _seen.With(_stamp);
+        _writerStamp = Stamp.At(stamp.Time, WriterIdOf(stamp.Origin));
+        _seen = _seen.With(_writerStamp);
         _columns = (row.Exists ? row.Columns : MergedRow.None.Columns).ToBuilder();
         if (!row.Exists && !row.Seen.Origins.IsEmpty)
         {
@@ -101,19 +101,19 @@ public sealed class MergedEdit
         {
             var name = member.Name;
             var value = member.Value;
-            var isFirst = _row.Seen.Origins.IsEmpty;
+            var isFirstWrite = _row.Seen.Origins.IsEmpty;
             switch (RuleOf(name).For(value))
             {
                 case ColumnRule.Sum:
                     _columns[name] = SumOf(name)
                         .WithDefaultBase(JsonIdentity.BytesOf(value))
-                        .WithScaleOf(JsonIdentity.BytesOf(value), _stamp);
+                        .WithScaleOf(JsonIdentity.BytesOf(value), _writerStamp);
                     break;
                 // In a row that never existed, the default gets the earliest time, so that any concurrent write beats
                 // it.
-                case ColumnRule.Newest when isFirst:
+                case ColumnRule.Newest when isFirstWrite:
                     _columns[name] = new MergedColumn.Latest(
-                        Stamp.At(BeforeWrites, _stamp.Origin),
+                        Stamp.At(BeforeWrites, _writerStamp.Origin),
                         JsonIdentity.BytesOf(value).ToArray()
                     );
                     break;
@@ -144,11 +144,11 @@ public sealed class MergedEdit
             }
             else if (RuleOf(name) == ColumnRule.Map)
             {
-                PatchMembers(Open(name), value);
+                PatchMembers(OpenCollection(name), value);
             }
             else
             {
-                _columns[name] = new MergedColumn.Latest(_stamp, Patched(VisibleValue(name), value));
+                _columns[name] = new MergedColumn.Latest(_writerStamp, Patched(VisibleValue(name), value));
             }
         }
     }
@@ -157,7 +157,7 @@ public sealed class MergedEdit
     /// <returns>The new sum.</returns>
     public ReadOnlyMemory<byte> Add(string column, ReadOnlySpan<byte> amount)
     {
-        var sum = SumOf(column).Plus(amount, _stamp);
+        var sum = SumOf(column).Plus(amount, _writerStamp);
         HasOverflowed |= !SumParts.IsWithinLimits(sum.Total());
         _columns[column] = sum;
         return sum.Format();
@@ -165,11 +165,11 @@ public sealed class MergedEdit
 
     /// <summary>Adds an element to a set. It survives a concurrent removal.</summary>
     public void AddElement(string column, ReadOnlyMemory<byte> element) =>
-        Open(column).Set(JsonIdentity.Of(element), Encoding.UTF8.GetString(element.Span), _stamp, default);
+        OpenCollection(column).Set(JsonIdentity.Of(element), Encoding.UTF8.GetString(element.Span), _writerStamp, default);
 
     /// <summary>Removes an element from a set.</summary>
     public void RemoveElement(string column, ReadOnlyMemory<byte> element) =>
-        Open(column).Remove(JsonIdentity.Of(element));
+        OpenCollection(column).Remove(JsonIdentity.Of(element));
 
     /// <summary>
     /// Finishes the write, and returns the new row. It has a branch (the columns as this write left them) if all
@@ -179,15 +179,15 @@ public sealed class MergedEdit
     /// <param name="mayBranch">Whether all readers of the row understand branches.</param>
     public MergedRow End(ReadOnlyMemory<byte> head, bool mayBranch)
     {
-        foreach (var (name, items) in _opened)
+        foreach (var (name, items) in _editedCollections)
         {
             _columns[name] = items.ToColumn();
         }
 
-        var seen = _row.Seen.With(_seen).With(_write);
+        var seen = _row.Seen.With(_seen).With(_originalStamp);
         if (mayBranch || _row.IsBranched)
         {
-            return MergedRow.Of(seen, _write, [new Branch(_stamp, head, _seen, _columns.ToImmutable())], _row.Sums);
+            return MergedRow.Of(seen, _originalStamp, [new Branch(_writerStamp, head, _seen, _columns.ToImmutable())], _row.Sums);
         }
 
         // The older form does not store how many decimal places a sum shows.
@@ -202,14 +202,14 @@ public sealed class MergedEdit
         {
             _columns[name] = column switch
             {
-                MergedColumn.Latest { Json: not null } => new MergedColumn.Latest(_stamp, null),
+                MergedColumn.Latest { Json: not null } => new MergedColumn.Latest(_writerStamp, null),
                 MergedColumn.Sum sum => sum.Cleared(_seen),
-                MergedColumn.Many collection => MergedColumn.Many.None(collection.IsMap),
+                MergedColumn.Collection collection => MergedColumn.Collection.None(collection.IsMap),
                 _ => column,
             };
         }
 
-        return new MergedRow(seen, [_stamp], _write, head, _columns.ToImmutable());
+        return new MergedRow(seen, [_writerStamp], _originalStamp, head, _columns.ToImmutable());
     }
 
     /// <summary>
@@ -239,7 +239,7 @@ public sealed class MergedEdit
     /// The id under which an origin writes. A stamp promises that it builds on all earlier writes of its id. That is
     /// untrue if the origin's last write was removed while another's survived, so the origin then uses its next id.
     /// </summary>
-    private ulong WriterOf(ulong origin)
+    private ulong WriterIdOf(ulong origin)
     {
         while (_row.Seen.Origins.Any(one => one.Origin == origin && !_seen.Has(Stamp.At(one.Number, origin))))
         {
@@ -308,23 +308,23 @@ public sealed class MergedEdit
         );
 
     // Returns the editable items of a set or a map. If the row lacks the column, they start as its earlier value.
-    private ItemIndex Open(string name)
+    private ItemIndex OpenCollection(string name)
     {
-        if (_opened.TryGetValue(name, out var items))
+        if (_editedCollections.TryGetValue(name, out var items))
         {
             return items;
         }
 
         var isMap = RuleOf(name) == ColumnRule.Map;
-        var kept =
-            _columns.GetValueOrDefault(name) is MergedColumn.Many collection && collection.IsMap == isMap
+        var storedCollection =
+            _columns.GetValueOrDefault(name) is MergedColumn.Collection collection && collection.IsMap == isMap
                 ? collection
                 : null;
-        items = new ItemIndex(kept ?? MergedColumn.Many.None(isMap));
-        _opened[name] = items;
+        items = new ItemIndex(storedCollection ?? MergedColumn.Collection.None(isMap));
+        _editedCollections[name] = items;
 
         // A value of two bytes is [] or {}, which has no items.
-        if (kept is null && EarlierOf(name) is { Length: > 2 } earlier)
+        if (storedCollection is null && EarlierOf(name) is { Length: > 2 } earlier)
         {
             _seen = _seen.With(SeedOf(name));
             using var value = JsonIdentity.Parse(earlier);
@@ -358,7 +358,7 @@ public sealed class MergedEdit
                     ?? (_row.Exists && VisibleValue(name) is { } visible && JsonIdentity.AreSame(visible, json));
                 if (isExplicit || !isSame)
                 {
-                    _columns[name] = new MergedColumn.Latest(_stamp, json);
+                    _columns[name] = new MergedColumn.Latest(_writerStamp, json);
                 }
 
                 break;
@@ -373,16 +373,16 @@ public sealed class MergedEdit
         var change = Minus(value, isCurrent ? sum.Total() : read!.SumOf(name));
         if (SumParts.IsWithinLimits(value) && !IsZero(change))
         {
-            sum = AssignsSums ? sum.Assigned(value, _seen, _stamp) : sum.Plus(change, _stamp);
+            sum = AssignsSums ? sum.Assigned(value, _seen, _writerStamp) : sum.Plus(change, _writerStamp);
         }
 
-        _columns[name] = sum.WithScaleOf(value, _stamp);
+        _columns[name] = sum.WithScaleOf(value, _writerStamp);
     }
 
     // Writes the items that the client has added or changed, and removes those that it has left out.
     private void SetItems(string name, JsonElement value, ReadContext? read)
     {
-        var items = Open(name);
+        var items = OpenCollection(name);
         var specified = new HashSet<string>(StringComparer.Ordinal);
         foreach (var (identity, text, memberValue) in ItemIndex.ItemsOf(value))
         {
@@ -392,7 +392,7 @@ public sealed class MergedEdit
                 ?? (items.Find(identity) is { } known && JsonIdentity.AreSame(known.Writes.Last().Value, memberValue));
             if (!isSame)
             {
-                items.Set(identity, text, _stamp, memberValue);
+                items.Set(identity, text, _writerStamp, memberValue);
             }
         }
 
@@ -416,7 +416,7 @@ public sealed class MergedEdit
             }
             else
             {
-                items.Set(name, name, _stamp, Patched(items.Find(name)?.Writes.Last().Value, member.Value));
+                items.Set(name, name, _writerStamp, Patched(items.Find(name)?.Writes.Last().Value, member.Value));
             }
         }
     }

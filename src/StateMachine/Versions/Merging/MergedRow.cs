@@ -19,7 +19,7 @@ namespace RaftCluster.StateMachine.Versions.Merging;
 /// </remarks>
 public sealed class MergedRow
 {
-    private static readonly IReadOnlyDictionary<string, ColumnRule> _newest = ImmutableDictionary<
+    private static readonly IReadOnlyDictionary<string, ColumnRule> _noRules = ImmutableDictionary<
         string,
         ColumnRule
     >.Empty;
@@ -71,7 +71,7 @@ public sealed class MergedRow
     public bool Exists => !Writes.IsEmpty;
 
     /// <summary>How many elements and members its sets and maps have together.</summary>
-    public int ItemCount => Columns.Values.Sum(static column => (column as MergedColumn.Many)?.Items.Count ?? 0);
+    public int ItemCount => Columns.Values.Sum(static column => (column as MergedColumn.Collection)?.Items.Count ?? 0);
 
     /// <summary>Whether it has the form with branches.</summary>
     public bool IsBranched => !_branches.IsDefault;
@@ -123,14 +123,14 @@ public sealed class MergedRow
     /// <param name="mayBranch">Whether all readers of the row understand branches.</param>
     public MergedRow Remove(in Stamp stamp, VersionVector? seen, ReadOnlyMemory<byte> head, bool mayBranch)
     {
-        var left = Branches.RemoveAll(branch => seen?.Has(branch.Stamp) != false);
+        var survivors = Branches.RemoveAll(branch => seen?.Has(branch.Stamp) != false);
         if (mayBranch || IsBranched)
         {
-            return Of(Seen.With(stamp), stamp, left, Sums);
+            return Of(Seen.With(stamp), stamp, survivors, Sums);
         }
 
         // The older form can't remove only some of its writes, so the row stays as it is if any survives.
-        return left.IsEmpty ? new MergedRow(Seen.With(stamp), [], stamp, head, Columns) : this;
+        return survivors.IsEmpty ? new MergedRow(Seen.With(stamp), [], stamp, head, Columns) : this;
     }
 
     /// <summary>Returns a copy with other heads, in the form with branches.</summary>
@@ -180,7 +180,7 @@ public sealed class MergedRow
                         columns.GetValueOrDefault(member.Name),
                         member.Value,
                         stamp,
-                        (rules ?? _newest).GetValueOrDefault(member.Name)
+                        (rules ?? _noRules).GetValueOrDefault(member.Name)
                     )
                 );
             }
@@ -195,7 +195,7 @@ public sealed class MergedRow
                 {
                     MergedColumn.Latest { Json: not null } => new MergedColumn.Latest(stamp, null),
                     MergedColumn.Sum sum => sum.Write("0"u8, stamp),
-                    MergedColumn.Many collection => collection.Write([], Exists, stamp),
+                    MergedColumn.Collection collection => collection.Write([], Exists, stamp),
                     _ => column,
                 }
             );
@@ -212,11 +212,11 @@ public sealed class MergedRow
             var mine = Branches.ToDictionary(static one => one.Stamp);
             var theirs = other.Branches.ToDictionary(static one => one.Stamp);
             // A branch stays unless the other replica has seen its write and no longer has it.
-            var kept = Dots.Merge(Writes, Seen, other.Writes, other.Seen)
+            var branches = Dots.Merge(Writes, Seen, other.Writes, other.Seen)
                 .Select(write =>
-                    mine.TryGetValue(write, out var one) ? one.Or(theirs.GetValueOrDefault(write, one)) : theirs[write]
+                    mine.TryGetValue(write, out var one) ? one.ChooseBetween(theirs.GetValueOrDefault(write, one)) : theirs[write]
                 );
-            return Of(Seen.With(other.Seen), Last > other.Last ? Last : other.Last, kept, JoinSums(Sums, other.Sums));
+            return Of(Seen.With(other.Seen), Last > other.Last ? Last : other.Last, branches, JoinSums(Sums, other.Sums));
         }
 
         // Both have the older form: merge column by column. The later write gives the head.
@@ -304,14 +304,14 @@ public sealed class MergedRow
                 ? sum.Write(text, stamp)
                 : new MergedColumn.Sum(ImmutableSortedDictionary<ulong, (long, string)>.Empty).Write(text, stamp),
             ColumnRule.Set when value.ValueKind == JsonValueKind.Array => (
-                column as MergedColumn.Many ?? MergedColumn.Many.None(isMap: false)
+                column as MergedColumn.Collection ?? MergedColumn.Collection.None(isMap: false)
             ).Write(
                 value.EnumerateArray().Select(static item => (TextOf(item), ReadOnlyMemory<byte>.Empty)),
                 Exists,
                 stamp
             ),
             ColumnRule.Map when value.ValueKind == JsonValueKind.Object => (
-                column as MergedColumn.Many ?? MergedColumn.Many.None(isMap: true)
+                column as MergedColumn.Collection ?? MergedColumn.Collection.None(isMap: true)
             ).Write(
                 value
                     .EnumerateObject()

@@ -196,7 +196,7 @@ internal static class MergedRowCodec
                 }
 
                 break;
-            case MergedColumn.Many collection:
+            case MergedColumn.Collection collection:
                 writer.U8(collection.IsMap ? MapKind : SetKind);
                 writer.U32((uint)collection.Items.Count);
                 foreach (var (item, writes) in collection.Items)
@@ -241,7 +241,7 @@ internal static class MergedRowCodec
             return new MergedColumn.Sum(parts.ToImmutable());
         }
 
-        var collection = MergedColumn.Many.None(kind == MapKind);
+        var collection = MergedColumn.Collection.None(kind == MapKind);
         var items = collection.Items.ToBuilder();
         for (var left = reader.U32("item count"); left > 0; left--)
         {

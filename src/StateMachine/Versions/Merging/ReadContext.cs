@@ -27,7 +27,7 @@ public sealed class ReadContext
 
     private readonly HashSet<ulong> _cells = [];
     private readonly Dictionary<ulong, byte[]> _sums = [];
-    private uint _columns;
+    private uint _schemaHash;
     private ulong _digest;
 
     private ReadContext(VersionVector seen) => Seen = seen;
@@ -45,7 +45,7 @@ public sealed class ReadContext
     /// <param name="forms">The columns of its table; none for a table without a schema.</param>
     public static ReadContext Of(MergedRow row, IReadOnlyDictionary<string, ColumnForm> forms)
     {
-        var context = new ReadContext(row.SeenByWrites) { _columns = HashOf(forms) };
+        var context = new ReadContext(row.SeenByWrites) { _schemaHash = HashOf(forms) };
         IEnumerable<string> names = forms.Count > 0 ? forms.Keys : row.Columns.Keys;
         foreach (var name in row.Exists ? names : [])
         {
@@ -94,7 +94,7 @@ public sealed class ReadContext
         var writer = new ByteWriter();
         writer.U8(Format);
         MergedRowCodec.Write(writer, Seen);
-        writer.U32(_columns);
+        writer.U32(_schemaHash);
         var hasCells = (8L * _cells.Count) + _sums.Values.Sum(static sum => 10L + sum.Length) <= MaxBytes;
         writer.Flag(hasCells);
         if (hasCells)
@@ -118,8 +118,8 @@ public sealed class ReadContext
     /// Whether a put can be compared with this context: the table's columns are the same, and a row that was too large
     /// to list its cells has not changed.
     /// </summary>
-    public bool Fits(MergedRow row, IReadOnlyDictionary<string, ColumnForm> forms) =>
-        _columns == HashOf(forms) && (HasCells || !row.Exists || Of(row, forms)._digest == _digest);
+    public bool IsUsableFor(MergedRow row, IReadOnlyDictionary<string, ColumnForm> forms) =>
+        _schemaHash == HashOf(forms) && (HasCells || !row.Exists || Of(row, forms)._digest == _digest);
 
     /// <summary>Whether the client has read all of a row's live writes.</summary>
     public bool HasSeen(MergedRow row) => Seen.Covers(row.SeenByWrites);
@@ -138,7 +138,7 @@ public sealed class ReadContext
     {
         var context = new ReadContext(MergedRowCodec.ReadVersionVector(ref reader))
         {
-            _columns = reader.U32("columns"),
+            _schemaHash = reader.U32("columns"),
             HasCells = reader.Flag("whole"),
         };
         if (!context.HasCells)

@@ -13,27 +13,27 @@ internal static class ReaddedColumns
         == column switch
         {
             MergedColumn.Sum => ColumnRule.Sum,
-            MergedColumn.Many { IsMap: true } => ColumnRule.Map,
-            MergedColumn.Many => ColumnRule.Set,
+            MergedColumn.Collection { IsMap: true } => ColumnRule.Map,
+            MergedColumn.Collection => ColumnRule.Set,
             _ => ColumnRule.Newest,
         };
 
     /// <summary>The latest write of a column that another writer had not seen; the default for none.</summary>
     /// <param name="column">The column.</param>
-    /// <param name="own">
+    /// <param name="writerSeen">
     /// The version vector of the column's own writer. It filters out the parts of a sum that represent no write, such
     /// as its base.
     /// </param>
     /// <param name="other">The version vector of the other writer.</param>
-    public static Stamp LatestUnseen(this MergedColumn column, VersionVector own, VersionVector other)
+    public static Stamp LatestUnseen(this MergedColumn column, VersionVector writerSeen, VersionVector other)
     {
         var writes = column switch
         {
             MergedColumn.Latest latest => [latest.Stamp],
-            MergedColumn.Many collection => collection.Items.Values.SelectMany(static item => item.Keys),
+            MergedColumn.Collection collection => collection.Items.Values.SelectMany(static item => item.Keys),
             _ => ((MergedColumn.Sum)column)
                 .Parts.Select(static part => Stamp.At(part.Value.Number, part.Key))
-                .Where(write => own.Has(write)),
+                .Where(write => writerSeen.Has(write)),
         };
         return writes.Where(write => !other.Has(write)).DefaultIfEmpty().Max();
     }
@@ -62,7 +62,7 @@ internal static class ReaddedColumns
             return SumParts.None.WithDefaultBase(json.Span);
         }
 
-        var items = new ItemIndex(MergedColumn.Many.None(rule == ColumnRule.Map));
+        var items = new ItemIndex(MergedColumn.Collection.None(rule == ColumnRule.Map));
         using var value = JsonIdentity.Parse(json);
         foreach (var (identity, text, memberValue) in ItemIndex.ItemsOf(value.RootElement))
         {

@@ -16,7 +16,7 @@ public static class SumParts
 {
     private const ulong BaseOrigin = 0;
     private const ulong ScaleOrigin = 1UL << 63;
-    private const long OfDefault = 1;
+    private const long DefaultBaseNumber = 1;
 
     /// <summary>How many bits of a base's number distinguish writers with equal times.</summary>
     private const int WriterBits = 10;
@@ -57,8 +57,8 @@ public static class SumParts
     internal static Sum WithScaleOf(this Sum sum, ReadOnlySpan<byte> value, in Stamp stamp)
     {
         var scale = ScaleOf(value);
-        var isSpelled = sum.Scale() is { } known ? known == scale : FractionOf(sum.Total()) <= scale;
-        return isSpelled ? sum : sum.WithScale(scale, stamp);
+        var hasScaleAlready = sum.Scale() is { } known ? known == scale : FractionOf(sum.Total()) <= scale;
+        return hasScaleAlready ? sum : sum.WithScale(scale, stamp);
     }
 
     /// <summary>Returns a copy without the scale, for the older form of rows that version 0.2.0 reads.</summary>
@@ -71,21 +71,21 @@ public static class SumParts
         foreach (var (origin, part) in other.Parts)
         {
             // The higher number wins, and the greater text breaks a tie.
-            var isKnown =
+            var keepsOwnPart =
                 parts.TryGetValue(origin, out var known)
                 && (
                     known.Number != part.Number
                         ? known.Number > part.Number
                         : string.CompareOrdinal(known.Part, part.Part) >= 0
                 );
-            parts = isKnown ? parts : parts.SetItem(origin, part);
+            parts = keepsOwnPart ? parts : parts.SetItem(origin, part);
         }
 
         return new Sum(parts);
     }
 
     /// <summary>Returns a copy whose base is replaced by a default.</summary>
-    internal static Sum WithDefaultBase(this Sum sum, ReadOnlySpan<byte> number) => sum.WithBase(OfDefault, number);
+    internal static Sum WithDefaultBase(this Sum sum, ReadOnlySpan<byte> number) => sum.WithBase(DefaultBaseNumber, number);
 
     /// <summary>Adds an amount to the writer's own part.</summary>
     internal static Sum Plus(this Sum sum, ReadOnlySpan<byte> amount, in Stamp stamp)

@@ -57,15 +57,15 @@ internal sealed class ThreeWayMerge
 
     /// <summary>Merges the change into a stored row.</summary>
     /// <param name="stored">The row as it is stored; empty if there is none.</param>
-    /// <param name="wins">Whether the change also replaces what its writer has not seen.</param>
-    public MergeResult Into(ReadOnlyMemory<byte> stored, bool wins)
+    /// <param name="overwrites">Whether the change also replaces what its writer has not seen.</param>
+    public MergeResult MergeInto(ReadOnlyMemory<byte> stored, bool overwrites)
     {
         if (stored.IsEmpty)
         {
-            return IntoMissingRow(wins);
+            return IntoMissingRow(overwrites);
         }
 
-        if (_isDelete && wins)
+        if (_isDelete && overwrites)
         {
             return new MergeResult.Changed(default);
         }
@@ -77,24 +77,24 @@ internal sealed class ThreeWayMerge
 
         var columns = _columns.IsDefault ? MembersAsColumns(row) : _columns;
         row = _columns.IsDefault ? row : WithVisibleValues(row);
-        return _isDelete ? Delete(columns, row) : Update(columns, row, wins);
+        return _isDelete ? Delete(columns, row) : Update(columns, row, overwrites);
     }
 
-    private static ReadOnlyMemory<byte> Either(ReadOnlyMemory<byte> one, ReadOnlyMemory<byte> otherwise) =>
+    private static ReadOnlyMemory<byte> FirstNonEmpty(ReadOnlyMemory<byte> one, ReadOnlyMemory<byte> otherwise) =>
         one.IsEmpty ? otherwise : one;
 
-    private static MergeResult.Unfit Lacks(TableColumn column) =>
+    private static MergeResult.Unfit MissingValue(TableColumn column) =>
         new($"the column '{column.Name}' needs a value of its type");
 
     // The row does not exist. An update of it is a conflict, unless it may overwrite; an insert gets the defaults.
-    private MergeResult IntoMissingRow(bool wins)
+    private MergeResult IntoMissingRow(bool overwrites)
     {
         if (_isDelete)
         {
             return new MergeResult.Unchanged();
         }
 
-        if (!_isInsert && !wins)
+        if (!_isInsert && !overwrites)
         {
             return new MergeResult.Conflict([]);
         }
@@ -110,7 +110,7 @@ internal sealed class ThreeWayMerge
             var value = column.Allows(_value[column.Name].Span) ? _value[column.Name] : DefaultOf(column);
             if (value.IsEmpty)
             {
-                return Lacks(column);
+                return MissingValue(column);
             }
 
             row[column.Name] = value;
@@ -123,38 +123,38 @@ internal sealed class ThreeWayMerge
     private MergeResult Delete(ImmutableArray<TableColumn> columns, JsonMembers row)
     {
         // A device that deletes its own new row has never seen the time or the UUID that the leader gave it.
-        ImmutableArray<string> unseen =
+        ImmutableArray<string> changedSinceRead =
         [
             .. columns
                 .Where(column => !(column.IsGenerated && _base[column.Name].IsEmpty))
                 .Where(column => !ColumnMerge.AreSame(column.Rule, BaseOf(column, row), row[column.Name]))
                 .Select(static column => column.Name),
         ];
-        return unseen.IsEmpty ? new MergeResult.Changed(default) : new MergeResult.Conflict(unseen);
+        return changedSinceRead.IsEmpty ? new MergeResult.Changed(default) : new MergeResult.Conflict(changedSinceRead);
     }
 
-    private MergeResult Update(ImmutableArray<TableColumn> columns, JsonMembers row, bool wins)
+    private MergeResult Update(ImmutableArray<TableColumn> columns, JsonMembers row, bool overwrites)
     {
         var conflicts = ImmutableArray.CreateBuilder<string>();
         var isChanged = false;
         foreach (var column in columns)
         {
             var name = column.Name;
-            var isFree = _columns.IsDefault;
+            var isSchemaless = _columns.IsDefault;
             var from = BaseOf(column, row);
-            var to = isFree ? _value[name] : Either(_value[name], DefaultOf(column));
+            var to = isSchemaless ? _value[name] : FirstNonEmpty(_value[name], DefaultOf(column));
             // Skip the columns that the writer has not changed.
             if ((_value[name].IsEmpty && _base[name].IsEmpty) || ColumnMerge.AreSame(column.Rule, from, to))
             {
                 continue;
             }
 
-            if (!isFree && !column.Allows(to.Span))
+            if (!isSchemaless && !column.Allows(to.Span))
             {
-                return Lacks(column);
+                return MissingValue(column);
             }
 
-            if (new ColumnMerge(from, to, wins).TryApply(column.Rule, row[name], out var merged))
+            if (new ColumnMerge(from, to, overwrites).TryApply(column.Rule, row[name], out var merged))
             {
                 isChanged |= !merged.Span.SequenceEqual(row[name].Span);
                 row[name] = merged;
@@ -193,10 +193,10 @@ internal sealed class ThreeWayMerge
         // The default may have changed since the column was added, and a row has the one from when it was written.
         return !column.Default.IsEmpty && JsonMembers.AreSame(row[column.Name], column.Default)
             ? column.Default
-            : Either(column.Earlier, column.Rule == ColumnRule.Newest ? _null : column.Default);
+            : FirstNonEmpty(column.Earlier, column.Rule == ColumnRule.Newest ? _null : column.Default);
     }
 
-    private ReadOnlyMemory<byte> DefaultOf(TableColumn column) => Either(_generated[column.Name], column.Default);
+    private ReadOnlyMemory<byte> DefaultOf(TableColumn column) => FirstNonEmpty(_generated[column.Name], column.Default);
 
     // For a table without a schema: treats each member of any of the three rows as a plain column that allows all
     // types.
@@ -223,7 +223,7 @@ internal sealed class ThreeWayMerge
         foreach (var column in _columns)
         {
             var value = stored[column.Name];
-            row[column.Name] = column.Allows(value.Span) ? value : Either(column.Earlier, _null);
+            row[column.Name] = column.Allows(value.Span) ? value : FirstNonEmpty(column.Earlier, _null);
         }
 
         return row;

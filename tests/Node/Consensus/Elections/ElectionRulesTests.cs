@@ -48,7 +48,7 @@ public sealed class ElectionRulesTests
         view = view with { Disk = words.Contains("new") ? DiskState.New : view.Disk };
         view = view with { Disk = words.Contains("rebuilding") ? DiskState.Rebuilding : view.Disk };
 
-        Assert.Equal(asks, rules.Next(view, _timeout * timeouts) is Step.Ask);
+        Assert.Equal(asks, rules.Next(view, _timeout * timeouts) is Step.SendPoll);
     }
 
     [Theory]
@@ -85,7 +85,7 @@ public sealed class ElectionRulesTests
     [InlineData(9, false)]
     public void Heir_whose_log_is_behind_deposes_nobody(long lastIndex, bool isAsked) =>
         Assert.Equal(
-            isAsked ? Verdict.Vote : Verdict.Refuse,
+            isAsked ? VoteVerdict.Vote : VoteVerdict.Refuse,
             Rules().Respond(new VoteRequest(VoteKind.HandedOver, 6, lastIndex, 5), _follower, _timeout / 2)
         );
 
@@ -100,21 +100,21 @@ public sealed class ElectionRulesTests
         rules.Next(_follower with { Leads = leads, Term = midway }, _timeout);
         rules.Next(_follower with { Term = term }, _timeout * 2);
 
-        Assert.Equal(asks, rules.Next(_follower with { Term = term }, _timeout * 4) is Step.Ask);
+        Assert.Equal(asks, rules.Next(_follower with { Term = term }, _timeout * 4) is Step.SendPoll);
     }
 
     [Fact]
     public void One_no_is_outvoted_and_a_hanging_voter_is_given_up()
     {
         var (rules, view) = (Rules(), _follower with { Voters = ["n1", "n2", "n3", "n4", "n5"] });
-        var poll = Assert.IsType<Step.Ask>(rules.Next(view, _timeout)).Poll;
+        var poll = Assert.IsType<Step.SendPoll>(rules.Next(view, _timeout)).Poll;
         poll.Add("n1", Ballot.No);
         poll.Add("n3", Ballot.Yes);
         Assert.IsType<Step.Wait>(rules.Next(view, _timeout));
 
         poll.Add("n4", Ballot.Yes);
 
-        Assert.IsType<Step.Stand>(rules.Next(view, _timeout));
+        Assert.IsType<Step.Campaign>(rules.Next(view, _timeout));
         Assert.Equal("n1 disagrees, n3 agrees, n4 agrees", poll.Responses);
     }
 
@@ -122,8 +122,8 @@ public sealed class ElectionRulesTests
     public void Heartbeat_after_the_pre_vote_withdraws_the_clearance()
     {
         var rules = Rules();
-        Assert.IsType<Step.Ask>(rules.Next(_follower, _timeout)).Poll.Add("n3", Ballot.Yes);
-        Assert.IsType<Step.Stand>(rules.Next(_follower, _timeout));
+        Assert.IsType<Step.SendPoll>(rules.Next(_follower, _timeout)).Poll.Add("n3", Ballot.Yes);
+        Assert.IsType<Step.Campaign>(rules.Next(_follower, _timeout));
 
         Assert.True(rules.IsCleared(_follower, _timeout));
         Assert.False(rules.IsCleared(_follower with { LastContactAt = _timeout }, _timeout));
@@ -141,7 +141,7 @@ public sealed class ElectionRulesTests
             );
             for (var failures = 0; failures < 8; failures++, now += pause)
             {
-                var poll = Assert.IsType<Step.Ask>(rules.Next(_follower, now)).Poll;
+                var poll = Assert.IsType<Step.SendPoll>(rules.Next(_follower, now)).Poll;
                 poll.Add("n1", Ballot.Unreachable);
                 poll.Add("n3", Ballot.No);
                 pause = Assert.IsType<Step.Wait>(rules.Next(_follower, now)).For;
@@ -162,7 +162,7 @@ public sealed class ElectionRulesTests
         var election = rules.BeginElection(5, view, _timeout);
         election.Add("n3", Ballot.Yes);
         election.Add("n4", Ballot.Yes);
-        var again = Assert.IsType<Step.Ask>(rules.Next(view, _timeout)).Poll;
+        var again = Assert.IsType<Step.SendPoll>(rules.Next(view, _timeout)).Poll;
         Assert.Equal(["n3", "n4"], again.Others);
 
         again.Add("n3", remembers ? Ballot.Yes : Ballot.No);
@@ -177,13 +177,13 @@ public sealed class ElectionRulesTests
     public void Empty_folders_begin_no_cluster_beside_a_voter_that_refuses(bool refuses)
     {
         var (rules, now) = (Rules(), _timeout * 2);
-        var poll = Assert.IsType<Step.Ask>(rules.Next(_new, now)).Poll;
+        var poll = Assert.IsType<Step.SendPoll>(rules.Next(_new, now)).Poll;
         poll.Add("n3", Ballot.Yes);
         Assert.IsType<Step.Wait>(rules.Next(_new, now));
 
         poll.Add("n1", refuses ? Ballot.No : Ballot.Unreachable);
 
-        Assert.Equal(!refuses, rules.Next(_new, now) is Step.Stand);
+        Assert.Equal(!refuses, rules.Next(_new, now) is Step.Campaign);
     }
 
     [Theory]
@@ -194,7 +194,7 @@ public sealed class ElectionRulesTests
     public void Empty_folders_wait_for_a_far_voter_before_they_begin_a_cluster(string self, int timeouts, bool refuses)
     {
         var (rules, asked) = (new ElectionRules(self, default, _timeout, () => 0), _timeout * timeouts);
-        var poll = Assert.IsType<Step.Ask>(rules.Next(_new, asked)).Poll;
+        var poll = Assert.IsType<Step.SendPoll>(rules.Next(_new, asked)).Poll;
         poll.Add(poll.Others[0], Ballot.Yes);
         Assert.IsType<Step.Wait>(rules.Next(_new, asked + (_timeout * 1.9)));
 
@@ -203,19 +203,19 @@ public sealed class ElectionRulesTests
             poll.Add("n3", Ballot.No);
         }
 
-        Assert.Equal(!refuses, rules.Next(_new, asked + (_timeout * 2)) is Step.Stand);
+        Assert.Equal(!refuses, rules.Next(_new, asked + (_timeout * 2)) is Step.Campaign);
     }
 
     [Fact]
     public void Empty_folder_votes_only_until_it_knows_of_entries()
     {
         var (rules, first) = (Rules(), new VoteRequest(VoteKind.Vote, 1, 0, 0));
-        Assert.Equal(Verdict.Vote, rules.Respond(first, _new, _timeout));
-        Assert.Equal(Verdict.Refuse, rules.Respond(first, _new with { LastContactAt = TimeSpan.Zero }, _timeout * 9));
+        Assert.Equal(VoteVerdict.Vote, rules.Respond(first, _new, _timeout));
+        Assert.Equal(VoteVerdict.Refuse, rules.Respond(first, _new with { LastContactAt = TimeSpan.Zero }, _timeout * 9));
 
-        Assert.Equal(Verdict.Refuse, rules.Respond(first with { LastIndex = 1, LastTerm = 1 }, _new, _timeout));
+        Assert.Equal(VoteVerdict.Refuse, rules.Respond(first with { LastIndex = 1, LastTerm = 1 }, _new, _timeout));
 
-        Assert.Equal(Verdict.Refuse, rules.Respond(first, _new, _timeout));
+        Assert.Equal(VoteVerdict.Refuse, rules.Respond(first, _new, _timeout));
     }
 
     [Fact]

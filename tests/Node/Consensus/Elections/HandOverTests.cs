@@ -92,7 +92,7 @@ public sealed class HandOverTests
             leader = await cluster.LeaderAsync(Cancellation);
             var heirs = cluster.Members.Where(member => member != leader.Status.Self).ToArray();
             results = await Task.WhenAll(heirs.Select(heir => leader.HandOverAsync(heir.Id, Cancellation).AsTask()));
-        } while (Array.TrueForAll(results, result => result is LeadershipResult.Refused)); // Too busy for an election in time.
+        } while (Array.TrueForAll(results, result => result is LeadershipResult.Rejected)); // Too busy for an election in time.
 
         var done = Assert.Single(results.OfType<LeadershipResult.Done>());
         Assert.Single(results, result => result is not LeadershipResult.Done);
@@ -122,7 +122,7 @@ public sealed class HandOverTests
     }
 
     private static async Task<string> RefusedAsync(ConsensusNode leader, string heir) =>
-        Assert.IsType<LeadershipResult.Refused>(await leader.HandOverAsync(heir, Cancellation)).Why;
+        Assert.IsType<LeadershipResult.Rejected>(await leader.HandOverAsync(heir, Cancellation)).Why;
 
     private static async Task DoneAsync(ConsensusNode leader, string key) =>
         Assert.IsType<Proposal.Done>(

@@ -94,7 +94,7 @@ public sealed class LateAnswerTests
         };
 
         var add = new MemberChange.Add(Members.Of(4)[3], Promotion.Manual);
-        Assert.IsType<MembershipAnswer.Done>(await cluster.Core.ChangeMembersAsync(add, Cancellation));
+        Assert.IsType<MembershipResponse.Done>(await cluster.Core.ChangeMembersAsync(add, Cancellation));
 
         Assert.NotNull(cluster.Core.Peers.Find("n4"));
     }

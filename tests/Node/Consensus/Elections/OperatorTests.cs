@@ -21,7 +21,7 @@ public sealed class OperatorTests
         await DoneAsync(leader, "a");
         Assert.Contains(
             "n2 leads",
-            Assert.IsType<LeadershipResult.Refused>(await cluster["n3"].FailOverAsync(Cancellation)).Why,
+            Assert.IsType<LeadershipResult.Rejected>(await cluster["n3"].FailOverAsync(Cancellation)).Why,
             StringComparison.Ordinal
         );
 
@@ -73,7 +73,7 @@ public sealed class OperatorTests
         using var soon = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);
         soon.CancelAfter(TimeSpan.FromSeconds(3));
 
-        var refused = Assert.IsType<LeadershipResult.Refused>(await cluster["n3"].FailOverAsync(soon.Token));
+        var refused = Assert.IsType<LeadershipResult.Rejected>(await cluster["n3"].FailOverAsync(soon.Token));
 
         Assert.Contains("n2 disagrees", refused.Why, StringComparison.Ordinal);
         Assert.IsType<LeadershipResult.Done>(await cluster["n2"].FailOverAsync(Cancellation));
@@ -94,12 +94,12 @@ public sealed class OperatorTests
         var next = await cluster.LeaderAsync(Cancellation);
         Assert.Contains(
             "is drained",
-            Assert.IsType<LeadershipResult.Refused>(await next.HandOverAsync(id, Cancellation)).Why,
+            Assert.IsType<LeadershipResult.Rejected>(await next.HandOverAsync(id, Cancellation)).Why,
             StringComparison.Ordinal
         );
         Assert.Contains(
             "leads",
-            Assert.IsType<LeadershipResult.Refused>(await leader.FailOverAsync(Cancellation)).Why,
+            Assert.IsType<LeadershipResult.Rejected>(await leader.FailOverAsync(Cancellation)).Why,
             StringComparison.Ordinal
         );
 
@@ -133,7 +133,7 @@ public sealed class OperatorTests
 
         Assert.Contains(
             "is drained",
-            Assert.IsType<LeadershipResult.Refused>(await leader.DrainAsync(drained: true, Cancellation)).Why,
+            Assert.IsType<LeadershipResult.Rejected>(await leader.DrainAsync(drained: true, Cancellation)).Why,
             StringComparison.Ordinal
         );
 

@@ -25,7 +25,7 @@ public sealed class ForwardingFramesTests
         Gen.Select(Gen.Long[1, 99], Gen.Long[1, 9])
             .Select((revision, version) => new Outcome.Written(revision, version)),
         Gen.Long[1, 99].Select(revision => new Outcome.Absent(revision)),
-        Gen.Select(Gen.Long[1, 99], Gen.Long[0, 99]).Select((revision, row) => new Outcome.Refused(revision, row)),
+        Gen.Select(Gen.Long[1, 99], Gen.Long[0, 99]).Select((revision, row) => new Outcome.Rejected(revision, row)),
         Gen.Long[1, 99].Select(revision => new Outcome.Failed(revision, FailureKind.QuotaExceeded, 0, "it is full"))
     );
 

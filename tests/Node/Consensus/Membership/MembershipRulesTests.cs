@@ -84,7 +84,7 @@ public sealed class MembershipRulesTests
                 MembershipDecision.Propose propose => propose.Next.ToString(),
                 MembershipDecision.Nothing => "nothing",
                 MembershipDecision.HandOverFirst => "hand over",
-                MembershipDecision.Refuse refuse => $"{refuse.Reason}",
+                MembershipDecision.Reject refuse => $"{refuse.Reason}",
                 _ => "?",
             }
         );
@@ -107,7 +107,7 @@ public sealed class MembershipRulesTests
         );
         Assert.Equal(
             MembershipRejection.TooManyMembers,
-            Assert.IsType<MembershipDecision.Refuse>(_rules.Decide(view, Change("add n65"))).Reason
+            Assert.IsType<MembershipDecision.Reject>(_rules.Decide(view, Change("add n65"))).Reason
         );
     }
 
@@ -123,16 +123,16 @@ public sealed class MembershipRulesTests
     [Fact]
     public void Names_wait_until_all_can_read_them()
     {
-        var view = View("n1! n2 n3") with { KnowsNames = id => id != "n3" };
+        var view = View("n1! n2 n3") with { SupportsDnsNames = id => id != "n3" };
         var move = new MemberChange.Alter("n2") { Peer = new PeerAddress("n2.raft", 7002) };
         Assert.Equal(
             MembershipRejection.MembersTooOld,
-            Assert.IsType<MembershipDecision.Refuse>(_rules.Decide(view, move)).Reason
+            Assert.IsType<MembershipDecision.Reject>(_rules.Decide(view, move)).Reason
         );
 
         // Who has them already can read them, heard of or not; and who moves itself says so by that.
         var named = Assert
-            .IsType<MembershipDecision.Propose>(_rules.Decide(view with { KnowsNames = _ => true }, move))
+            .IsType<MembershipDecision.Propose>(_rules.Decide(view with { SupportsDnsNames = _ => true }, move))
             .Next;
         Assert.IsType<MembershipDecision.Propose>(_rules.Decide(view with { Current = named }, Change("remove n2")));
         Assert.IsType<MembershipDecision.Propose>(_rules.Decide(view, move with { Id = "n3" }));
@@ -145,7 +145,7 @@ public sealed class MembershipRulesTests
         {
             HealthOf = id => new MemberHealth(TimeSpan.FromMilliseconds(10), 7, id == "n3" ? 0 : 1),
         };
-        var refused = Assert.IsType<MembershipDecision.Refuse>(_rules.Decide(view, Change("promote n3")));
+        var refused = Assert.IsType<MembershipDecision.Reject>(_rules.Decide(view, Change("promote n3")));
         Assert.Equal(MembershipRejection.LearnerBehind, refused.Reason);
         Assert.Contains("it has nothing of the log yet", refused.Detail, StringComparison.Ordinal);
     }
@@ -153,7 +153,7 @@ public sealed class MembershipRulesTests
     [Fact]
     public void The_refusal_says_who_is_not_well_and_why()
     {
-        var refused = Assert.IsType<MembershipDecision.Refuse>(
+        var refused = Assert.IsType<MembershipDecision.Reject>(
             _rules.Decide(View("n1! n2 n3? n4- n5*"), Change("remove n2"))
         );
         Assert.Equal(

@@ -138,7 +138,7 @@ public sealed class MembershipTests
                 ),
             "it has heard of all others"
         );
-        Assert.IsType<MembershipAnswer.NotLeader>(
+        Assert.IsType<MembershipResponse.NotLeader>(
             await leader.ChangeMembersAsync(new MemberChange.Remove(id), Cancellation)
         );
         await cluster.ChangeAsync(new MemberChange.Remove(id), Cancellation);
@@ -202,7 +202,7 @@ public sealed class MembershipTests
         Assert.False(asked.IsCompleted, "n3 may be well, and was not heard of yet");
 
         network.Mend();
-        Assert.IsType<MembershipAnswer.Done>(await asked);
+        Assert.IsType<MembershipResponse.Done>(await asked);
     }
 
     private static async Task WriteAsync(ConsensusNode leader, int count)
@@ -233,7 +233,7 @@ public sealed class MembershipTests
                 ),
             "the silence is noticed"
         );
-        var refused = Assert.IsType<MembershipAnswer.Refused>(
+        var refused = Assert.IsType<MembershipResponse.Rejected>(
             await leader.ChangeMembersAsync(new MemberChange.Remove(others[1]), Cancellation)
         );
         Assert.Equal(MembershipRejection.WouldLoseQuorum, refused.Reason);
@@ -329,11 +329,11 @@ public sealed class MembershipTests
         await using var cluster = await TestCluster.StartAsync(1);
         var member = TestCluster.NewMember("n2");
         var first = await cluster.ChangeAsync(new MemberChange.Add(member, Promotion.Manual), Cancellation);
-        var again = Assert.IsType<MembershipAnswer.Done>(
+        var again = Assert.IsType<MembershipResponse.Done>(
             await cluster["n1"].ChangeMembersAsync(new MemberChange.Add(member, Promotion.Auto), Cancellation)
         );
         Assert.Equal((first.Index, false), (again.Now.Index, again.Changed));
-        var refused = Assert.IsType<MembershipAnswer.Refused>(
+        var refused = Assert.IsType<MembershipResponse.Rejected>(
             await cluster["n1"]
                 .ChangeMembersAsync(new MemberChange.Add(TestCluster.NewMember("n2"), Promotion.Auto), Cancellation)
         );

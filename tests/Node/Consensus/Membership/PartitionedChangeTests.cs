@@ -39,7 +39,7 @@ public sealed class PartitionedChangeTests
 
         network.Mend();
         await expiry.CancelAsync();
-        Assert.IsNotType<MembershipAnswer.Done>(await asked);
+        Assert.IsNotType<MembershipResponse.Done>(await asked);
         await AuditAsync(cluster, load);
         Assert.All(cluster.Nodes, node => Assert.Equal(4, node.Status.Members.Length));
     }
@@ -83,7 +83,7 @@ public sealed class PartitionedChangeTests
         await load.ProgressAsync(200, Cancellation);
         var leader = await cluster.OtherLeaderAsync("n4", Cancellation);
         Assert.Equal(MemberRole.Learner, Configured(leader, "n4")!.Role);
-        Assert.IsType<MembershipAnswer.Refused>(
+        Assert.IsType<MembershipResponse.Rejected>(
             await leader.ChangeMembersAsync(new MemberChange.Alter("n4") { Role = MemberRole.Voter }, Cancellation)
         );
 
@@ -154,17 +154,17 @@ public sealed class PartitionedChangeTests
         }
     }
 
-    private static async Task UntilDoneAsync(Func<ValueTask<MembershipAnswer>> change)
+    private static async Task UntilDoneAsync(Func<ValueTask<MembershipResponse>> change)
     {
         while (true)
         {
             var answer = await change();
-            if (answer is MembershipAnswer.Done)
+            if (answer is MembershipResponse.Done)
             {
                 return;
             }
 
-            Assert.IsType<MembershipAnswer.Refused>(answer);
+            Assert.IsType<MembershipResponse.Rejected>(answer);
             await Task.Delay(10, Cancellation);
         }
     }

@@ -107,9 +107,9 @@ public sealed class RandomMembershipTests
             var leader = await cluster.LeaderAsync(Cancellation);
             switch (await leader.ChangeMembersAsync(change, Cancellation))
             {
-                case MembershipAnswer.Done:
+                case MembershipResponse.Done:
                     return true;
-                case MembershipAnswer.Refused { Reason: not MembershipRejection.ChangeInProgress }:
+                case MembershipResponse.Rejected { Reason: not MembershipRejection.ChangeInProgress }:
                     return false;
             }
 

@@ -24,7 +24,7 @@ public sealed class ReplicaGateTests
         _gate = new ReplicaGate(_rules, TimeProvider.System)
         {
             Handler = _rows,
-            Listens = _ => Task.FromResult(_listens),
+            IsListening = _ => Task.FromResult(_listens),
         };
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
@@ -94,16 +94,16 @@ public sealed class ReplicaGateTests
             .ChangeMembersAsync(new MemberChange.Add(TestCluster.NewMember("n3"), Promotion.Never), Token);
         delivered.SetResult(null);
 
-        Assert.IsType<MembershipAnswer.Done>(joined);
+        Assert.IsType<MembershipResponse.Done>(joined);
         Assert.Equal(
             MembershipRejection.ChangeInProgress,
-            Assert.IsType<MembershipAnswer.Refused>(await removing).Reason
+            Assert.IsType<MembershipResponse.Rejected>(await removing).Reason
         );
         Assert.Equal("n1, n3 (learner)", (await cluster.ChangeAsync(_removal, Token)).Configuration.ToString());
     }
 
     /// <summary>Asks with no time to wait, as the view never changes.</summary>
-    private async Task<MembershipAnswer.Refused?> AskAsync(MemberChange change, TimeSpan? lastContact, TimeSpan ledFor)
+    private async Task<MembershipResponse.Rejected?> AskAsync(MemberChange change, TimeSpan? lastContact, TimeSpan ledFor)
     {
         var view = new MembershipView(_members, true, "n1", _ => new MemberHealth(lastContact, 0)) { LedFor = ledFor };
         var verdict = await _gate.WaitUntilReadyAsync(

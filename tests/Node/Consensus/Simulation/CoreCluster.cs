@@ -172,7 +172,7 @@ internal sealed class CoreCluster : ISimulatedCluster, IAsyncDisposable
         schedule.Do("wakes", [old], node => this[node].IsFrozen = false);
         await PassAsync(_random.NextDouble() / 2);
         schedule.Do("wakes", slow, node => this[node].IsFrozen = false);
-        if (await adding is not MembershipAnswer.Done { Now: var members })
+        if (await adding is not MembershipResponse.Done { Now: var members })
         {
             await schedule.HealAsync(voters);
             await schedule.RequireProgressAsync(voters);

@@ -19,12 +19,12 @@ internal sealed class CoreLink(CoreCluster cluster, CoreNode from, int to) : IPe
 
     public bool AcceptsProposals => false;
 
-    public bool KnowsNames => true;
+    public bool SupportsDnsNames => true;
 
     public ValueTask<AppendReply> AppendAsync(AppendRequest request, CancellationToken token) =>
         AskAsync(
             PeerChannel.Entries,
-            other => other.Core.AppendAsync(from.Name, request, [.. request.Entries], knowsRecovery: true, other.Ended),
+            other => other.Core.AppendAsync(from.Name, request, [.. request.Entries], leaderSupportsRecovery: true, other.Ended),
             token
         );
 
@@ -35,7 +35,7 @@ internal sealed class CoreLink(CoreCluster cluster, CoreNode from, int to) : IPe
             other => other.Core.Elector.RespondAsync(from.Name, request, other.Ended),
             token
         );
-        if (request.Kind != VoteKind.Before)
+        if (request.Kind != VoteKind.PreVote)
         {
             cluster.History.Note($"{from.Name} asks {History.NameOf(to)}: {request}, {reply}");
         }

@@ -26,7 +26,7 @@ internal sealed class ModelNode : ISimulatedNode
     private bool _isCandidate;
 
     public ModelNode(ModelCluster cluster, int number, StartState state)
-        : this(cluster, number, state.Term, state.Vote, [.. state.Log], state.IsNew ? DiskState.New : DiskState.Whole)
+        : this(cluster, number, state.Term, state.Vote, [.. state.Log], state.IsNew ? DiskState.New : DiskState.Intact)
     { }
 
     private ModelNode(ModelCluster cluster, int number, long term, int? vote, long[] log, DiskState disk)
@@ -59,7 +59,7 @@ internal sealed class ModelNode : ISimulatedNode
         private set;
     }
 
-    public bool IsWhole => _disk == DiskState.Whole;
+    public bool IsWhole => _disk == DiskState.Intact;
 
     public bool HasEntries => _log.Length > 0;
 
@@ -156,10 +156,10 @@ internal sealed class ModelNode : ISimulatedNode
             case Step.ForgetLeader:
                 _knowsLeader = false;
                 break;
-            case Step.Ask ask:
+            case Step.SendPoll ask:
                 Ask(ask.Poll);
                 break;
-            case Step.Stand:
+            case Step.Campaign:
                 Stand();
                 break;
             case Step.Count count
@@ -188,7 +188,7 @@ internal sealed class ModelNode : ISimulatedNode
     {
         if (_rules.IsCleared(View, Now) && !IsHung && !Leads)
         {
-            (_term, _vote, _disk, _isCandidate, _knowsLeader) = (_term + 1, Number, DiskState.Whole, true, false);
+            (_term, _vote, _disk, _isCandidate, _knowsLeader) = (_term + 1, Number, DiskState.Intact, true, false);
             History.Note($"{_cluster.Names[Number]} stands in term {_term}");
             Ask(_rules.BeginElection(_term, View, Now));
         }
@@ -213,7 +213,7 @@ internal sealed class ModelNode : ISimulatedNode
                             _ => Ballot.No,
                         }
                     );
-                    Learn(poll.Request.Kind == VoteKind.Before ? 0 : reply?.Term ?? 0);
+                    Learn(poll.Request.Kind == VoteKind.PreVote ? 0 : reply?.Term ?? 0);
                 }
             );
         }
@@ -222,9 +222,9 @@ internal sealed class ModelNode : ISimulatedNode
     private Reply? Answer(int candidate, VoteRequest request)
     {
         var verdict = _rules.Respond(request, View, Now);
-        if (verdict != Verdict.Vote)
+        if (verdict != VoteVerdict.Vote)
         {
-            return new Reply(_term, verdict == Verdict.Agree);
+            return new Reply(_term, verdict == VoteVerdict.Agree);
         }
 
         if (IsHung)
@@ -239,8 +239,8 @@ internal sealed class ModelNode : ISimulatedNode
             && (request.LastTerm, request.LastIndex).CompareTo((_log.LastOrDefault(), _log.Length)) >= 0;
         if (isYes)
         {
-            (_vote, _disk) = (candidate, DiskState.Whole);
-            _rules.HoldBack(Now);
+            (_vote, _disk) = (candidate, DiskState.Intact);
+            _rules.DelayCampaign(Now);
         }
 
         return new Reply(_term, isYes);
@@ -324,7 +324,7 @@ internal sealed class ModelNode : ISimulatedNode
         // The leader has had a majority without this node since it began anew.
         if (!IsWhole && provenAt > _startedAt)
         {
-            (_disk, _vote) = (DiskState.Whole, leader);
+            (_disk, _vote) = (DiskState.Intact, leader);
         }
 
         return new Reply(_term, counts);

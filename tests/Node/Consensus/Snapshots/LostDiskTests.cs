@@ -43,7 +43,7 @@ public sealed class LostDiskTests : IDisposable
         foreach (var id in (string[])[late, lost])
         {
             using var expiry = new CancellationTokenSource(TimeSpan.FromSeconds(1));
-            Assert.IsType<LeadershipResult.Refused>(await cluster[id].FailOverAsync(expiry.Token));
+            Assert.IsType<LeadershipResult.Rejected>(await cluster[id].FailOverAsync(expiry.Token));
         }
 
         Assert.True(cluster[lost].Status.IsNew);
@@ -109,7 +109,7 @@ public sealed class LostDiskTests : IDisposable
         foreach (var id in others)
         {
             using var expiry = new CancellationTokenSource(TimeSpan.FromMilliseconds(500));
-            Assert.IsType<LeadershipResult.Refused>(await cluster[id].FailOverAsync(expiry.Token));
+            Assert.IsType<LeadershipResult.Rejected>(await cluster[id].FailOverAsync(expiry.Token));
         }
 
         await cluster.StartAsync(leader);

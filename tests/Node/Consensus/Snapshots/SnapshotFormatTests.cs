@@ -96,7 +96,7 @@ public sealed class SnapshotFormatTests
     [Fact]
     public void An_answer_comes_out_as_it_went_in()
     {
-        var reply = new SnapshotReply(4, SnapshotResponse.GoOn, 3, 1L << 40, "weil ß");
+        var reply = new SnapshotReply(4, SnapshotResponse.Continue, 3, 1L << 40, "weil ß");
         Assert.Equal(reply, Frame.ReadSnapshotReply(Frame.SnapshotReply(reply).AsMemory(Frame.HeadLength)));
     }
 
@@ -152,7 +152,7 @@ public sealed class SnapshotFormatTests
     [InlineData((byte)RebuildPhase.None, 0)]
     [InlineData((byte)RebuildPhase.Clearing, 1)]
     [InlineData((byte)RebuildPhase.CatchingUp, 2)]
-    [InlineData((byte)RebuildPhase.Noted, 3)]
+    [InlineData((byte)RebuildPhase.DamageRecorded, 3)]
     public void A_phase_keeps_its_number(byte phase, byte number) => Assert.Equal(number, phase);
 
     [Fact]

@@ -41,13 +41,13 @@ public sealed class SnapshotReceiverTests
     [Fact]
     public async Task All_files_are_received_in_order_and_installed_when_that_is_asked_for()
     {
-        Assert.Equal((SnapshotResponse.GoOn, 0, 0L), await BeginAsync(_manifest));
-        Assert.Equal((SnapshotResponse.GoOn, 0, 3L), await ChunkAsync(0, 0, 3));
-        Assert.Equal((SnapshotResponse.GoOn, 1, 0L), await ChunkAsync(0, 3, 1));
-        Assert.Equal((SnapshotResponse.GoOn, 2, 0L), await ChunkAsync(1, 0, 0));
-        Assert.Equal((SnapshotResponse.GoOn, 2, 2000L), await ChunkAsync(2, 0, 2000));
+        Assert.Equal((SnapshotResponse.Continue, 0, 0L), await BeginAsync(_manifest));
+        Assert.Equal((SnapshotResponse.Continue, 0, 3L), await ChunkAsync(0, 0, 3));
+        Assert.Equal((SnapshotResponse.Continue, 1, 0L), await ChunkAsync(0, 3, 1));
+        Assert.Equal((SnapshotResponse.Continue, 2, 0L), await ChunkAsync(1, 0, 0));
+        Assert.Equal((SnapshotResponse.Continue, 2, 2000L), await ChunkAsync(2, 0, 2000));
         Assert.Equal(new SnapshotProgress(9, 2004, 3004), _receiver.Progress);
-        Assert.Equal(SnapshotResponse.GoOn, (await InstallAsync()).Answer);
+        Assert.Equal(SnapshotResponse.Continue, (await InstallAsync()).Answer);
         Assert.Equal(SnapshotResponse.Complete, (await ChunkAsync(2, 2000, 1000)).Answer);
         Assert.Empty(_installed);
 
@@ -70,8 +70,8 @@ public sealed class SnapshotReceiverTests
             await _receiver.RespondAsync(FrameKind.SnapshotChunk, body, Cancellation)
         );
 
-        Assert.Equal((SnapshotResponse.GoOn, 0, 0L), await BeginAsync(_manifest));
-        Assert.Equal((SnapshotResponse.GoOn, 1, 0L), await ChunkAsync(0, 0, 4));
+        Assert.Equal((SnapshotResponse.Continue, 0, 0L), await BeginAsync(_manifest));
+        Assert.Equal((SnapshotResponse.Continue, 1, 0L), await ChunkAsync(0, 0, 4));
     }
 
     [Fact]
@@ -81,18 +81,18 @@ public sealed class SnapshotReceiverTests
         await Assert.ThrowsAsync<InvalidDataException>(async () =>
             await _receiver.RespondAsync(FrameKind.SnapshotChunk, Chunk(_manifest.Id, 0, 0, new byte[5]), Cancellation)
         );
-        Assert.Equal((SnapshotResponse.GoOn, 0, 0L), await BeginAsync(_manifest));
+        Assert.Equal((SnapshotResponse.Continue, 0, 0L), await BeginAsync(_manifest));
     }
 
     [Fact]
     public async Task Chunk_out_of_order_changes_nothing_and_is_told_the_wanted_one()
     {
         await BeginAsync(_manifest);
-        Assert.Equal((SnapshotResponse.GoOn, 0, 0L), await ChunkAsync(0, 2, 2));
-        Assert.Equal((SnapshotResponse.GoOn, 0, 0L), await ChunkAsync(2, 0, 10));
+        Assert.Equal((SnapshotResponse.Continue, 0, 0L), await ChunkAsync(0, 2, 2));
+        Assert.Equal((SnapshotResponse.Continue, 0, 0L), await ChunkAsync(2, 0, 10));
         await ChunkAsync(0, 0, 4);
-        Assert.Equal((SnapshotResponse.GoOn, 1, 0L), await ChunkAsync(0, 0, 4));
-        Assert.Equal((SnapshotResponse.GoOn, 1, 0L), await ChunkAsync(-1, 0, 0));
+        Assert.Equal((SnapshotResponse.Continue, 1, 0L), await ChunkAsync(0, 0, 4));
+        Assert.Equal((SnapshotResponse.Continue, 1, 0L), await ChunkAsync(-1, 0, 0));
         await ReceiveAllAsync();
         Assert.Equal(SnapshotResponse.Complete, (await ChunkAsync(3, 0, 0)).Answer);
         Assert.Equal(SnapshotResponse.Complete, (await ChunkAsync(2, 3000, 0)).Answer);
@@ -106,11 +106,11 @@ public sealed class SnapshotReceiverTests
         await ChunkAsync(0, 0, 4);
         await ChunkAsync(1, 0, 0);
         await ChunkAsync(2, 0, 1234);
-        Assert.Equal((SnapshotResponse.GoOn, 2, 1234L), await BeginAsync(_manifest));
+        Assert.Equal((SnapshotResponse.Continue, 2, 1234L), await BeginAsync(_manifest));
 
         var disk = _disk.AfterCrash(Survival.Nothing);
         (_folders, _receiver) = Start(disk);
-        Assert.Equal((SnapshotResponse.GoOn, 2, 0L), await BeginAsync(_manifest));
+        Assert.Equal((SnapshotResponse.Continue, 2, 0L), await BeginAsync(_manifest));
         await ReceiveAllAsync();
         Assert.Equal(SnapshotResponse.Installed, (await InstallAsync()).Answer);
         Assert.Equal(_contents[2], disk.BytesOf("/node/store.1/000001.sst"));
@@ -122,7 +122,7 @@ public sealed class SnapshotReceiverTests
         await BeginAsync(_manifest);
         await ChunkAsync(0, 0, 4);
         var next = Manifest(8, "CURRENT", "EMPTY", "000009.sst");
-        Assert.Equal((SnapshotResponse.GoOn, 0, 0L), await BeginAsync(next));
+        Assert.Equal((SnapshotResponse.Continue, 0, 0L), await BeginAsync(next));
 
         var late = await AskAsync(FrameKind.SnapshotChunk, Chunk(_manifest.Id, 0, 0, _contents[0]));
         Assert.Equal("that snapshot was not begun here", late.Reason);
@@ -136,7 +136,7 @@ public sealed class SnapshotReceiverTests
     {
         await BeginAsync(_manifest);
         await ChunkAsync(0, 0, 4);
-        Assert.Equal((SnapshotResponse.GoOn, 0, 0L), await BeginAsync(Manifest(7, "CURRENT", "OTHER", "000001.sst")));
+        Assert.Equal((SnapshotResponse.Continue, 0, 0L), await BeginAsync(Manifest(7, "CURRENT", "OTHER", "000001.sst")));
     }
 
     [Fact]
@@ -213,7 +213,7 @@ public sealed class SnapshotReceiverTests
                 {
                     (_folders, _receiver) = Start(disk);
                     reply = await AskAsync(FrameKind.SnapshotBegin, Begin(_manifest));
-                    isBegun = reply is { Response: SnapshotResponse.GoOn };
+                    isBegun = reply is { Response: SnapshotResponse.Continue };
                     reply = isBegun
                         ? await AskAsync(FrameKind.SnapshotChunk, Chunk(_manifest.Id, 0, 0, _contents[0]))
                         : reply;
@@ -246,7 +246,7 @@ public sealed class SnapshotReceiverTests
     public async Task Snapshot_is_refused_before_its_first_byte_until_it_has_room()
     {
         var free = _manifest.Bytes + 499;
-        (_folders, _receiver) = Start(new SimulatedDisk(), room: () => new Room(1 << 30, free, 1000, 0, IsLow: false));
+        (_folders, _receiver) = Start(new SimulatedDisk(), room: () => new DiskSpace(1 << 30, free, 1000, 0, IsLow: false));
 
         var refused = await AskAsync(FrameKind.SnapshotBegin, Begin(_manifest));
 
@@ -255,11 +255,11 @@ public sealed class SnapshotReceiverTests
         Assert.Contains("empty data folder", refused.Reason, StringComparison.Ordinal);
         Assert.Equal(new SnapshotProgress(9, 0, _manifest.Bytes) { LacksSpace = true }, _receiver.Progress);
         free++;
-        Assert.Equal(SnapshotResponse.GoOn, (await AskAsync(FrameKind.SnapshotBegin, Begin(_manifest))).Response);
+        Assert.Equal(SnapshotResponse.Continue, (await AskAsync(FrameKind.SnapshotBegin, Begin(_manifest))).Response);
         Assert.Equal(new SnapshotProgress(9, 0, _manifest.Bytes), _receiver.Progress);
     }
 
-    private (StoreFolders, SnapshotReceiver) Start(SimulatedDisk disk, bool has = false, Func<Room>? room = null)
+    private (StoreFolders, SnapshotReceiver) Start(SimulatedDisk disk, bool has = false, Func<DiskSpace>? room = null)
     {
         var folders = StoreFolders.Open(disk, Data);
         return (

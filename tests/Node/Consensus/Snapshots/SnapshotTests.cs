@@ -39,7 +39,7 @@ public sealed class SnapshotTests
 
         await cluster.StartAsync(
             late,
-            with: one => one with { DiskSpace = () => new Room(1 << 30, 0, 0, 0, IsLow: false) }
+            with: one => one with { DiskSpace = () => new DiskSpace(1 << 30, 0, 0, 0, IsLow: false) }
         );
 
         await UntilAsync(() => SnapshotOf(cluster[late], late) is { Sent: 0 }, "the follower waits for a snapshot");

@@ -41,7 +41,7 @@ public sealed class BackupFormatTests : IDisposable
         Golden.Matches("full-3.hex", whole);
 
         using var reader = BackupReader.Open(new MemoryStream(whole), "b");
-        reader.ReadFiles(file => file.Name == CopiesFile.Name ? read : Stream.Null);
+        reader.ReadFiles(file => file.Name == ReplicasFile.Name ? read : Stream.Null);
         Assert.Equal([1, 2, 3], read.ToArray());
         Assert.All(
             Enumerable.Range(0, whole.Length),
@@ -200,8 +200,8 @@ public sealed class BackupFormatTests : IDisposable
             "b"u8,
             new Row("b"u8.ToArray(), "two"u8.ToArray(), null, 8, 3, 2, 0)
         );
-        encoder.Add(new KeptOutcomeRecord(1_700_000_000_000_001, "key"u8.ToArray(), "record"u8.ToArray()));
-        encoder.End(new KeptOutcomeRecord(1_600_000_000_000_000, "first"u8.ToArray(), default));
+        encoder.Add(new StoredOutcomeRecord(1_700_000_000_000_001, "key"u8.ToArray(), "record"u8.ToArray()));
+        encoder.End(new StoredOutcomeRecord(1_600_000_000_000_000, "first"u8.ToArray(), default));
         var written = new MemoryStream();
         using var writer = new BackupWriter(written);
         var header = Header() with { Kind = kind, Since = 6, Files = default };
@@ -221,6 +221,6 @@ public sealed class BackupFormatTests : IDisposable
         public IAsyncEnumerable<ReadOnlyMemory<byte>> ReadAsync(CancellationToken stop) =>
             pages.Select(page => new ReadOnlyMemory<byte>(page)).ToAsyncEnumerable();
 
-        public Task<CopiesFile> SaveAsync(CancellationToken stop) => throw new NotSupportedException();
+        public Task<ReplicasFile> SaveAsync(CancellationToken stop) => throw new NotSupportedException();
     }
 }

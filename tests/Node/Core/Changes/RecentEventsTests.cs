@@ -68,7 +68,7 @@ public sealed class RecentEventsTests
 
         var events = new List<RenderedEvent>();
         using var reader = store.Read();
-        using var walk = reader.Changes(new ChangePlace(1));
+        using var walk = reader.Changes(new ChangePosition(1));
         while (walk.NextTransaction())
         {
             events.Add(maker.Render(walk)!);

@@ -24,7 +24,7 @@ public sealed partial class LeaseKeeperTests
         await leader.EndedAsync(small);
 
         Assert.Equal(["large"], leader.Store.Keys(KeyRange.All));
-        Assert.IsType<LeaseAnswer.Ending>(await leader.Keeper.KeepAliveAsync(large, Cancellation));
+        Assert.IsType<LeaseResponse.Ending>(await leader.Keeper.KeepAliveAsync(large, Cancellation));
 
         LeaveOnDisk(leader, 10 * LongRow);
         for (var ended = leader.EndedAsync(large); !ended.IsCompleted; await Task.Yield())
@@ -69,7 +69,7 @@ public sealed partial class LeaseKeeperTests
         leader.Consensus.Room = new DiskAdmission(
             "n1",
             leader.Store,
-            _ => new Room(1L << 40, leader.Store.UnflushedBytes + (1L << 29) + bytes, 1L << 30, 0, IsLow: true),
+            _ => new DiskSpace(1L << 40, leader.Store.UnflushedBytes + (1L << 29) + bytes, 1L << 30, 0, IsLow: true),
             static () => null
         );
 }

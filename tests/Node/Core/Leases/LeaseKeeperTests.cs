@@ -24,13 +24,13 @@ public sealed partial class LeaseKeeperTests
         await using var leader = await Leader.StartAsync();
         var id = await leader.GrantAsync();
         leader.Time.Advance(Term - Moment);
-        Assert.Equal(new LeaseAnswer.Alive(Term, Moment), await leader.Keeper.GetAsync(id, Cancellation));
+        Assert.Equal(new LeaseResponse.Alive(Term, Moment), await leader.Keeper.GetAsync(id, Cancellation));
 
         leader.Time.Advance(Moment);
 
         await leader.EndedAsync(id);
         Assert.Empty(leader.Leases());
-        Assert.IsType<LeaseAnswer.Absent>(await leader.Keeper.KeepAliveAsync(id, Cancellation));
+        Assert.IsType<LeaseResponse.Absent>(await leader.Keeper.KeepAliveAsync(id, Cancellation));
     }
 
     [Fact]
@@ -76,7 +76,7 @@ public sealed partial class LeaseKeeperTests
         leader.Consensus.Reconnect();
         leader.Consensus.Leadership = leader.Consensus.Leadership;
 
-        Assert.Equal(new LeaseAnswer.Alive(Term, Term * 3 / 4), await asked);
+        Assert.Equal(new LeaseResponse.Alive(Term, Term * 3 / 4), await asked);
         Assert.Equal(proposed, leader.Consensus.Proposed);
         leader.Time.Advance(Term / 4);
         await leader.EndedAsync(left);
@@ -95,7 +95,7 @@ public sealed partial class LeaseKeeperTests
         leader.Consensus.Lead();
         await leader.LeadsAsync();
 
-        Assert.Equal(new LeaseAnswer.Alive(Term, Term), await leader.Keeper.GetAsync(id, Cancellation));
+        Assert.Equal(new LeaseResponse.Alive(Term, Term), await leader.Keeper.GetAsync(id, Cancellation));
         leader.Time.Advance(Term - Moment);
         Assert.Equal([id], leader.Leases());
         leader.Time.Advance(Moment);
@@ -113,7 +113,7 @@ public sealed partial class LeaseKeeperTests
 
         leader.Time.Advance(Term * 2);
 
-        Assert.IsType<LeaseAnswer.NotLeader>(
+        Assert.IsType<LeaseResponse.NotLeader>(
             await leader.Keeper.KeepAliveAsync(id, new CancellationToken(canceled: true))
         );
         Assert.Null(await leader.Keeper.HoldAsync(id, Cancellation));
@@ -133,7 +133,7 @@ public sealed partial class LeaseKeeperTests
         leader.Consensus.IsCutOff = false;
         leader.Consensus.Lead();
 
-        Assert.IsType<LeaseAnswer.NotLeader>(await asked);
+        Assert.IsType<LeaseResponse.NotLeader>(await asked);
     }
 
     [Fact]
@@ -145,14 +145,14 @@ public sealed partial class LeaseKeeperTests
         leader.Time.Advance(Term);
         await proposed;
 
-        Assert.IsType<LeaseAnswer.Ending>(await leader.Keeper.KeepAliveAsync(id, Cancellation));
-        Assert.IsType<LeaseAnswer.Ending>(await leader.Keeper.GetAsync(id, Cancellation));
+        Assert.IsType<LeaseResponse.Ending>(await leader.Keeper.KeepAliveAsync(id, Cancellation));
+        Assert.IsType<LeaseResponse.Ending>(await leader.Keeper.GetAsync(id, Cancellation));
         Assert.Null(await leader.Keeper.HoldAsync(id, Cancellation));
 
         // It is proposed again, for nobody knows whether it will be done.
         leader.Consensus.Answer = null;
         await leader.AdvanceUntilAsync(() => leader.Leases().Count == 0);
-        Assert.IsType<LeaseAnswer.Absent>(await leader.Keeper.KeepAliveAsync(id, Cancellation));
+        Assert.IsType<LeaseResponse.Absent>(await leader.Keeper.KeepAliveAsync(id, Cancellation));
     }
 
     [Fact]
@@ -164,7 +164,7 @@ public sealed partial class LeaseKeeperTests
         var proposed = leader.Answer(new Proposal.Unknown("lost"));
         leader.Time.Advance(Term);
         await proposed;
-        Assert.IsType<LeaseAnswer.Ending>(await leader.Keeper.GetAsync(Id, Cancellation));
+        Assert.IsType<LeaseResponse.Ending>(await leader.Keeper.GetAsync(Id, Cancellation));
 
         // Somebody revokes it, and somebody chooses its id.
         leader.Consensus.Apply([EntryCodec.EncodeTransaction(Transaction.Of(new Operation.EndLeases([Id], Term: 0)))]);
@@ -181,7 +181,7 @@ public sealed partial class LeaseKeeperTests
         leader.Consensus.Answer = null;
 
         Assert.Equal([Id], leader.Leases());
-        Assert.IsType<LeaseAnswer.Alive>(await leader.Keeper.KeepAliveAsync(Id, Cancellation));
+        Assert.IsType<LeaseResponse.Alive>(await leader.Keeper.KeepAliveAsync(Id, Cancellation));
         await leader.AdvanceUntilAsync(() => leader.Leases() is []);
     }
 
@@ -203,13 +203,13 @@ public sealed partial class LeaseKeeperTests
             leader.Time.Advance(Term);
             await proposed;
 
-            LeaseAnswer answer;
+            LeaseResponse answer;
             do
             {
                 answer = await leader.Keeper.KeepAliveAsync(id, Cancellation);
-            } while (answer is LeaseAnswer.Ending);
+            } while (answer is LeaseResponse.Ending);
 
-            Assert.Equal(new LeaseAnswer.Alive(Term, Term), answer);
+            Assert.Equal(new LeaseResponse.Alive(Term, Term), answer);
             leader.Consensus.Answer = null;
             leader.Time.Advance(Term - Moment);
             Assert.Equal([id], leader.Leases());
@@ -235,7 +235,7 @@ public sealed partial class LeaseKeeperTests
 
         second!.Dispose();
 
-        Assert.Equal(new LeaseAnswer.Alive(Term, Term), await leader.Keeper.GetAsync(id, Cancellation));
+        Assert.Equal(new LeaseResponse.Alive(Term, Term), await leader.Keeper.GetAsync(id, Cancellation));
         leader.Time.Advance(Term);
         await leader.EndedAsync(id);
     }
@@ -253,7 +253,7 @@ public sealed partial class LeaseKeeperTests
         var kept = leader.Leases().Where(id => id % 1000 == 0).ToList();
         foreach (var id in kept)
         {
-            Assert.IsType<LeaseAnswer.Alive>(await leader.Keeper.KeepAliveAsync(id, Cancellation));
+            Assert.IsType<LeaseResponse.Alive>(await leader.Keeper.KeepAliveAsync(id, Cancellation));
         }
 
         var (timers, proposed, revision) = (leader.Time.Made, leader.Consensus.Proposed, leader.Store.Applied.Revision);
@@ -303,7 +303,7 @@ public sealed partial class LeaseKeeperTests
 
         using var view = leader.Store.Read();
         Assert.Equal(0, view.Count("kv", KeyRange.All, view.Position.Revision));
-        using var walk = view.Changes(new ChangePlace(revision + 1));
+        using var walk = view.Changes(new ChangePosition(revision + 1));
         var changes = new List<long>();
         while (walk.NextTransaction())
         {
@@ -332,7 +332,7 @@ public sealed partial class LeaseKeeperTests
         var asked = all.Select(id => Task.Run(() => leader.Keeper.KeepAliveAsync(id, Cancellation).AsTask())).ToList();
         leader.Time.Advance(Moment);
         var answers = await Task.WhenAll(asked);
-        var confirmed = all.Where((_, at) => answers[at] is LeaseAnswer.Alive).ToImmutableHashSet();
+        var confirmed = all.Where((_, at) => answers[at] is LeaseResponse.Alive).ToImmutableHashSet();
         await leader.AdvanceUntilAsync(() => leader.Leases().Count == confirmed.Count, by: TimeSpan.Zero);
 
         Assert.Equal(confirmed.Order(), leader.Leases());

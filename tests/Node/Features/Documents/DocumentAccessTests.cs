@@ -64,7 +64,7 @@ public sealed class DocumentAccessTests : IAsyncLifetime
         using var writer = await TestEditor.OpenAsync(_leader, token: Admin);
 
         await reader.EditAsync(own);
-        await reader.UntilAsync(message => message is EditorMessage.Refused); // Editors never send "permission denied".
+        await reader.UntilAsync(message => message is EditorMessage.Rejected); // Editors never send "permission denied".
         await writer.SaveAsync(others);
         await reader.SeeAsync(others);
 

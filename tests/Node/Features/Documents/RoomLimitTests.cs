@@ -21,7 +21,7 @@ public sealed class RoomLimitTests : RoomTestBase
 
         Assert.Equal(6, Rows.Count);
         Assert.True(editor.IsClosed);
-        Assert.Equal(Closing.Full, await editor.Closed);
+        Assert.Equal(CloseReason.Full, await editor.Closed);
     }
 
     [Fact]
@@ -34,12 +34,12 @@ public sealed class RoomLimitTests : RoomTestBase
 
         Send(editor, Updates.Answer(state), [102, 1, 7]);
         Commit();
-        Assert.Empty(Got(editor).OfType<EditorMessage.IsSaved>());
+        Assert.Empty(Got(editor).OfType<EditorMessage.SaveCheck>());
         Send(editor, Updates.Answer(state));
         Commit();
 
         Assert.Equal(state, Assert.Single(DocumentRow.Read(Assert.Single(Rows).Value)!).Bytes);
-        Assert.Single(Got(editor).OfType<EditorMessage.IsSaved>());
+        Assert.Single(Got(editor).OfType<EditorMessage.SaveCheck>());
     }
 
     [Fact]
@@ -71,7 +71,7 @@ public sealed class RoomLimitTests : RoomTestBase
 
         Apply(RowOf("~a", Updates.Insert(1, 0, Image)), RowOf("~b", Updates.Insert(2, 0, Image)));
 
-        Assert.Empty(Got(editor).OfType<EditorMessage.WhatIsNew>());
+        Assert.Empty(Got(editor).OfType<EditorMessage.SyncRequest>());
     }
 
     [Theory]
@@ -104,11 +104,11 @@ public sealed class RoomLimitTests : RoomTestBase
         Send(editor, Updates.Answer(state));
         while (Room.HasWrites)
         {
-            Assert.Empty(Got(editor).OfType<EditorMessage.IsSaved>());
+            Assert.Empty(Got(editor).OfType<EditorMessage.SaveCheck>());
             Commit(1);
         }
 
-        Assert.Single(Got(editor).OfType<EditorMessage.IsSaved>());
+        Assert.Single(Got(editor).OfType<EditorMessage.SaveCheck>());
         var stored = Rows.Values.SelectMany(row => DocumentRow.Read(row)!).Select(update => update.Outline);
         Assert.True(UpdateOutline.Union([.. stored]).Covers(UpdateOutline.Read(state)!));
     }
@@ -124,7 +124,7 @@ public sealed class RoomLimitTests : RoomTestBase
 
         Assert.Empty(Rows);
         Assert.True(editor.IsClosed);
-        Assert.Equal(Closing.LongUpdate, await editor.Closed);
+        Assert.Equal(CloseReason.LongUpdate, await editor.Closed);
     }
 
     [Theory]
@@ -158,7 +158,7 @@ public sealed class RoomLimitTests : RoomTestBase
 
         Assert.Empty(Rows);
         Assert.True(editor.IsClosed);
-        Assert.Equal(Closing.Fragmented, await editor.Closed);
+        Assert.Equal(CloseReason.Fragmented, await editor.Closed);
     }
 
     [Fact]
@@ -173,7 +173,7 @@ public sealed class RoomLimitTests : RoomTestBase
         Edit(bob, Updates.Insert(2, 0));
 
         Assert.Equal((true, false), (ada.IsClosed, bob.IsClosed));
-        Assert.Equal(Closing.Busy, await ada.Closed);
+        Assert.Equal(CloseReason.Busy, await ada.Closed);
         Assert.Single(Rows);
     }
 
@@ -200,7 +200,7 @@ public sealed class RoomLimitTests : RoomTestBase
 
         Apply([.. Enumerable.Range(0, 2000).Select(at => RowOf($"{at}", Updates.Insert(1, at)))]);
 
-        Assert.Equal(Closing.Busy, Room.End);
+        Assert.Equal(CloseReason.Busy, Room.EndReason);
     }
 
     [Fact]

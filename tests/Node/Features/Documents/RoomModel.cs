@@ -8,11 +8,11 @@ namespace RaftCluster.Tests.Node.Features.Documents;
 /// </summary>
 internal sealed class RoomModel
 {
-    private static readonly Closing[] _refusals =
+    private static readonly CloseReason[] _refusals =
     [
-        Closing.Busy,
-        Closing.LeaderChanged,
-        Closing.Busy with
+        CloseReason.Busy,
+        CloseReason.LeaderChanged,
+        CloseReason.Busy with
         {
             IsForSpace = true,
         },
@@ -150,14 +150,14 @@ internal sealed class RoomModel
                 person.State.Add(outline);
                 _promised.Add(outline);
                 break;
-            case EditorMessage.WhatIsNew { Known: var known }:
+            case EditorMessage.SyncRequest { Known: var known }:
                 var isFold = known.Ranges.IsEmpty && person.AnsweredOn == person.Editor;
-                var leavesOut = person.IsFaulty && isFold && person.Editor!.Overflow is null;
+                var leavesOut = person.IsFaulty && isFold && person.Editor!.OverflowReason is null;
                 var state = leavesOut ? person.State with { Removals = new([]) } : person.State;
                 person.AnsweredOn = person.Editor;
                 person.Up.Enqueue(Updates.Answer(state.Beyond(known)));
                 break;
-            case EditorMessage.IsSaved saved:
+            case EditorMessage.SaveCheck saved:
                 var asked = person.Asked[BitConverter.ToInt32(saved.Message, 2)];
                 Assert.True(person.Site.Committed.Covers(asked), "saved, and not committed");
                 _promised.Add(asked);
@@ -166,11 +166,11 @@ internal sealed class RoomModel
     }
 
     /// <summary>Decides the write that is under way, and begins the next.</summary>
-    private void Commit(Site site, Closing? refusal)
+    private void Commit(Site site, CloseReason? refusal)
     {
         if (site.Write is { } write)
         {
-            if (refusal is null || (refusal.Code == Closing.Restart && _random.Next(2) == 0))
+            if (refusal is null || (refusal.Code == CloseReason.Restart && _random.Next(2) == 0))
             {
                 site.Store(write);
             }

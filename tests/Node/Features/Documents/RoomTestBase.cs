@@ -32,7 +32,7 @@ public abstract class RoomTestBase
     private protected List<(long Client, long Clock, bool IsThere)> PresenceAt(Editor editor) =>
         [
             .. Got(editor)
-                .OfType<EditorMessage.Present>()
+                .OfType<EditorMessage.PresenceUpdate>()
                 .SelectMany(present => present.States)
                 .Select(state => (state.Client, state.Clock, state.Json is not null)),
         ];

@@ -37,13 +37,13 @@ public sealed class RoomTests : RoomTestBase
         Room.Join(editor);
         Send(editor, [102, 1, 7]);
         Commit();
-        Assert.Empty(Got(editor).OfType<EditorMessage.IsSaved>());
+        Assert.Empty(Got(editor).OfType<EditorMessage.SaveCheck>());
 
         Send(editor, Updates.Answer(Updates.Insert(1, 0)));
         Assert.Empty(Got(editor));
 
         Commit();
-        Assert.Equal([102, 1, 7], Assert.IsType<EditorMessage.IsSaved>(Assert.Single(Got(editor))).Message);
+        Assert.Equal([102, 1, 7], Assert.IsType<EditorMessage.SaveCheck>(Assert.Single(Got(editor))).Message);
     }
 
     [Fact]
@@ -63,7 +63,7 @@ public sealed class RoomTests : RoomTestBase
     {
         var editor = Join();
         Type(editor, 2500);
-        Assert.Single(Got(editor).OfType<EditorMessage.WhatIsNew>());
+        Assert.Single(Got(editor).OfType<EditorMessage.SyncRequest>());
 
         Send(editor, Updates.Answer(Updates.Insert(1, 0, 2500)));
         Commit();
@@ -77,13 +77,13 @@ public sealed class RoomTests : RoomTestBase
     {
         Editor[] editors = [Join(), Join()];
         Type(editors[0], FoldScheduler.MinUpdates);
-        var silent = Assert.Single(editors, editor => Got(editor).OfType<EditorMessage.WhatIsNew>().Any());
+        var silent = Assert.Single(editors, editor => Got(editor).OfType<EditorMessage.SyncRequest>().Any());
         var other = editors.Single(editor => editor != silent);
 
         Room.Tick(TimeSpan.FromSeconds(29));
-        Assert.Empty(Got(other).OfType<EditorMessage.WhatIsNew>());
+        Assert.Empty(Got(other).OfType<EditorMessage.SyncRequest>());
         Room.Tick(TimeSpan.FromSeconds(30));
-        Assert.Single(Got(other).OfType<EditorMessage.WhatIsNew>());
+        Assert.Single(Got(other).OfType<EditorMessage.SyncRequest>());
     }
 
     [Theory]
@@ -96,7 +96,7 @@ public sealed class RoomTests : RoomTestBase
 
         Type(editor, updates);
 
-        Assert.Equal(questions, Got(editor).OfType<EditorMessage.WhatIsNew>().Count());
+        Assert.Equal(questions, Got(editor).OfType<EditorMessage.SyncRequest>().Count());
     }
 
     [Fact]
@@ -105,7 +105,7 @@ public sealed class RoomTests : RoomTestBase
         var editor = Join();
         Type(editor, FoldScheduler.MinUpdates);
 
-        Room.Receive(editor, new EditorMessage.LongAnswer());
+        Room.Receive(editor, new EditorMessage.LongResponse());
 
         Assert.False(editor.IsClosed);
         Assert.Equal(FoldScheduler.MinUpdates, Rows.Count);
@@ -121,7 +121,7 @@ public sealed class RoomTests : RoomTestBase
         Room.Tick(TimeSpan.FromSeconds(1));
         Assert.Empty(Got(editor));
         Room.Tick(TimeSpan.FromSeconds(6));
-        Assert.IsType<EditorMessage.WhatIsNew>(Assert.Single(Got(editor)));
+        Assert.IsType<EditorMessage.SyncRequest>(Assert.Single(Got(editor)));
     }
 
     [Fact]
@@ -135,7 +135,7 @@ public sealed class RoomTests : RoomTestBase
         }
 
         Assert.Equal((false, true), (writer.IsClosed, stalled.IsClosed));
-        Assert.Equal(Closing.Slow, await stalled.Closed);
+        Assert.Equal(CloseReason.Slow, await stalled.Closed);
     }
 
     [Fact]
@@ -211,6 +211,6 @@ public sealed class RoomTests : RoomTestBase
 
         Room.Tick(TimeSpan.FromSeconds(15));
 
-        Assert.Empty(Assert.IsType<EditorMessage.Present>(Assert.Single(Got(editor))).States);
+        Assert.Empty(Assert.IsType<EditorMessage.PresenceUpdate>(Assert.Single(Got(editor))).States);
     }
 }

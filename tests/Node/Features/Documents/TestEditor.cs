@@ -80,7 +80,7 @@ internal sealed class TestEditor(ClientWebSocket socket) : IDisposable
     {
         await EditAsync(update);
         await SendAsync([102, 1, 7]);
-        await UntilAsync(message => message is EditorMessage.IsSaved { Message: [102, 1, 7] });
+        await UntilAsync(message => message is EditorMessage.SaveCheck { Message: [102, 1, 7] });
     }
 
     public bool Has(byte[] update) => State.Covers(UpdateOutline.Read(update)!);
@@ -105,7 +105,7 @@ internal sealed class TestEditor(ClientWebSocket socket) : IDisposable
     {
         while (await ReceiveAsync() is { } message)
         {
-            Assert.IsNotType<EditorMessage.IsSaved>(message);
+            Assert.IsNotType<EditorMessage.SaveCheck>(message);
         }
 
         return (int)socket.CloseStatus!;
@@ -136,7 +136,7 @@ internal sealed class TestEditor(ClientWebSocket socket) : IDisposable
         {
             State.Add(edit.Update.Outline);
         }
-        else if (message is EditorMessage.WhatIsNew asked)
+        else if (message is EditorMessage.SyncRequest asked)
         {
             await SendAsync(Updates.Answer(State.Beyond(asked.Known)));
         }

@@ -145,7 +145,7 @@ public sealed class UpkeepTests
     public async Task A_member_with_a_malformed_peer_address_is_refused(string url)
     {
         await using var node = await TestNode.LeaderAsync();
-        node.Consensus.AnswerToChange = _ => new MembershipAnswer.Unknown("it must not come so far");
+        node.Consensus.AnswerToChange = _ => new MembershipResponse.Unknown("it must not come so far");
         Assert.Equal(
             EtcdStatus.BadMemberUrls,
             await new EtcdClient(node).FailAsync("Cluster/MemberAdd", new MemberAddRequest { PeerURLs = { url } })

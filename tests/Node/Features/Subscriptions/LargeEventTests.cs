@@ -200,7 +200,7 @@ public sealed class LargeEventTests
     {
         private int _calls;
 
-        public string? Reject(PushTarget target) => null;
+        public string? ValidateTarget(PushTarget target) => null;
 
         public Task PushAsync(IDeliveries deliveries, CancellationToken stopped) =>
             Interlocked.Increment(ref _calls) == 1

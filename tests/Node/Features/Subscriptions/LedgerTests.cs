@@ -26,7 +26,7 @@ public sealed class LedgerTests
 
         Assert.Equal(1, Assert.Single(ledger.Claim(1).Events).Attempts);
         Assert.Equal(0, ledger.Extend(claim));
-        Assert.NotNull(ledger.Settle(claim, [new Verdict(new EventPlace(1, 0), IsDone: true)], out _));
+        Assert.NotNull(ledger.Settle(claim, [new WorkerVerdict(new EventPosition(1, 0), IsDone: true)], out _));
     }
 
     [Theory]
@@ -59,18 +59,18 @@ public sealed class LedgerTests
         var done = new List<long>();
         for (var takes = 0; takes < 10 && ledger.Claim(100) is (var claim, [_, ..] events); takes++)
         {
-            if (events.Exists(one => one.Place.Revision == 2))
+            if (events.Exists(one => one.Position.Revision == 2))
             {
                 Pass(ledger, 30);
                 continue;
             }
 
-            Assert.Null(ledger.Settle(claim, events.ConvertAll(one => new Verdict(one.Place, IsDone: true)), out _));
-            done.AddRange(events.Select(one => one.Place.Revision));
+            Assert.Null(ledger.Settle(claim, events.ConvertAll(one => new WorkerVerdict(one.Position, IsDone: true)), out _));
+            done.AddRange(events.Select(one => one.Position.Revision));
         }
 
         Assert.Equal([1L, 3L], done);
-        Assert.Equal(2, Assert.Single(ledger.PendingDeadLetters).Place.Revision);
+        Assert.Equal(2, Assert.Single(ledger.PendingDeadLetters).Position.Revision);
     }
 
     [Fact]
@@ -131,7 +131,7 @@ public sealed class LedgerTests
         {
             if (ledger.Claim(1) is (var claim, [var only]))
             {
-                ledger.Report(claim, only.Place.Revision == 1 ? Refusal(429, 1) : new DeliveryOutcome.Delivered());
+                ledger.Report(claim, only.Position.Revision == 1 ? Refusal(429, 1) : new DeliveryOutcome.Delivered());
             }
 
             Pass(ledger, 0.1);
@@ -151,9 +151,9 @@ public sealed class LedgerTests
 
         Assert.Empty(ledger.PendingDeadLetters);
         (claim, events) = ledger.Claim(10);
-        Assert.Equal(1, Assert.Single(events).Place.Revision);
+        Assert.Equal(1, Assert.Single(events).Position.Revision);
         ledger.Report(claim, new DeliveryOutcome.Gone("status 410"));
-        Assert.Equal(("status 410", false, 1), (ledger.Pause, ledger.HasReady, events[0].Attempts));
+        Assert.Equal(("status 410", false, 1), (ledger.PauseReason, ledger.HasReady, events[0].Attempts));
     }
 
     [Theory]
@@ -162,11 +162,11 @@ public sealed class LedgerTests
     public void Window_is_full_by_events_or_by_bytes(int keyLength, int most)
     {
         var window = Filled(new()).Window;
-        var facts = new EventFacts(0, "insert", "kv", new byte[keyLength], null, Lane: 1);
+        var facts = new EventMetadata(0, "insert", "kv", new byte[keyLength], null, Lane: 1);
         var count = 0;
         while (!window.IsFull)
         {
-            window.Add(new EventPlace(++count, 0), facts);
+            window.Add(new EventPosition(++count, 0), facts);
         }
 
         Assert.Equal(most, count);
@@ -181,16 +181,16 @@ public sealed class LedgerTests
         var (random, definition) = (new Random(seed), new SubscriptionDefinition { StopsOnFailure = true });
         var lanes = Enumerable.Range(0, 300).Select(_ => (ulong)random.Next(12)).ToArray();
         var (ledger, done) = (Filled(definition, lanes), new List<long>());
-        var held = new List<(long Claim, EventPlace Place)>();
+        var held = new List<(long Claim, EventPosition Place)>();
         for (var steps = 0; done.Count < lanes.Length; steps++)
         {
             Assert.InRange(steps, 0, 100_000);
             var (claim, events) = ledger.Claim(random.Next(1, 4));
-            held.AddRange(events.Select(one => (claim, one.Place)));
+            held.AddRange(events.Select(one => (claim, one.Position)));
             Assert.Distinct(held.Select(one => lanes[one.Place.Revision - 1]));
             if (held.Count > 0 && held[random.Next(held.Count)] is var chosen && held.Remove(chosen))
             {
-                var verdict = new Verdict(chosen.Place, IsDone: random.Next(3) > 0, TimeSpan.Zero);
+                var verdict = new WorkerVerdict(chosen.Place, IsDone: random.Next(3) > 0, TimeSpan.Zero);
                 Assert.Null(ledger.Settle(chosen.Claim, [verdict], out _));
                 done.AddRange(verdict.IsDone ? [chosen.Place.Revision] : []);
             }
@@ -212,7 +212,7 @@ public sealed class LedgerTests
         new($"status {status}", seconds * TimeSpan.FromSeconds(1)) { Status = status };
 
     private Ledger Filled(SubscriptionDefinition definition, params ulong[] lanes) =>
-        Filled(definition, new SubscriptionProgress(1, new EventPlace(1, 0)), lanes);
+        Filled(definition, new SubscriptionProgress(1, new EventPosition(1, 0)), lanes);
 
     /// <summary>A ledger that has read one event for each lane, from revision 1 on.</summary>
     private Ledger Filled(SubscriptionDefinition definition, SubscriptionProgress saved, ulong[] lanes)
@@ -220,10 +220,10 @@ public sealed class LedgerTests
         var ledger = new Ledger(definition, saved, _time);
         foreach (var (at, lane) in lanes.Index())
         {
-            ledger.Window.Add(new EventPlace(at + 1, 0), new EventFacts(0, "insert", "kv", [], null, lane));
+            ledger.Window.Add(new EventPosition(at + 1, 0), new EventMetadata(0, "insert", "kv", [], null, lane));
         }
 
-        ledger.Window.ReadUpTo(new EventPlace(lanes.Length + 1, 0));
+        ledger.Window.ReadUpTo(new EventPosition(lanes.Length + 1, 0));
         return ledger;
     }
 

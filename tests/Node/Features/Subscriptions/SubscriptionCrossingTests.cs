@@ -83,7 +83,7 @@ public sealed class SubscriptionCrossingTests : IDisposable
             );
             Apply(store, define);
             var before = store.Applied;
-            var progress = new SubscriptionProgress(7, new EventPlace(2, 0)).ToArray();
+            var progress = new SubscriptionProgress(7, new EventPosition(2, 0)).ToArray();
 
             Assert.IsType<Outcome.Failed>(
                 Apply(store, new Operation.SaveProgress("s", ProgressPart.Position, progress, 2, 1))

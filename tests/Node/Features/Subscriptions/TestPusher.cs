@@ -8,7 +8,7 @@ internal sealed class TestPusher : IPusher
 {
     private readonly Channel<IDeliveries> _begun = Channel.CreateUnbounded<IDeliveries>();
 
-    public string? Reject(PushTarget target) => null;
+    public string? ValidateTarget(PushTarget target) => null;
 
     public Task PushAsync(IDeliveries deliveries, CancellationToken stopped) =>
         _begun.Writer.WriteAsync(deliveries, CancellationToken.None).AsTask();

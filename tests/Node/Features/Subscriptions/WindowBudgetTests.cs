@@ -11,7 +11,7 @@ namespace RaftCluster.Tests.Node.Features.Subscriptions;
 /// </summary>
 public sealed class WindowBudgetTests
 {
-    private static readonly SubscriptionProgress _start = new(1, new EventPlace(1, 0));
+    private static readonly SubscriptionProgress _start = new(1, new EventPosition(1, 0));
 
     private readonly MemoryBudget _pool = new("windows", 16 << 20);
 
@@ -47,9 +47,9 @@ public sealed class WindowBudgetTests
     public void Saved_events_beyond_the_budget_stay_in_the_change_log(int keyLength)
     {
         const int Count = 2000;
-        var saved = new SubscriptionProgress(1, new EventPlace(Count + 1, 0))
+        var saved = new SubscriptionProgress(1, new EventPosition(Count + 1, 0))
         {
-            Open = [.. Enumerable.Range(1, Count).Select(at => new OpenEvent(new(at, 0), 1, 0, 0, 0, IsLetter: false))],
+            Open = [.. Enumerable.Range(1, Count).Select(at => new OpenEvent(new(at, 0), 1, 0, 0, 0, IsDeadLetter: false))],
         };
 
         var windows = Enumerable
@@ -59,12 +59,12 @@ public sealed class WindowBudgetTests
         windows.ForEach(window => Fill(window, keyLength, last: Count));
 
         Assert.InRange(_pool.Used, 0, 2 * _pool.Maximum);
-        Assert.Contains(windows, window => window.HasForgotten);
+        Assert.Contains(windows, window => window.HasDiscardedProgress);
         Assert.All(
             windows,
             window =>
             {
-                var progress = window.ToProgress(1, new HashSet<PendingEvent>(), keepsEnding: false);
+                var progress = window.ToProgress(1, new HashSet<PendingEvent>(), keepsLettersOpen: false);
                 Assert.Equal((true, progress.Reached.Revision - 1), (window.IsLoaded, progress.Open.Length + 0L));
                 Assert.NotEqual(0, window.Lanes.Ready);
             }
@@ -94,13 +94,13 @@ public sealed class WindowBudgetTests
             // Lane 0 has half of all events, and fails until every other lane is through.
             var isHealed = done.Count >= lanes.Count(lane => lane != 0);
             var (claim, events) = ledger.Claim(10);
-            var verdicts = events.ConvertAll(one => new Verdict(
-                one.Place,
-                IsDone: (isHealed || one.Facts!.Lane != 0) && random.Next(10) > 0,
+            var verdicts = events.ConvertAll(one => new WorkerVerdict(
+                one.Position,
+                IsDone: (isHealed || one.Metadata!.Lane != 0) && random.Next(10) > 0,
                 TimeSpan.Zero
             ));
             Assert.Null(ledger.Settle(claim, verdicts, out _));
-            done.AddRange(verdicts.Where(one => one.IsDone).Select(one => one.Place.Revision));
+            done.AddRange(verdicts.Where(one => one.IsDone).Select(one => one.Position.Revision));
             events.ForEach(one => one.Attempts = Math.Min(one.Attempts, 1));
             if (random.Next(20) == 0)
             {
@@ -121,11 +121,11 @@ public sealed class WindowBudgetTests
     [Fact]
     public void Lanes_that_were_parked_under_another_order_are_read_again()
     {
-        var saved = new SubscriptionProgress(1, new EventPlace(9, 0)) { Parked = [new(7, new(3, 0))], LaneRule = 1 };
+        var saved = new SubscriptionProgress(1, new EventPosition(9, 0)) { Parked = [new(7, new(3, 0))], LaneRule = 1 };
 
         var window = new EventWindow(saved, laneRule: 2, budget: null);
 
-        Assert.Equal((new EventPlace(3, 0), 0), (window.NextNeeded, window.Parked.Count));
+        Assert.Equal((new EventPosition(3, 0), 0), (window.NextNeeded, window.Parked.Count));
     }
 
     /// <summary>Reads a slice for the parked lanes, and one for all.</summary>
@@ -136,18 +136,18 @@ public sealed class WindowBudgetTests
         {
             var place = window.Parked.Reached;
             window.Refill(place, FactsOf(lanes[place.Revision - 1], keyLength: 0));
-            window.RefilledUpTo(new EventPlace(place.Revision + 1, 0));
+            window.RefilledUpTo(new EventPosition(place.Revision + 1, 0));
         }
 
         for (var left = slice; left > 0 && !window.IsFull && window.NextNeeded.Revision <= lanes.Length; left--)
         {
             var place = window.NextNeeded;
             window.Add(place, FactsOf(lanes[place.Revision - 1], keyLength: 0));
-            window.ReadUpTo(new EventPlace(place.Revision + 1, 0));
+            window.ReadUpTo(new EventPosition(place.Revision + 1, 0));
         }
     }
 
-    private static EventFacts FactsOf(ulong lane, int keyLength) =>
+    private static EventMetadata FactsOf(ulong lane, int keyLength) =>
         new(0, "insert", "kv", new byte[keyLength], null, lane);
 
     /// <summary>Reads events of one key until the window is full, and tells how many.</summary>
@@ -156,8 +156,8 @@ public sealed class WindowBudgetTests
         var (facts, count) = (FactsOf(1, keyLength), 0);
         while (!window.IsFull && count < last)
         {
-            window.Add(new EventPlace(++count, 0), facts);
-            window.ReadUpTo(new EventPlace(count + 1, 0));
+            window.Add(new EventPosition(++count, 0), facts);
+            window.ReadUpTo(new EventPosition(count + 1, 0));
         }
 
         return count;

@@ -20,14 +20,14 @@ public sealed class DataFolderTests : IDisposable
     {
         Assert.Null(DataFolder.Open(Data, out var made));
         Assert.True(made!.IsNew);
-        Assert.Null(made.Claim(Identity(), StatedOptions.All));
+        Assert.Null(made.Claim(Identity(), SpecifiedOptions.All));
         Assert.Equal(Identity().Node, made.Identity.Node);
         Assert.Null(made.CheckWritable());
         made.Dispose();
 
         Assert.Null(DataFolder.Open(Data, out var again));
         Assert.False(again!.IsNew);
-        Assert.Null(again.Claim(Identity(), StatedOptions.All));
+        Assert.Null(again.Claim(Identity(), SpecifiedOptions.All));
         again.Dispose();
     }
 
@@ -91,7 +91,7 @@ public sealed class DataFolderTests : IDisposable
         Assert.Null(DataFolder.Open(Data, out var held));
         using (held)
         {
-            Assert.Null(held!.Claim(Identity(), StatedOptions.All));
+            Assert.Null(held!.Claim(Identity(), SpecifiedOptions.All));
             AssertRefused($"is in use by process {Environment.ProcessId}", Identity());
         }
     }
@@ -139,7 +139,7 @@ public sealed class DataFolderTests : IDisposable
                 Members = ["x"],
             };
             Assert.Null(
-                folder!.Claim(other, new StatedOptions(Cluster: false, ClusterId: false, Http: true, Peer: true))
+                folder!.Claim(other, new SpecifiedOptions(Cluster: false, ClusterId: false, Http: true, Peer: true))
             );
             Assert.Equal(Identity().Cluster, folder.Identity.Cluster);
         }
@@ -191,7 +191,7 @@ public sealed class DataFolderTests : IDisposable
     private void Open(NodeIdentity identity)
     {
         Assert.Null(DataFolder.Open(Data, out var folder));
-        Assert.Null(folder!.Claim(identity, StatedOptions.All));
+        Assert.Null(folder!.Claim(identity, SpecifiedOptions.All));
         folder.Dispose();
     }
 
@@ -200,7 +200,7 @@ public sealed class DataFolderTests : IDisposable
         var fault = DataFolder.Open(Data, out var folder);
         using (folder)
         {
-            fault ??= folder!.Claim(identity, StatedOptions.All);
+            fault ??= folder!.Claim(identity, SpecifiedOptions.All);
         }
 
         Assert.Equal(new StartFault(ExitCode.DataFolder, $"data folder {Data} {why}"), fault);

@@ -591,9 +591,9 @@ public sealed class OptionReaderTests
     [Fact]
     public void Help_and_version_are_answered_whatever_else_is_said()
     {
-        var help = Assert.IsType<OptionsRead.Asked>(OptionReader.Read(["--bogus", "--help"], new Hashtable()));
+        var help = Assert.IsType<OptionsResult.Information>(OptionReader.Read(["--bogus", "--help"], new Hashtable()));
         Assert.All(OptionList.All, line => Assert.Contains($"{line.Flag} ", help.Text, StringComparison.Ordinal));
-        var version = Assert.IsType<OptionsRead.Asked>(OptionReader.Read(["--version"], new Hashtable()));
+        var version = Assert.IsType<OptionsResult.Information>(OptionReader.Read(["--version"], new Hashtable()));
         Assert.StartsWith("raftcluster-node 0.", version.Text, StringComparison.Ordinal);
     }
 
@@ -612,12 +612,12 @@ public sealed class OptionReaderTests
     }
 
     private static NodeOptions Sound(string[] arguments, params (string, string)[] environment) =>
-        Assert.IsType<OptionsRead.Sound>(OptionReader.Read(arguments, Environment(environment))).Options;
+        Assert.IsType<OptionsResult.Valid>(OptionReader.Read(arguments, Environment(environment))).Options;
 
     private static System.Collections.Immutable.ImmutableArray<string> Faulty(
         string[] arguments,
         params (string, string)[] environment
-    ) => Assert.IsType<OptionsRead.Faulty>(OptionReader.Read(arguments, Environment(environment))).Errors;
+    ) => Assert.IsType<OptionsResult.Invalid>(OptionReader.Read(arguments, Environment(environment))).Errors;
 
     private static Hashtable Environment((string Name, string Value)[] variables) =>
         new(variables.ToDictionary(variable => variable.Name, variable => variable.Value));

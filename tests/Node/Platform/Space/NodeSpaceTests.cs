@@ -24,7 +24,7 @@ public sealed class NodeSpaceTests : IAsyncDisposable
     public async Task The_disk_is_low_below_the_reserve_until_there_is_enough()
     {
         await using var space = Space(reserve: 800);
-        Assert.Equal(new Room(10_000, 5_000, 800, 0, IsLow: false), space.Current);
+        Assert.Equal(new DiskSpace(10_000, 5_000, 800, 0, IsLow: false), space.Current);
 
         await LookAsync(space, 799);
         Assert.True(space.Current.IsLow);
@@ -55,7 +55,7 @@ public sealed class NodeSpaceTests : IAsyncDisposable
 
         working = 3_000;
         await LookAsync(space, 4_798);
-        Assert.Equal(new Room(10_000, 4_798, 800, 3_000, IsLow: false), space.Current);
+        Assert.Equal(new DiskSpace(10_000, 4_798, 800, 3_000, IsLow: false), space.Current);
     }
 
     [Fact]

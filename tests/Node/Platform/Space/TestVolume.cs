@@ -16,5 +16,5 @@ internal sealed class TestVolume(long total, long free) : IVolume
     /// <summary>What it says instead.</summary>
     public IOException? Fault { get; set; }
 
-    public VolumeRoom Read() => Fault is { } fault ? throw fault : new VolumeRoom(total, Free);
+    public VolumeSpace Read() => Fault is { } fault ? throw fault : new VolumeSpace(total, Free);
 }

@@ -122,7 +122,7 @@ public sealed class FolderGuardTests
 
         await copies[1].PutAsync("k", "{}", _all);
 
-        Assert.Equal(copies[1].HistoryId, FolderNote.Of(copies[1].Node.Local.Open(), "n1")?.History);
+        Assert.Equal(copies[1].HistoryId, FolderMetadata.Of(copies[1].Node.Local.Open(), "n1")?.History);
     }
 
     [Theory]
@@ -237,7 +237,7 @@ public sealed class FolderGuardTests
         await copies[2].StopAsync();
         copies[2].Begin();
 
-        var write = new WantedWrite { Value = "2"u8.ToArray() };
+        var write = new RequestedWrite { Value = "2"u8.ToArray() };
         Assert.IsType<RowOutcome.TableDropped>(
             await copies[2].Node.Rows.WriteAsync(table, "k"u8.ToArray(), write, _alone, Cancellation)
         );
@@ -250,7 +250,7 @@ public sealed class FolderGuardTests
         copies[2].IsDiskLow = true;
         copies[2].HasRoomForRepairs = false;
         Assert.IsType<RowOutcome.Unconfirmed>(await copies[1].PutAsync("k", "1"));
-        Assert.IsType<RowOutcome.TooFewCopies>(await copies[1].GetAsync("k"));
+        Assert.IsType<RowOutcome.TooFewReplicas>(await copies[1].GetAsync("k"));
 
         copies[2].HasRoomForRepairs = true;
 
@@ -295,7 +295,7 @@ public sealed class FolderGuardTests
         await RecoverAsync(copies, fork: 0, 1);
         await AwaitAdoptionAsync(copies);
 
-        Assert.IsType<RowOutcome.TooFewCopies>(await copies[1].GetAsync("k"));
+        Assert.IsType<RowOutcome.TooFewReplicas>(await copies[1].GetAsync("k"));
         Assert.Single(Directory.GetFiles(copies[1].Data, "leaderless.lost-*"));
     }
 
@@ -315,7 +315,7 @@ public sealed class FolderGuardTests
     private static async Task NoteAsOlderVersionAsync(TestHolder node, long configuration)
     {
         await node.StopAsync();
-        var facts = new CopyFacts(node.Current with { Configuration = configuration }).Encode();
+        var facts = new GossipState(node.Current with { Configuration = configuration }).Encode();
         await using var copy = LocalReplica.Open(node.Data, static failed => throw failed);
         await copy.StoreMetadataAsync(() => [.. BitConverter.GetBytes(Former), .. facts.AsSpan(..^(2 * sizeof(long)))]);
     }
@@ -324,7 +324,7 @@ public sealed class FolderGuardTests
     private static async Task RecoverAsync(TestCopies copies, long fork, params int[] nodes)
     {
         await Task.WhenAll(nodes.Select(node => copies[node].StopAsync()));
-        CopyLineage.Of(Recovered, Former, ForkIndex, parentEpoch: 1, earlier: null).ForkedAt(fork).Save(copies[1].Data);
+        ReplicaLineage.Of(Recovered, Former, ForkIndex, parentEpoch: 1, earlier: null).ForkedAt(fork).Save(copies[1].Data);
         foreach (var node in nodes)
         {
             copies[node].HistoryId = Recovered;

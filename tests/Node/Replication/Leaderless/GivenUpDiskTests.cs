@@ -96,10 +96,10 @@ public sealed class GivenUpDiskTests
         var node = copies[1];
         await node.PutAsync("kept", Row);
         var lost = node.Store.Applied.Revision + 5;
-        var value = new CopyValue(1, 1, 0, "{}"u8.ToArray());
+        var value = new ReplicaValue(1, 1, 0, "{}"u8.ToArray());
         var version = new RowVersion(Stamp.At(1, 1), IsDelete: false, value.Encode());
         var copy = await node.Node.Local.OpenAsync(lost);
-        await copy.ApplyAsync([new CopyWrite(StorageKeys.Of(lost, "old"u8), _ => ReplicaRecord.Encode(version))]);
+        await copy.ApplyAsync([new ReplicaWrite(StorageKeys.Of(lost, "old"u8), _ => ReplicaRecord.Encode(version))]);
         await node.StopAsync();
 
         node.Epoch = 2;

@@ -81,7 +81,7 @@ public sealed class KeyGapsTests : IDisposable
         var number = StorageKeys.NumberOf(Encoding.UTF8.GetBytes(key), Count);
         var entry = new ReplicaEntry();
         entry.Add(
-            _keys.Add(key) || !_keys.Remove(key) ? ReplicaChange.Put : ReplicaChange.Remove,
+            _keys.Add(key) || !_keys.Remove(key) ? ReplicaChangeKind.Put : ReplicaChangeKind.Remove,
             Place(number, key),
             [1]
         );

@@ -122,14 +122,14 @@ public sealed class LaggingNodeTests
             await node.Rows.WriteAsync(
                 table,
                 key,
-                new WantedWrite { Value = key },
+                new RequestedWrite { Value = key },
                 new RowOptions(Sloppy: true),
                 cancellation
             )
         );
         Assert.Equal(
             Dropped,
-            await node.Rows.WriteAsync(table, key, new WantedWrite { Value = key }, one, cancellation)
+            await node.Rows.WriteAsync(table, key, new RequestedWrite { Value = key }, one, cancellation)
         );
         Assert.Equal(Dropped, await node.Rows.ReadAsync(table, key, one, cancellation));
         Assert.Equal(

@@ -39,8 +39,8 @@ public sealed class LeaderlessRowsTests
         await copies[1].PutAsync("42", "0", all);
         copies[3].IsAway = true;
 
-        Assert.Equal(new RowOutcome.TooFewCopies(1, 3, 3), await copies[3].PutAsync("42", "1", all));
-        Assert.Equal(new RowOutcome.TooFewCopies(1, 3, 3), await copies[3].MoveExpiryAsync("42", 1000, all));
+        Assert.Equal(new RowOutcome.TooFewReplicas(1, 3, 3), await copies[3].PutAsync("42", "1", all));
+        Assert.Equal(new RowOutcome.TooFewReplicas(1, 3, 3), await copies[3].MoveExpiryAsync("42", 1000, all));
     }
 
     [Fact]
@@ -49,11 +49,11 @@ public sealed class LeaderlessRowsTests
         await using var copies = TestCopies.Start(3);
         await copies[1].PutAsync("42", "0");
         copies[3].IsAway = true;
-        Assert.Equal(new RowOutcome.TooFewCopies(1, 2, 3), await copies[3].PutAsync("42", "1"));
-        Assert.Equal(new RowOutcome.TooFewCopies(1, 2, 3), await copies[3].GetAsync("42"));
+        Assert.Equal(new RowOutcome.TooFewReplicas(1, 2, 3), await copies[3].PutAsync("42", "1"));
+        Assert.Equal(new RowOutcome.TooFewReplicas(1, 2, 3), await copies[3].GetAsync("42"));
         Assert.IsType<RowOutcome.Written>(await copies[1].PutAsync("42", "2"));
         var late = Assert.IsType<RowOutcome.Written>(await copies[3].PutAsync("42", "3", One));
-        Assert.Equal(new CopyCount(1, 3), late.Replicas);
+        Assert.Equal(new ReplicaCount(1, 3), late.Replicas);
         Assert.Equal("2", await copies[1].ValueAsync("42"));
         Assert.Equal("3", await copies[3].ValueAsync("42", One));
 
@@ -73,7 +73,7 @@ public sealed class LeaderlessRowsTests
         var written = Assert.IsType<RowOutcome.Written>(
             await copies[1].PutAsync("42", "1", new RowOptions(Sloppy: true))
         );
-        Assert.Equal((new CopyCount(1, 3), false), (written.Replicas, written.IsEnough));
+        Assert.Equal((new ReplicaCount(1, 3), false), (written.Replicas, written.IsEnough));
         copies[2].IsAway = copies[3].IsAway = false;
         await copies[2].HasAsync("42", "1");
         await copies[3].HasAsync("42", "1");
@@ -106,9 +106,9 @@ public sealed class LeaderlessRowsTests
         copies[1].IsAway = copies[3].IsAway = true;
         copies[2].Begin();
         Assert.IsType<RowOutcome.Written>(await copies[2].PutAsync("new", "1", One));
-        Assert.Equal(new RowOutcome.TooFewCopies(0, 1, 3), await copies[2].GetAsync("7", One));
+        Assert.Equal(new RowOutcome.TooFewReplicas(0, 1, 3), await copies[2].GetAsync("7", One));
         copies[1].IsAway = false;
-        Assert.Equal(new RowOutcome.TooFewCopies(1, 2, 3), await copies[1].GetAsync("7"));
+        Assert.Equal(new RowOutcome.TooFewReplicas(1, 2, 3), await copies[1].GetAsync("7"));
 
         copies[3].IsAway = false;
         await copies[2].HasAsync("7", "1");
@@ -201,7 +201,7 @@ public sealed class LeaderlessRowsTests
         var silence = new TaskCompletionSource();
         copies[2].Arriving = (_, _) => silence.Task;
         Assert.Equal(
-            new CopyCount(2, 3),
+            new ReplicaCount(2, 3),
             Assert.IsType<RowOutcome.Written>(await copies[1].PutAsync("42", "1")).Replicas
         );
         Assert.Equal("1", await copies[1].ValueAsync("42"));
@@ -290,7 +290,7 @@ public sealed class LeaderlessRowsTests
     public async Task Request_for_more_copies_than_exist_is_refused()
     {
         await using var copies = TestCopies.Start(3);
-        Assert.Equal(new RowOutcome.BeyondCopies("w", 3), await copies[1].PutAsync("42", "1", new RowOptions(W: 4)));
-        Assert.Equal(new RowOutcome.BeyondCopies("r", 3), await copies[1].GetAsync("42", new RowOptions(R: 4)));
+        Assert.Equal(new RowOutcome.QuorumTooLarge("w", 3), await copies[1].PutAsync("42", "1", new RowOptions(W: 4)));
+        Assert.Equal(new RowOutcome.QuorumTooLarge("r", 3), await copies[1].GetAsync("42", new RowOptions(R: 4)));
     }
 }

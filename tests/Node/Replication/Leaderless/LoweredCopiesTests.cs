@@ -13,7 +13,7 @@ public sealed class LoweredCopiesTests
     [InlineData(1, 1, 1)]
     public void Numbers_that_meet_among_n_meet_among_the_old_holders(int n, int w, int r)
     {
-        var holders = new HolderSet(1, ["n1", "n2", "n3", "n4", "n5"], 0, HolderSet.MaskOfFirst(5));
+        var holders = new ReplicaSet(1, ["n1", "n2", "n3", "n4", "n5"], 0, ReplicaSet.MaskOfFirst(5));
         var options = new RowOptions(w, r, N: n);
 
         Assert.Equal(
@@ -30,8 +30,8 @@ public sealed class LoweredCopiesTests
         cluster.SetCopies(3);
         (cluster[3].IsAway, cluster[4].IsAway, cluster[5].IsAway) = (true, true, true);
 
-        Assert.IsType<RowOutcome.TooFewCopies>(await cluster[1].GetAsync("42", new RowOptions(R: 2)));
-        Assert.IsType<RowOutcome.TooFewCopies>(await cluster[1].PutAsync("42", "1", new RowOptions(W: 2)));
+        Assert.IsType<RowOutcome.TooFewReplicas>(await cluster[1].GetAsync("42", new RowOptions(R: 2)));
+        Assert.IsType<RowOutcome.TooFewReplicas>(await cluster[1].PutAsync("42", "1", new RowOptions(W: 2)));
         Assert.IsType<RowOutcome.Absent>(await cluster[1].GetAsync("42", new RowOptions(R: 1)));
     }
 }

@@ -20,7 +20,7 @@ public sealed class MergedValueTests
     public async Task Copy_that_was_set_back_and_is_alone_undoes_none_of_its_adds()
     {
         await using var copies = Start(3, mayBranch: true, Stock, Tags);
-        var add = new WantedWrite
+        var add = new RequestedWrite
         {
             Steps = [new RowStep(StepKind.Add, "stock", "1"u8.ToArray())],
             Defaults = Encoding.UTF8.GetBytes(Row(10)),
@@ -42,7 +42,7 @@ public sealed class MergedValueTests
     public async Task Set_back_copy_in_a_majority_undoes_no_add_that_a_third_has()
     {
         await using var copies = Start(3, mayBranch: true, Stock, Tags);
-        WantedWrite Add(int amount) =>
+        RequestedWrite Add(int amount) =>
             new()
             {
                 Steps = [new RowStep(StepKind.Add, "stock", Encoding.UTF8.GetBytes($"{amount}"))],
@@ -69,7 +69,7 @@ public sealed class MergedValueTests
     {
         await using var copies = Start(3, mayBranch, Stock, Tags);
         await copies[1].PutAsync("put", Row(0), _all);
-        var add = new WantedWrite
+        var add = new RequestedWrite
         {
             Steps = [new RowStep(StepKind.Add, "stock", "1"u8.ToArray())],
             Defaults = Encoding.UTF8.GetBytes(Row(10)),

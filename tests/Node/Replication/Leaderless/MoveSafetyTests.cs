@@ -60,7 +60,7 @@ public sealed class MoveSafetyTests
             former.Begin();
         }
 
-        Assert.IsType<RowOutcome.TooFewCopies>(await cluster[6].GetAsync("k"));
+        Assert.IsType<RowOutcome.TooFewReplicas>(await cluster[6].GetAsync("k"));
         (cluster[1].IsAway, cluster[4].IsAway, cluster[5].IsAway) = (false, false, false);
         Assert.Equal("2", await cluster[6].ValueAsync("k"));
     }
@@ -72,16 +72,16 @@ public sealed class MoveSafetyTests
         var (source, before) = (cluster[3].Node, cluster.Report.Layout.Version);
         var key = Encoding.UTF8.GetBytes(cluster.KeyApartFrom(4));
         var (place, record) = (Partitions.StorageKeyOf(cluster[1].Table, key), await RecordAsync(cluster));
-        CopyRequest[] requests =
+        ReplicaRequest[] requests =
         [
-            CopyRequest.Write(place, record, generation: 0),
+            ReplicaRequest.Write(place, record, generation: 0),
             new(ReplicaRequestKind.Layout, place, (ulong)before, default),
         ];
         var disk = new TaskCompletionSource();
         var slowSync = source
             .Local.Open()
             .ApplyAsync([
-                new CopyWrite(
+                new ReplicaWrite(
                     place,
                     kept =>
                     {
@@ -92,7 +92,7 @@ public sealed class MoveSafetyTests
             ]);
 
         var frame = ReplicaFrames
-            .EncodeRequests(new CopyFacts(cluster[3].Current).Encode(), requests)
+            .EncodeRequests(new GossipState(cluster[3].Current).Encode(), requests)
             .AsMemory(Frame.HeadLength);
         var answering = source.RespondAsync(PeerChannel.CopyWrites, frame, Cancellation);
         try
@@ -107,7 +107,7 @@ public sealed class MoveSafetyTests
         await slowSync;
         var (_, answers) = ReplicaFrames.DecodeResponses((await answering).AsMemory(Frame.HeadLength), requests.Length);
         var named = answers[1].Record[sizeof(ulong)..];
-        Assert.True(answers[0].IsDone);
+        Assert.True(answers[0].IsAccepted);
         Assert.True(!named.IsEmpty && TableLayout.VersionOf(named.Span) > before, "the answer names no newer layout");
     }
 

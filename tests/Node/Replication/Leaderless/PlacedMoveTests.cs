@@ -34,7 +34,7 @@ public sealed class PlacedMoveTests
         (cluster[3].IsAway, cluster[4].IsAway) = (true, true);
         var (_, refusal) = await cluster[1]
             .Node.Pages.ReadAsync(cluster[1].Table, KeyRange.All, false, default, Cancellation);
-        Assert.IsType<RowOutcome.TooFewCopies>(refusal);
+        Assert.IsType<RowOutcome.TooFewReplicas>(refusal);
     }
 
     [Fact, Long]
@@ -78,7 +78,7 @@ public sealed class PlacedMoveTests
         cluster[3].Begin();
 
         Assert.Equal("1", await cluster[3].ValueAsync("k00", new RowOptions(R: 1)));
-        Assert.IsType<RowOutcome.TooFewCopies>(await cluster[2].GetAsync("k00", _all));
+        Assert.IsType<RowOutcome.TooFewReplicas>(await cluster[2].GetAsync("k00", _all));
         Assert.Equal(1, cluster[3].Node.IncompleteTables);
         await cluster[1].Node.Placement.PauseAsync(false, Cancellation);
         cluster.IsLeader = true;

@@ -80,7 +80,7 @@ public sealed class PlannerTests
     public void A_layout_is_written_as_it_always_was()
     {
         var (one, two) = (new Disk("a", 1), new Disk("b", 2));
-        var layout = new TableLayout(5, [new Layout(5, [one], [two]), new Layout(2, [two], [])]);
+        var layout = new TableLayout(5, [new PartitionLayout(5, [one], [two]), new PartitionLayout(2, [two], [])]);
         const string bytes =
             "01050000000000000000"
             + "02"

@@ -88,7 +88,7 @@ public sealed class RepairTests
         copies[2].Begin();
         copies[3].Begin();
         await copies[2].Node.Admin.CompareAsync(copies[2].Table, Cancellation);
-        Assert.Equal(new RowOutcome.TooFewCopies(1, 2, 3), await copies[2].GetAsync("42"));
+        Assert.Equal(new RowOutcome.TooFewReplicas(1, 2, 3), await copies[2].GetAsync("42"));
 
         await copies[2].Node.Admin.AcceptLossAsync(copies[2].Table, Cancellation);
         Assert.Equal("1", await copies[2].ValueAsync("42"));

@@ -13,7 +13,7 @@ public sealed class RepeatedWriteTests
     private const string Theirs = """{"n":2}""";
 
     /// <summary>The first attempt began an hour ago, so every write of a test has followed it.</summary>
-    private static readonly Repetition _again = Repetition.Parse("true; age=3600000");
+    private static readonly RetryInfo _again = RetryInfo.Parse("true; age=3600000");
 
     [Theory, Long]
     [InlineData("newest", Mine, Theirs)]
@@ -29,7 +29,7 @@ public sealed class RepeatedWriteTests
         await copies[1].WriteAsync("k", Write(mine));
         await copies[2].WriteAsync("k", Write(theirs));
 
-        Assert.IsType<RowOutcome.NotRepeated>(await copies[3].WriteAsync("k", Write(mine, _again)));
+        Assert.IsType<RowOutcome.RetryRejected>(await copies[3].WriteAsync("k", Write(mine, _again)));
         Assert.Equal(theirs, await copies[1].ValueAsync("k"));
     }
 
@@ -63,11 +63,11 @@ public sealed class RepeatedWriteTests
     {
         await using var copies = TestCopies.Start(1);
         var read = Assert.IsType<RowOutcome.Written>(await copies[1].PutAsync("k", "{}")).Row.Revision;
-        var write = Write(Mine, Repetition.Parse($"maybe; revision={read}"));
+        var write = Write(Mine, RetryInfo.Parse($"maybe; revision={read}"));
         Assert.IsType<RowOutcome.Written>(await copies[1].WriteAsync("k", write));
         await copies[1].PutAsync("k", Theirs);
 
-        Assert.IsType<RowOutcome.NotRepeated>(await copies[1].WriteAsync("k", write));
+        Assert.IsType<RowOutcome.RetryRejected>(await copies[1].WriteAsync("k", write));
     }
 
     [Fact]
@@ -86,7 +86,7 @@ public sealed class RepeatedWriteTests
         var seen = VersionVector.Of([
             .. Enumerable.Range(1, ReplicaRecord.MaxOrigins).Select(origin => ((ulong)origin, 1L)),
         ]);
-        var value = new CopyValue(1, 1, 0, "{}"u8.ToArray());
+        var value = new ReplicaValue(1, 1, 0, "{}"u8.ToArray());
         var version = new RowVersion(Stamp.At(1, 1), IsDelete: false, value.Encode());
         await cluster.PlantAsync(cluster[1], "k", ReplicaRecord.Encode(RowVersions.Of(seen, [version])));
 
@@ -160,7 +160,7 @@ public sealed class RepeatedWriteTests
         await copies[2].PutAsync("k", Theirs);
         PassHorizon(copies);
 
-        Assert.Equal(new RowOutcome.NotRepeated(IsOvertaken: true), await AttemptAsync(copies[2], Mine, ageMs: 1));
+        Assert.Equal(new RowOutcome.RetryRejected(IsOvertaken: true), await AttemptAsync(copies[2], Mine, ageMs: 1));
         Assert.Equal(Theirs, await copies[1].ValueAsync("k"));
     }
 
@@ -176,7 +176,7 @@ public sealed class RepeatedWriteTests
         PassHorizon(copies);
         copies.Nodes.ToList().ForEach(node => node.Time.Ahead = TimeSpan.FromMinutes(10));
 
-        Assert.IsType<RowOutcome.NotRepeated>(await AttemptAsync(copies[2], Mine, ageMs: 1));
+        Assert.IsType<RowOutcome.RetryRejected>(await AttemptAsync(copies[2], Mine, ageMs: 1));
         Assert.Null(await copies[1].ValueAsync("k"));
     }
 
@@ -223,7 +223,7 @@ public sealed class RepeatedWriteTests
         await copies[1].StopAsync();
         copies[1].Begin();
 
-        Assert.Equal(new RowOutcome.NotRepeated(), await AttemptAsync(copies[1], Mine, ageMs: 3_600_000));
+        Assert.Equal(new RowOutcome.RetryRejected(), await AttemptAsync(copies[1], Mine, ageMs: 3_600_000));
     }
 
     private static bool HasWarnedOfAge(TestHolder node) =>
@@ -235,13 +235,13 @@ public sealed class RepeatedWriteTests
 
     private static Task<RowOutcome> AttemptAsync(TestHolder node, string value, long ageMs, int? w = null)
     {
-        var repetition = ageMs == 0 ? null : Repetition.Parse($"true; age={ageMs}; same-key");
+        var repetition = ageMs == 0 ? null : RetryInfo.Parse($"true; age={ageMs}; same-key");
         var attempt = WriteAttempt.Of(node.Table.Created, "k"u8.ToArray(), "key", repetition);
         return node.WriteAsync("k", Write(value, repetition), new RowOptions(W: w) { Attempt = attempt });
     }
 
-    private static WantedWrite Write(string? value, Repetition? repetition = null) =>
+    private static RequestedWrite Write(string? value, RetryInfo? repetition = null) =>
         value is null
-            ? new WantedWrite { Retry = repetition }
-            : new WantedWrite { Value = Encoding.UTF8.GetBytes(value), Retry = repetition };
+            ? new RequestedWrite { Retry = repetition }
+            : new RequestedWrite { Value = Encoding.UTF8.GetBytes(value), Retry = repetition };
 }

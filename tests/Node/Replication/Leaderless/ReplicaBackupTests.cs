@@ -63,7 +63,7 @@ public sealed class ReplicaBackupTests : IDisposable
         Assert.Equal(
             [(stays, "a"), (stays, "c"), (dropped, "a"), (dropped, "b")],
             ReplicaDump
-                .Read(Path.Combine(_folder.Sub("data"), CopiesFile.Restored))
+                .Read(Path.Combine(_folder.Sub("data"), ReplicasFile.Restored))
                 .Select(row => (StorageKeys.TableOf(row.StorageKey), KeyOf(row.StorageKey)))
         );
     }
@@ -77,7 +77,7 @@ public sealed class ReplicaBackupTests : IDisposable
         await copies[1].DeleteAsync("deleted", All);
         await copies[2]
             .Node.Local.Open()
-            .ApplyAsync([new CopyWrite(StorageKeys.Of(copies[2].Table.Created, "damaged"u8), _ => new byte[] { 9 })]);
+            .ApplyAsync([new ReplicaWrite(StorageKeys.Of(copies[2].Table.Created, "damaged"u8), _ => new byte[] { 9 })]);
         (copies[1].Time.Ahead, copies[2].Time.Ahead) = (TimeSpan.FromDays(1), TimeSpan.FromHours(2));
 
         using var file = await copies[1].BackUpAsync();
@@ -141,7 +141,7 @@ public sealed class ReplicaBackupTests : IDisposable
         Assert.Null(placement.RejectBackup([FirstRowOf(tuesday)]));
     }
 
-    private static KeptRow FirstRowOf(string backup)
+    private static StoredReplicaRow FirstRowOf(string backup)
     {
         using var output = new MemoryStream();
         BackupRows.Print(BackupInput.Of(backup), output);

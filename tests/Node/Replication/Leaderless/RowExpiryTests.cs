@@ -128,8 +128,8 @@ public sealed class RowExpiryTests
         copies[2].IsAway = true;
         await copies[2].MoveExpiryAsync("a", movedMs, _alone);
         RowStep[] steps = [new(StepKind.Patch, "", System.Text.Encoding.UTF8.GetBytes(Jam))];
-        await copies[1].WriteAsync("a", new WantedWrite { Steps = steps }, _alone);
-        await copies[1].WriteAsync("a", new WantedWrite { Steps = steps, TtlMs = patchMs }, _alone);
+        await copies[1].WriteAsync("a", new RequestedWrite { Steps = steps }, _alone);
+        await copies[1].WriteAsync("a", new RequestedWrite { Steps = steps, TtlMs = patchMs }, _alone);
 
         copies[2].IsAway = false;
         var row = Assert.IsType<RowOutcome.Found>(await copies[1].GetAsync("a", _all)).Row;

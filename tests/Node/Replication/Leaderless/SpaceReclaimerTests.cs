@@ -138,7 +138,7 @@ public sealed class SpaceReclaimerTests
         await copy.ApplyAsync([
             .. Enumerable
                 .Range(0, 25_000)
-                .Select(key => new CopyWrite(
+                .Select(key => new ReplicaWrite(
                     StorageKeys.Of(table, Encoding.ASCII.GetBytes($"{key:00000}")),
                     _ => dead
                 )),
@@ -170,7 +170,7 @@ public sealed class SpaceReclaimerTests
         var index = new ConflictIndex(maxBytes: 1);
         Assert.Equal(
             4,
-            index.First(copies[1].Node.Local.Open(), PlaceRange.Of(copies[1].Table.Created), maxRows: 10).Length
+            index.FindFirst(copies[1].Node.Local.Open(), StorageKeyRange.Of(copies[1].Table.Created), maxRows: 10).Length
         );
         Assert.Equal(1, index.Count);
     }
@@ -272,7 +272,7 @@ public sealed class SpaceReclaimerTests
             await node.Node.Rows.WriteAsync(
                 node.Table,
                 "new"u8.ToArray(),
-                new WantedWrite { Value = row },
+                new RequestedWrite { Value = row },
                 default,
                 new CancellationToken(true)
             )

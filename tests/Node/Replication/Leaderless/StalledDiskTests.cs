@@ -35,7 +35,7 @@ public sealed class StalledDiskTests
             late = await node.Node.Rows.WriteAsync(
                 node.Table,
                 "late"u8.ToArray(),
-                new WantedWrite { Value = Encoding.UTF8.GetBytes(value) },
+                new RequestedWrite { Value = Encoding.UTF8.GetBytes(value) },
                 new RowOptions(W: 1),
                 new CancellationToken(canceled: true)
             );

@@ -17,12 +17,12 @@ public sealed class StandInTests
         var other = cluster.Members.Except(holders).Last();
         Array.ForEach(holders, node => node.IsAway = true);
 
-        Assert.IsType<RowOutcome.TooFewCopies>(await cluster[1].GetAsync(key, _sloppy));
-        Assert.IsType<RowOutcome.TooFewCopies>(await cluster[1].PutAsync(key, "0"));
+        Assert.IsType<RowOutcome.TooFewReplicas>(await cluster[1].GetAsync(key, _sloppy));
+        Assert.IsType<RowOutcome.TooFewReplicas>(await cluster[1].PutAsync(key, "0"));
         var written = Assert.IsType<RowOutcome.Written>(await cluster[1].PutAsync(key, "1", _sloppy));
-        Assert.Equal((new CopyCount(2, 3) { StandIns = 2 }, false), (written.Replicas, written.IsEnough));
+        Assert.Equal((new ReplicaCount(2, 3) { StandIns = 2 }, false), (written.Replicas, written.IsEnough));
         Assert.Equal("1", await other.ValueAsync(key, _sloppy));
-        Assert.IsType<RowOutcome.TooFewCopies>(await other.GetAsync(key, new RowOptions(R: 1)));
+        Assert.IsType<RowOutcome.TooFewReplicas>(await other.GetAsync(key, new RowOptions(R: 1)));
 
         // A restart loses the hints, and not the rows.
         await cluster[1].StopAsync();

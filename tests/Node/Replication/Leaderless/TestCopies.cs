@@ -54,7 +54,7 @@ internal sealed class TestCopies : IAsyncDisposable
         var index = _nodes.Max(node => node.Current.Configuration) + 1;
         foreach (var node in Enumerable.Range(1, _nodes.Count).Where(node => told.Length == 0 || told.Contains(node)))
         {
-            this[node].Current = new CopyHolders(
+            this[node].Current = new ReplicaNodes(
                 index,
                 [.. voters.Select(voter => $"n{voter}")],
                 Array.IndexOf(voters, node)
@@ -125,13 +125,13 @@ internal sealed class TestHolder : IReplicaNodes, IReplicaLink, IAsyncDisposable
             new RowStoreOptions { BlockCacheBytes = 8 << 20, WriteBufferBytes = 1 << 20 }
         );
         string[] nodes = [.. Enumerable.Range(1, count).Select(at => $"n{at}")];
-        Current = new CopyHolders(0, [.. nodes], Array.IndexOf(nodes, name));
+        Current = new ReplicaNodes(0, [.. nodes], Array.IndexOf(nodes, name));
         Begin();
     }
 
     public RowStore Store { get; }
 
-    public CopyHolders Current { get; set; }
+    public ReplicaNodes Current { get; set; }
 
     public ShiftedTime Time { get; } = new();
 
@@ -294,15 +294,15 @@ internal sealed class TestHolder : IReplicaNodes, IReplicaLink, IAsyncDisposable
             .Sum(file => file.Exists ? file.Length : 0);
 
     /// <summary>Gathers the rows of all copies into a file, as for a backup.</summary>
-    public async Task<CopiesFile> BackUpAsync() =>
+    public async Task<ReplicasFile> BackUpAsync() =>
         await (await Node.StartBackupAsync(isLocal: false, Cancellation))!.SaveAsync(Cancellation);
 
     /// <summary>Starts it anew in a folder that was made of a backup with some rows.</summary>
-    public async Task RestoreAsync(CopiesFile copies)
+    public async Task RestoreAsync(ReplicasFile copies)
     {
         await LoseDiskAsync();
         File.Delete(Path.Combine(_data, "leaderless.made"));
-        File.Move(copies.Path, Path.Combine(_data, CopiesFile.Restored));
+        File.Move(copies.Path, Path.Combine(_data, ReplicasFile.Restored));
         Begin();
     }
 
@@ -315,7 +315,7 @@ internal sealed class TestHolder : IReplicaNodes, IReplicaLink, IAsyncDisposable
     ) =>
         await WriteAsync(
             key,
-            new WantedWrite
+            new RequestedWrite
             {
                 Value = Encoding.UTF8.GetBytes(value),
                 TtlMs = ttlMs,
@@ -325,15 +325,15 @@ internal sealed class TestHolder : IReplicaNodes, IReplicaLink, IAsyncDisposable
         );
 
     public async Task<RowOutcome> DeleteAsync(string key, RowOptions terms = default, string? context = null) =>
-        await WriteAsync(key, new WantedWrite { Context = context }, terms);
+        await WriteAsync(key, new RequestedWrite { Context = context }, terms);
 
-    public async Task<RowOutcome> WriteAsync(string key, WantedWrite write, RowOptions terms = default) =>
+    public async Task<RowOutcome> WriteAsync(string key, RequestedWrite write, RowOptions terms = default) =>
         await Node.Rows.WriteAsync(
             Table,
             Encoding.UTF8.GetBytes(key),
             write with
             {
-                MayBranch = MayBranch,
+                MayUseBranches = MayBranch,
             },
             terms,
             Cancellation
@@ -363,7 +363,7 @@ internal sealed class TestHolder : IReplicaNodes, IReplicaLink, IAsyncDisposable
         }
     }
 
-    public async Task<CopyState?[]> StatesAsync() =>
+    public async Task<ReplicaStatistics?[]> StatesAsync() =>
         [.. (await Node.Admin.GetStatisticsAsync(Table, Cancellation)).Select(copy => copy.State)];
 
     /// <summary>Has it take no part in comparisons and hand-offs that others begin.</summary>

@@ -75,7 +75,7 @@ internal sealed class TestPlacement : IPlacementLog, IAsyncDisposable
     /// <summary>Removes a member's zone and weight from the settings.</summary>
     public void Forget(string node)
     {
-        var settings = this[1].Node.Placement.Settings.With(node, new MemberPlace());
+        var settings = this[1].Node.Placement.Settings.With(node, new MemberPlacement());
         var put = new Operation.Put(
             SystemTables.Placement,
             "$members"u8.ToArray(),
@@ -91,7 +91,7 @@ internal sealed class TestPlacement : IPlacementLog, IAsyncDisposable
         var index = _nodes.Max(node => node.Current.Configuration) + 1;
         foreach (var (at, node) in _nodes.Index())
         {
-            node.Current = new CopyHolders(index, [$"n{members[0]}"], at + 1 == members[0] ? 0 : -1)
+            node.Current = new ReplicaNodes(index, [$"n{members[0]}"], at + 1 == members[0] ? 0 : -1)
             {
                 Learners = [.. members.Skip(1).Select(member => $"n{member}")],
             };
@@ -205,7 +205,7 @@ internal sealed class TestPlacement : IPlacementLog, IAsyncDisposable
         node
             .Node.Local.Open()
             .ApplyAsync([
-                new CopyWrite(
+                new ReplicaWrite(
                     Partitions.StorageKeyOf(this[1].Table, Encoding.UTF8.GetBytes(key)),
                     kept => ReplicaRecord.Merge(kept, record)
                 ),

@@ -73,7 +73,7 @@ public sealed class TombstoneSweepTests
             ReplicaFrames
                 .DecodeResponses(answer.AsMemory(Frame.HeadLength), 1)
                 .Answers[0]
-                .IsRejected(ReplicaRejection.Past)
+                .IsRejected(ReplicaRejection.Outdated)
         );
         Assert.Null(await copies[2].ValueAsync("42", new RowOptions(R: 1)));
     }

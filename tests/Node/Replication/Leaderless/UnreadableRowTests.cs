@@ -35,7 +35,7 @@ public sealed class UnreadableRowTests
     public async Task Merged_row_that_was_stored_without_a_head_shows_its_update()
     {
         await using var copies = TestCopies.Start(1, Merged);
-        var head = new CopyValue(1, 1, 0, default).Encode();
+        var head = new ReplicaValue(1, 1, 0, default).Encode();
         var first = MergedRow.None.Write(Stamp.At(1, 1), """{"n":1}"""u8.ToArray(), head);
         var both = first
             .Write(Stamp.At(2, 1), """{"n":2}"""u8.ToArray(), head)
@@ -95,7 +95,7 @@ public sealed class UnreadableRowTests
             await StoreAsync(node, "a", [1, 3, 9]);
         }
 
-        var patch = new WantedWrite { Steps = [new RowStep(StepKind.Patch, "", """{"n":1}"""u8.ToArray())] };
+        var patch = new RequestedWrite { Steps = [new RowStep(StepKind.Patch, "", """{"n":1}"""u8.ToArray())] };
         patch = makesMissingRow ? patch with { Defaults = "{}"u8.ToArray() } : patch;
 
         Assert.IsType<RowOutcome.Unreadable>(await copies[1].WriteAsync("a", patch));
@@ -118,7 +118,7 @@ public sealed class UnreadableRowTests
     {
         var copy = await node.Node.Local.OpenAsync(node.Table.Created);
         await copy.WriteAsync([
-            new CopyWrite(StorageKeys.Of(node.Table.Created, Encoding.UTF8.GetBytes(key)), _ => record),
+            new ReplicaWrite(StorageKeys.Of(node.Table.Created, Encoding.UTF8.GetBytes(key)), _ => record),
         ]);
     }
 }

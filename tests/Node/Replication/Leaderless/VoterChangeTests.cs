@@ -83,7 +83,7 @@ public sealed class VoterChangeTests
         await copies[1].StopAsync();
         copies[1].IsAway = true;
         copies[1].Begin();
-        Assert.Equal(new RowOutcome.TooFewCopies(1, 3, 4), await copies[1].GetAsync("42"));
+        Assert.Equal(new RowOutcome.TooFewReplicas(1, 3, 4), await copies[1].GetAsync("42"));
     }
 
     [Fact]
@@ -166,12 +166,12 @@ public sealed class VoterChangeTests
         );
         copies.SetVoters([1, 2]);
         Assert.Equal(
-            new CopyCount(2, 2),
+            new ReplicaCount(2, 2),
             Assert.IsType<RowOutcome.Written>(await copies[1].PutAsync("42", "1")).Replicas
         );
         copies.SetVoters([1, 2, 3]);
         Assert.Equal(
-            new CopyCount(3, 3),
+            new ReplicaCount(3, 3),
             Assert.IsType<RowOutcome.Written>(await copies[1].PutAsync("42", "2")).Replicas
         );
         Assert.Equal(

@@ -145,11 +145,11 @@ public sealed class DefinitionSyncTests
             {
                 Without = [new OtherSharing(1, step / 10)],
             };
-            var known = heard.Of("eu");
-            var sent = new SitePage(told.Shorten("us", known?.Id ?? 0, whole), default).ToArray();
+            var known = heard.LastListOf("eu");
+            var sent = new SitePage(told.ToDelta("us", known?.Id ?? 0, whole), default).ToArray();
             if (random.Next(5) > 0)
             {
-                var head = heard.Complete("eu", known, SitePage.Read(sent).Head);
+                var head = heard.FromDelta("eu", known, SitePage.Read(sent).Head);
                 Assert.Equal(whole.Tables.ToList(), head.Tables);
                 Assert.Equal(whole.Without.Value.ToList(), head.Without!.Value);
             }

@@ -172,7 +172,7 @@ public sealed class DepartureTests
             var site = SiteRow.Read(before, name)!;
             var head = new PageHead(new OwnSite(name, site.Id), "0.2.0", 0, 0, site.Position, 0, []);
             Assert.True(
-                await new Departures(local).FollowAsync(
+                await new Departures(local).HandleAsync(
                     OwnSite.Read(before)!,
                     site,
                     head,
@@ -180,7 +180,7 @@ public sealed class DepartureTests
                 )
             );
             using var after = us.Store.Read();
-            return Departures.FindSilence(SiteRow.Read(after, name)!, head);
+            return Departures.FindSilentTableError(SiteRow.Read(after, name)!, head);
         }
     }
 

@@ -90,9 +90,9 @@ public sealed class LongTransactionTests
             TimeProvider.System,
             static (_, weight) => weight > 100 ? "no room" : null
         );
-        var (changes, stop) = (new byte[StagedParts.MaxChunkBytes + 1], TestContext.Current.CancellationToken);
+        var (changes, stop) = (new byte[StagedChunks.MaxChunkBytes + 1], TestContext.Current.CancellationToken);
 
-        await local.StageAsync(Site(), new StagedParts(0, Weight: 100), changes, stop);
+        await local.StageAsync(Site(), new StagedChunks(0, Weight: 100), changes, stop);
         await Assert.ThrowsAsync<LinkException>(() => local.StageAsync(Site(), new(1, Weight: 200), changes, stop));
         var first = Assert.Single(us.RowsOf(SystemTables.Staged));
         await Assert.ThrowsAsync<LinkException>(() => local.StageAsync(Site(), new(0, Weight: 100), changes, stop));

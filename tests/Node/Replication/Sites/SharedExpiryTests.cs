@@ -357,7 +357,7 @@ public sealed class SharedExpiryTests
     private static List<long> ReplicatedLeases(TestNode site)
     {
         using var rows = site.Store.Read();
-        return [.. ExpiryLeases.Replicated(rows).Select(lease => lease.Id)];
+        return [.. ExpiryLeases.WithReplicatedDeadline(rows).Select(lease => lease.Id)];
     }
 
     private static Task ExpireAsync(TestNode site, string key) =>

@@ -123,7 +123,7 @@ public sealed class SiteInputTests
         Assert.Equal(LinkReason.Malformed, Assert.Throws<LinkException>(() => Check(unread)).Reason);
         Assert.Equal(
             LinkReason.Malformed,
-            Assert.Throws<LinkException>(() => IncomingChanges.ListOf(unread.Record)).Reason
+            Assert.Throws<LinkException>(() => IncomingChanges.ParseList(unread.Record)).Reason
         );
         Assert.Equal(
             LinkReason.Version,

@@ -247,7 +247,7 @@ public sealed class SiteRepairTests
         await LinkAsync(eu, us);
         await us.SeesAsync("19", null);
         using var rows = us.Store.Read();
-        using var walk = rows.Changes(new ChangePlace(from));
+        using var walk = rows.Changes(new ChangePosition(from));
         var entries = new List<long>();
         while (walk.NextTransaction())
         {

@@ -41,7 +41,7 @@ internal static class LostCluster
                         Peer = "127.0.0.1:7001",
                         Members = [.. Members.Select(Addresses.Format)],
                     },
-                    StatedOptions.All
+                    SpecifiedOptions.All
                 )
             );
             await using var storage = await NodeStorage.OpenAsync(data, Members, segmentBytes: 1 << 16);

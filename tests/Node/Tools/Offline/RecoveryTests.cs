@@ -228,7 +228,7 @@ file static class Pointers
     public static StorePointer WithDamage(this StorePointer pointer, string reason) =>
         pointer with
         {
-            Phase = RebuildPhase.Noted,
+            Phase = RebuildPhase.DamageRecorded,
             Reason = reason,
         };
 }

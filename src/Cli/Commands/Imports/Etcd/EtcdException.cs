@@ -30,23 +30,23 @@ internal sealed class EtcdException(
             );
         }
 
-        var said = failed.Status.Detail is { Length: > 0 } detail ? detail : failed.StatusCode.ToString();
+        var reason = failed.Status.Detail is { Length: > 0 } detail ? detail : failed.StatusCode.ToString();
         return failed.StatusCode switch
         {
             StatusCode.Unavailable or StatusCode.DeadlineExceeded or StatusCode.Internal => new(
                 ExitCodes.Unavailable,
                 "unavailable",
-                $"{server} does not respond: {said}",
+                $"{server} does not respond: {reason}",
                 "Run the command again to resume.",
                 failed
             ),
             StatusCode.Unauthenticated or StatusCode.PermissionDenied => new(
                 ExitCodes.Rejected,
                 "forbidden",
-                $"{server} rejects the request: {said}",
+                $"{server} rejects the request: {reason}",
                 cause: failed
             ),
-            _ => new(ExitCodes.Rejected, "refused", $"{server} rejects the request: {said}", cause: failed),
+            _ => new(ExitCodes.Rejected, "refused", $"{server} rejects the request: {reason}", cause: failed),
         };
     }
 

@@ -38,7 +38,7 @@ internal sealed class EtcdImport
     private readonly TimeProvider _time;
     private readonly TimeSpan _timeLimit;
     private long _total;
-    private long _raised;
+    private long _raisedRevision;
     private int _differences;
     private long _reportedAt;
     private long _reportedRevision;
@@ -86,13 +86,13 @@ internal sealed class EtcdImport
                 stop.Cancel();
             }
         });
-        using var keeping = CancellationTokenSource.CreateLinkedTokenSource(stop.Token);
-        var keeps = Task.CompletedTask;
+        using var renewalStop = CancellationTokenSource.CreateLinkedTokenSource(stop.Token);
+        var renewing = Task.CompletedTask;
         try
         {
-            var there = await _transfer.ReadSourceHeaderAsync(stop.Token);
-            var here = await _transfer.ReadTargetHeaderAsync(stop.Token);
-            if (there.ClusterId == here.ClusterId)
+            var inSource = await _transfer.ReadSourceHeaderAsync(stop.Token);
+            var inTarget = await _transfer.ReadTargetHeaderAsync(stop.Token);
+            if (inSource.ClusterId == inTarget.ClusterId)
             {
                 throw new EtcdException(
                     ExitCodes.Usage,
@@ -101,9 +101,9 @@ internal sealed class EtcdImport
                 );
             }
 
-            await RaiseAsync(there.Revision, stop.Token);
+            await RaiseAsync(inSource.Revision, stop.Token);
             await (_users?.CopyAsync(stop.Token) ?? Task.CompletedTask);
-            keeps = _leases.RenewLoopAsync(keeping.Token);
+            renewing = _leases.RenewLoopAsync(renewalStop.Token);
             while (true)
             {
                 try
@@ -128,8 +128,8 @@ internal sealed class EtcdImport
         finally
         {
             _progress.End();
-            await keeping.CancelAsync();
-            await keeps;
+            await renewalStop.CancelAsync();
+            await renewing;
         }
     }
 
@@ -139,8 +139,8 @@ internal sealed class EtcdImport
     /// </summary>
     private async Task RaiseAsync(long revision, CancellationToken stop)
     {
-        _raised = ((revision / RevisionStep) + 2) * RevisionStep;
-        _ = await _client.RaiseRevisionAsync(_raised, stop);
+        _raisedRevision = ((revision / RevisionStep) + 2) * RevisionStep;
+        _ = await _client.RaiseRevisionAsync(_raisedRevision, stop);
     }
 
     // One pass: start a watch at etcd's current revision, copy all leases and rows, then replay what the watch has
@@ -148,7 +148,7 @@ internal sealed class EtcdImport
     private async Task<int> RunPassAsync(CancellationToken stop)
     {
         var startedAt = _time.GetTimestamp();
-        var lost = _leases.Lost;
+        var lostLeasesAtStart = _leases.Lost;
         var revision = (await _transfer.ReadSourceHeaderAsync(stop)).Revision;
         _transfer.StartAt(revision);
         _rejected.Clear();
@@ -157,18 +157,18 @@ internal sealed class EtcdImport
         await _leases.CopyAsync(stop);
         await _transfer.CompareAsync(ShowCopying, stop);
         _isFollowing = true;
-        return await FollowAsync(watch, startedAt, lost, stop);
+        return await FollowAsync(watch, startedAt, lostLeasesAtStart, stop);
     }
 
     // Replays etcd's changes in a loop, and reports when the target has caught up. Ends once the user has asked to stop
     // and both are equal.
-    private async Task<int> FollowAsync(EtcdWatch watch, long startedAt, long lost, CancellationToken stop)
+    private async Task<int> FollowAsync(EtcdWatch watch, long startedAt, long lostLeasesAtStart, CancellationToken stop)
     {
         var stopRequested = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         await using var interruption = _context.Cancellation.Register(stopRequested.SetResult);
         var isCounted = false;
         var stopRequestedAt = 0L;
-        var leasesAt = 0L;
+        var leasesCopiedAt = 0L;
         while (true)
         {
             var isLast = stopRequested.Task.IsCompleted || _plan.EndsWhenEqual;
@@ -178,30 +178,30 @@ internal sealed class EtcdImport
             }
 
             var revision = (await _transfer.ReadSourceHeaderAsync(stop)).Revision;
-            if (isLast || leasesAt == 0 || _time.GetElapsedTime(leasesAt) >= _reportInterval)
+            if (isLast || leasesCopiedAt == 0 || _time.GetElapsedTime(leasesCopiedAt) >= _reportInterval)
             {
                 await _leases.CopyAsync(stop);
-                leasesAt = _time.GetTimestamp();
+                leasesCopiedAt = _time.GetTimestamp();
             }
 
             while (await _transfer.ReplayChangesAsync(watch, stop)) { }
 
-            ThrowIfOutOfSync(startedAt, lost);
+            ThrowIfOutOfSync(startedAt, lostLeasesAtStart);
             // Keep the target's revision well ahead of etcd's.
-            if (revision > _raised - (RevisionStep / 2))
+            if (revision > _raisedRevision - (RevisionStep / 2))
             {
                 await RaiseAsync(revision, stop);
             }
 
             // Equal means: all changes are replayed, no write is in doubt, and the row counts have matched once.
-            var hasCaughtUp = _transfer.Reached >= revision && !_target.HasUnknown;
+            var hasCaughtUp = _transfer.Reached >= revision && !_target.HasWriteInDoubt;
             if (hasCaughtUp && (isCounted || await CompareCountsAsync(stop)))
             {
                 isCounted = true;
                 if (isLast)
                 {
                     // Give the leases' clients a full TTL to switch over.
-                    await _leases.RenewAsync(everyOne: true, stop);
+                    await _leases.RenewAsync(renewAll: true, stop);
                 }
 
                 await ReportEqualAsync(isLast);
@@ -240,14 +240,14 @@ internal sealed class EtcdImport
     }
 
     /// <summary>Ends the pass if the target's rows may differ from what it wrote.</summary>
-    private void ThrowIfOutOfSync(long startedAt, long lost)
+    private void ThrowIfOutOfSync(long startedAt, long lostLeasesAtStart)
     {
-        if (_leases.Lost != lost)
+        if (_leases.Lost != lostLeasesAtStart)
         {
             throw new ResyncRequiredException("a lease ended here that its client keeps alive in etcd");
         }
 
-        if (_target.UnknownAt > startedAt && !_target.HasUnknown)
+        if (_target.LastWriteInDoubtAt > startedAt && !_target.HasWriteInDoubt)
         {
             throw new ResyncRequiredException("the outcome of a write was unknown for a while");
         }
@@ -259,17 +259,17 @@ internal sealed class EtcdImport
     /// </returns>
     private async Task<bool> CompareCountsAsync(CancellationToken stop)
     {
-        if (await _transfer.CountAsync(_rejected.Count, stop) is not var (there, here))
+        if (await _transfer.CountAsync(_rejected.Count, stop) is not var (inSource, inTarget))
         {
             return false;
         }
 
-        if (there == here)
+        if (inSource == inTarget)
         {
             return true;
         }
 
-        var why = string.Create(CultureInfo.InvariantCulture, $"there are {here} rows here, and {there} in etcd");
+        var why = string.Create(CultureInfo.InvariantCulture, $"there are {inTarget} rows here, and {inSource} in etcd");
         throw ++_differences < MaxDifferences
             ? new ResyncRequiredException(why)
             : new EtcdException(ExitCodes.Rejected, "others-write", $"{why}: is another client already writing here?");
@@ -332,7 +332,7 @@ internal sealed class EtcdImport
         }
 
         _progress.End();
-        var others = _transfer.Others > 0 ? $"; {_transfer.Others} other rows stay" : "";
+        var others = _transfer.KeptExtraRows > 0 ? $"; {_transfer.KeptExtraRows} other rows stay" : "";
         var rejected = _rejected.Count > 0 ? $"; {_rejected.Count} rows were refused" : "";
         await _context.Terminal.Out.WriteLineAsync(
             string.Create(

@@ -18,7 +18,7 @@ internal sealed class EtcdLeases(EtcdNodes source, EtcdNodes target, TimeProvide
     /// <summary>How often to check for leases to renew. The shortest last two seconds.</summary>
     private static readonly TimeSpan _period = TimeSpan.FromMilliseconds(250);
 
-    private readonly ConcurrentDictionary<long, Held> _mirrored = new();
+    private readonly ConcurrentDictionary<long, MirroredLease> _mirrored = new();
     private long _lost;
 
     /// <summary>The number of mirrored leases.</summary>
@@ -33,11 +33,11 @@ internal sealed class EtcdLeases(EtcdNodes source, EtcdNodes target, TimeProvide
     /// <summary>Grants and revokes leases in the target to match etcd.</summary>
     internal async Task CopyAsync(CancellationToken stop)
     {
-        var there = await source.CallAsync(
+        var inEtcd = await source.CallAsync(
             (invoker, options) => new Lease.LeaseClient(invoker).LeaseLeasesAsync(new LeaseLeasesRequest(), options),
             stop
         );
-        var ids = there.Leases.Select(static lease => lease.ID).ToHashSet();
+        var ids = inEtcd.Leases.Select(static lease => lease.ID).ToHashSet();
         await GrantMissingAsync(ids, stop);
         await ForEachAsync(
             _mirrored.Keys.Where(id => !ids.Contains(id)),
@@ -70,7 +70,7 @@ internal sealed class EtcdLeases(EtcdNodes source, EtcdNodes target, TimeProvide
             ids.Where(id => !Has(id)),
             async (id, token) =>
             {
-                var there = await source.CallAsync(
+                var inEtcd = await source.CallAsync(
                     (invoker, options) =>
                         new Lease.LeaseClient(invoker).LeaseTimeToLiveAsync(
                             new LeaseTimeToLiveRequest { ID = id },
@@ -78,14 +78,14 @@ internal sealed class EtcdLeases(EtcdNodes source, EtcdNodes target, TimeProvide
                         ),
                     token
                 );
-                if (there.TTL < 0 || there.GrantedTTL <= 0)
+                if (inEtcd.TTL < 0 || inEtcd.GrantedTTL <= 0)
                 {
                     return; // It has ended, and its rows go in a moment.
                 }
 
                 try
                 {
-                    var request = new LeaseGrantRequest { ID = id, TTL = there.GrantedTTL };
+                    var request = new LeaseGrantRequest { ID = id, TTL = inEtcd.GrantedTTL };
                     _ = await target.CallAsync(
                         (invoker, options) => new Lease.LeaseClient(invoker).LeaseGrantAsync(request, options),
                         token
@@ -99,7 +99,7 @@ internal sealed class EtcdLeases(EtcdNodes source, EtcdNodes target, TimeProvide
                     // An earlier import created it, or this one did and lost the response.
                 }
 
-                _mirrored[id] = new Held(TimeSpan.FromSeconds(there.GrantedTTL), 0);
+                _mirrored[id] = new MirroredLease(TimeSpan.FromSeconds(inEtcd.GrantedTTL), 0);
             },
             stop
         );
@@ -111,7 +111,7 @@ internal sealed class EtcdLeases(EtcdNodes source, EtcdNodes target, TimeProvide
         {
             try
             {
-                await RenewAsync(everyOne: false, stop);
+                await RenewAsync(renewAll: false, stop);
             }
             catch (Exception failed) when (failed is RpcException or EtcdException or OperationCanceledException)
             {
@@ -127,12 +127,12 @@ internal sealed class EtcdLeases(EtcdNodes source, EtcdNodes target, TimeProvide
     /// Renews the mirrored leases that are due, which is after a third of their TTL. Counts those that have already
     /// expired as <see cref="Lost"/>.
     /// </summary>
-    /// <param name="everyOne">Whether to renew all leases, due or not.</param>
+    /// <param name="renewAll">Whether to renew all leases, due or not.</param>
     /// <param name="stop">Cancels the call.</param>
-    internal async Task RenewAsync(bool everyOne, CancellationToken stop)
+    internal async Task RenewAsync(bool renewAll, CancellationToken stop)
     {
         var due = _mirrored
-            .Where(lease => everyOne || lease.Value.IsDue(time))
+            .Where(lease => renewAll || lease.Value.IsDue(time))
             .Select(static lease => lease.Key)
             .ToList();
         if (due.Count == 0)
@@ -150,9 +150,9 @@ internal sealed class EtcdLeases(EtcdNodes source, EtcdNodes target, TimeProvide
             var response = stream.ResponseStream.Current;
             if (response.TTL > 0)
             {
-                if (_mirrored.TryGetValue(response.ID, out var held))
+                if (_mirrored.TryGetValue(response.ID, out var mirrored))
                 {
-                    _ = _mirrored.TryUpdate(response.ID, held with { RenewedAt = time.GetTimestamp() }, held);
+                    _ = _mirrored.TryUpdate(response.ID, mirrored with { RenewedAt = time.GetTimestamp() }, mirrored);
                 }
             }
             else if (_mirrored.TryRemove(response.ID, out _))
@@ -192,7 +192,7 @@ internal sealed class EtcdLeases(EtcdNodes source, EtcdNodes target, TimeProvide
     /// <summary>A mirrored lease.</summary>
     /// <param name="Ttl">How long it lasts without a keep-alive.</param>
     /// <param name="RenewedAt">When it was renewed last; 0 for not yet.</param>
-    private readonly record struct Held(TimeSpan Ttl, long RenewedAt)
+    private readonly record struct MirroredLease(TimeSpan Ttl, long RenewedAt)
     {
         internal bool IsDue(TimeProvider time) => RenewedAt == 0 || time.GetElapsedTime(RenewedAt) >= Ttl / 3;
     }

@@ -47,12 +47,12 @@ internal sealed record EtcdLogin
 
     /// <summary>Uses the same credentials as the other commands use for the cluster.</summary>
     /// <exception cref="IOException">A file can't be read, or holds something else.</exception>
-    internal static EtcdLogin Of(RaftClusterOptions own) =>
+    internal static EtcdLogin Of(RaftClusterOptions client) =>
         new()
         {
-            Authorities = own.Authorities,
-            Certificate = ReadCertificate(own.CertificateFile, own.KeyFile, "--cert and --cert-key"),
-            Token = own.Token,
+            Authorities = client.Authorities,
+            Certificate = ReadCertificate(client.CertificateFile, client.KeyFile, "--cert and --cert-key"),
+            Token = client.Token,
         };
 
     /// <summary>Creates an HTTP handler that connects with these certificates.</summary>
@@ -95,8 +95,8 @@ internal sealed record EtcdLogin
             var text = PemFile.TextOf(TextFile.ReadBytes(file));
             var chain = new X509Certificate2Collection();
             chain.ImportFromPem(text);
-            var own = X509Certificate2.CreateFromPem(text, PemFile.TextOf(TextFile.ReadBytes(keyFile ?? file)));
-            return SslStreamCertificateContext.Create(own, chain, offline: true);
+            var client = X509Certificate2.CreateFromPem(text, PemFile.TextOf(TextFile.ReadBytes(keyFile ?? file)));
+            return SslStreamCertificateContext.Create(client, chain, offline: true);
         }
         catch (Exception wrong) when (wrong is CryptographicException or ArgumentException)
         {

@@ -33,19 +33,19 @@ internal sealed class EtcdNodes(
 
     private readonly GrpcChannel?[] _channels = new GrpcChannel?[endpoints.Length];
     private readonly Lock _gate = new();
-    private int _at;
+    private int _currentNode;
     private string? _token = login.Token;
-    private long _unknownAt;
+    private long _lastWriteInDoubtAt;
 
     /// <summary>The cluster's name in messages.</summary>
     internal string Name => name;
 
     /// <summary>Whether a write with an unknown outcome may still be applied.</summary>
-    internal bool HasUnknown =>
-        Volatile.Read(ref _unknownAt) is > 0 and var at && terminal.Time.GetElapsedTime(at) < RequestTimeout;
+    internal bool HasWriteInDoubt =>
+        Volatile.Read(ref _lastWriteInDoubtAt) is > 0 and var at && terminal.Time.GetElapsedTime(at) < RequestTimeout;
 
     /// <summary>When a write's outcome was last unknown; 0 for never.</summary>
-    internal long UnknownAt => Volatile.Read(ref _unknownAt);
+    internal long LastWriteInDoubtAt => Volatile.Read(ref _lastWriteInDoubtAt);
 
     /// <summary>Makes a call, retrying until there is a response.</summary>
     /// <param name="start">Starts the call.</param>
@@ -63,7 +63,7 @@ internal sealed class EtcdNodes(
         var hasLoggedIn = false;
         while (true)
         {
-            var at = Volatile.Read(ref _at);
+            var at = Volatile.Read(ref _currentNode);
             try
             {
                 using var call = start(Invoker(at), await OptionsAsync(RequestTimeout, stop));
@@ -73,7 +73,7 @@ internal sealed class EtcdNodes(
             {
                 if (isWrite && failed.StatusCode is not StatusCode.ResourceExhausted)
                 {
-                    Volatile.Write(ref _unknownAt, terminal.Time.GetTimestamp());
+                    Volatile.Write(ref _lastWriteInDoubtAt, terminal.Time.GetTimestamp());
                 }
 
                 if (terminal.Time.GetElapsedTime(begun) >= timeLimit)
@@ -108,7 +108,7 @@ internal sealed class EtcdNodes(
 
     /// <summary>Opens a stream.</summary>
     internal async Task<T> OpenAsync<T>(Func<CallInvoker, CallOptions, T> open, CancellationToken stop) =>
-        open(Invoker(Volatile.Read(ref _at)), await OptionsAsync(null, stop));
+        open(Invoker(Volatile.Read(ref _currentNode)), await OptionsAsync(null, stop));
 
     /// <summary>Whether a failure is transient, so that a retry may succeed.</summary>
     internal static bool IsTransient(RpcException failed) =>
@@ -127,10 +127,10 @@ internal sealed class EtcdNodes(
         };
 
     /// <summary>Moves to the next node, unless another call has already done so.</summary>
-    internal void MoveToNextNode(int at) => Interlocked.CompareExchange(ref _at, (at + 1) % endpoints.Length, at);
+    internal void MoveToNextNode(int at) => Interlocked.CompareExchange(ref _currentNode, (at + 1) % endpoints.Length, at);
 
     /// <summary>Goes to the next node.</summary>
-    internal void MoveToNextNode() => MoveToNextNode(Volatile.Read(ref _at));
+    internal void MoveToNextNode() => MoveToNextNode(Volatile.Read(ref _currentNode));
 
     /// <summary>Discards a login token that the server no longer accepts.</summary>
     internal void ResetLogin() => _token = login.Token;
@@ -150,7 +150,7 @@ internal sealed class EtcdNodes(
             var request = new AuthenticateRequest { Name = user, Password = login.Password };
             var options = new CallOptions(deadline: DateTime.UtcNow + RequestTimeout, cancellationToken: stop);
             _token = (
-                await new Auth.AuthClient(Invoker(Volatile.Read(ref _at))).AuthenticateAsync(request, options)
+                await new Auth.AuthClient(Invoker(Volatile.Read(ref _currentNode))).AuthenticateAsync(request, options)
             ).Token;
         }
 

@@ -89,7 +89,7 @@ internal sealed class EtcdOptions
     )
     {
         var timeLimit = context.IsTimeoutSpecified ? context.Timeout : _defaultTimeout;
-        var own = globals.ClientOptions(context.Parsed, context.Terminal, context.Nodes);
+        var clientOptions = globals.ClientOptions(context.Parsed, context.Terminal, context.Nodes);
         using var source = new EtcdNodes(
             "etcd",
             EndpointsOf(context.Parsed.GetRequiredValue(From)!)!.Value,
@@ -97,7 +97,7 @@ internal sealed class EtcdOptions
             timeLimit,
             context.Terminal
         );
-        using var target = new EtcdNodes("the cluster", context.Nodes, EtcdLogin.Of(own), timeLimit, context.Terminal);
+        using var target = new EtcdNodes("the cluster", context.Nodes, EtcdLogin.Of(clientOptions), timeLimit, context.Terminal);
         return await new EtcdImport(context, client, source, target, plan, timeLimit).RunAsync();
     }
 

@@ -29,8 +29,8 @@ internal sealed class EtcdOrder(EtcdValues values, long upTo)
         var row = new Row(key, values.Store(sourceRow.Value), sourceRow.Lease);
         if (sourceRow.Version <= 1)
         {
-            var isThere = isEqual && targetRow!.CreateRevision == targetRow.ModRevision;
-            _steps.Add(new Step(sourceRow.CreateRevision, 1, row, isThere ? targetRow!.CreateRevision : 0));
+            var existsUnchanged = isEqual && targetRow!.CreateRevision == targetRow.ModRevision;
+            _steps.Add(new Step(sourceRow.CreateRevision, 1, row, existsUnchanged ? targetRow!.CreateRevision : 0));
             return;
         }
 
@@ -51,20 +51,20 @@ internal sealed class EtcdOrder(EtcdValues values, long upTo)
         );
         // Steps of the same etcd revision form a group. A group is in order if all its target revisions are above those
         // of the earlier groups. A missing step has revision 0, so it never is.
-        var first = _steps.Count;
-        var before = 0L;
+        var firstToWrite = _steps.Count;
+        var highestOfEarlierGroups = 0L;
         var highest = 0L;
-        for (int at = 0, begin = 0; at < _steps.Count; at++)
+        for (int at = 0, groupStart = 0; at < _steps.Count; at++)
         {
-            if (_steps[at].SourceRevision != _steps[begin].SourceRevision)
+            if (_steps[at].SourceRevision != _steps[groupStart].SourceRevision)
             {
-                begin = at;
-                before = highest;
+                groupStart = at;
+                highestOfEarlierGroups = highest;
             }
 
-            if (_steps[at].TargetRevision <= before)
+            if (_steps[at].TargetRevision <= highestOfEarlierGroups)
             {
-                first = begin;
+                firstToWrite = groupStart;
                 break;
             }
 
@@ -72,7 +72,7 @@ internal sealed class EtcdOrder(EtcdValues values, long upTo)
         }
 
         var changes = _steps
-            .Skip(first)
+            .Skip(firstToWrite)
             .Select(step => new EtcdChange(
                 step.SourceRevision,
                 step.Row.Key,
@@ -80,10 +80,10 @@ internal sealed class EtcdOrder(EtcdValues values, long upTo)
                 step.Row.Lease,
                 step.Version
             ));
-        return (changes, _steps.Count - first);
+        return (changes, _steps.Count - firstToWrite);
     }
 
-    private sealed record Row(ByteString Key, EtcdValues.Kept Value, long Lease);
+    private sealed record Row(ByteString Key, EtcdValues.StoredValue Value, long Lease);
 
     /// <summary>The creation of a row, or its last change.</summary>
     /// <param name="SourceRevision">Its revision in etcd.</param>

@@ -32,7 +32,7 @@ internal sealed class EtcdTransfer(
     internal long Reached { get; private set; }
 
     /// <summary>The number of target rows that etcd does not have and that are kept.</summary>
-    internal long Others { get; private set; }
+    internal long KeptExtraRows { get; private set; }
 
     /// <summary>Compares all rows, and writes what is missing up to the revision at which the copy began.</summary>
     /// <param name="reportProgress">
@@ -41,7 +41,7 @@ internal sealed class EtcdTransfer(
     /// <param name="stop">Cancels the call.</param>
     internal async Task CompareAsync(Action<long> reportProgress, CancellationToken stop)
     {
-        Others = 0;
+        KeptExtraRows = 0;
         using var values = new EtcdValues();
         var order = new EtcdOrder(values, Reached);
         var isEmpty = (await _targetPages.CountAsync(plan.Target, 0, stop)).Count == 0;
@@ -87,9 +87,9 @@ internal sealed class EtcdTransfer(
 
         _copied.UnionWith(changes.Select(static change => HashOf(change.Key)));
         await writer.WriteAsync(changes, written: null, stop);
-        var any = reached > Reached;
+        var hasAdvanced = reached > Reached;
         Reached = Math.Max(Reached, reached);
-        return any;
+        return hasAdvanced;
     }
 
     /// <summary>
@@ -107,11 +107,11 @@ internal sealed class EtcdTransfer(
     {
         try
         {
-            var there = (await _sourcePages.CountAsync(plan.Source, Reached, stop)).Count;
+            var inSource = (await _sourcePages.CountAsync(plan.Source, Reached, stop)).Count;
             return (
-                there,
+                inSource,
                 plan.Others == OtherRows.Keep || rejected > 0
-                    ? there
+                    ? inSource
                     : (await _targetPages.CountAsync(plan.Target, 0, stop)).Count
             );
         }
@@ -150,15 +150,15 @@ internal sealed class EtcdTransfer(
         {
             var found = await _targetPages.ReadAsync(range, stop);
             var deletes = new List<EtcdChange>();
-            foreach (var here in found.Kvs)
+            foreach (var inTarget in found.Kvs)
             {
-                if (rows.Remove(here.Key, out var there))
+                if (rows.Remove(inTarget.Key, out var inSource))
                 {
-                    order.Add(here.Key, there, here, IsEqual(there, here));
+                    order.Add(inTarget.Key, inSource, inTarget, IsEqual(inSource, inTarget));
                 }
-                else if (ShouldDelete(here))
+                else if (ShouldDelete(inTarget))
                 {
-                    deletes.Add(EtcdChange.Delete(0, here.Key));
+                    deletes.Add(EtcdChange.Delete(0, inTarget.Key));
                 }
             }
 
@@ -166,16 +166,16 @@ internal sealed class EtcdTransfer(
             left = EtcdPages.Remaining(range, found);
         }
 
-        foreach (var (key, there) in rows)
+        foreach (var (key, inSource) in rows)
         {
-            order.Add(key, there, targetRow: null, isEqual: false);
+            order.Add(key, inSource, targetRow: null, isEqual: false);
         }
     }
 
-    private bool IsEqual(KeyValue there, KeyValue here) =>
-        there.Value == here.Value
-        && (leases.Has(there.Lease) ? there.Lease : 0) == here.Lease
-        && (there.Version == here.Version || !writer.KeepsVersions);
+    private bool IsEqual(KeyValue inSource, KeyValue inTarget) =>
+        inSource.Value == inTarget.Value
+        && (leases.Has(inSource.Lease) ? inSource.Lease : 0) == inTarget.Lease
+        && (inSource.Version == inTarget.Version || !writer.KeepsVersions);
 
     /// <summary>
     /// Whether to delete a row that etcd does not have. Unless this import copied it, it may come from an earlier
@@ -200,7 +200,7 @@ internal sealed class EtcdTransfer(
 
         if (plan.Others == OtherRows.Keep)
         {
-            Others++;
+            KeptExtraRows++;
         }
 
         return plan.Others == OtherRows.Delete;

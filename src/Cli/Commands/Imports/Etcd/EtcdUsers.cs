@@ -47,9 +47,9 @@ internal sealed class EtcdUsers(EtcdNodes source, EtcdNodes target, Action<strin
 
     private static Task<T> CallAsync<T>(
         EtcdNodes nodes,
-        Func<Auth.AuthClient, CallOptions, AsyncUnaryCall<T>> ask,
+        Func<Auth.AuthClient, CallOptions, AsyncUnaryCall<T>> call,
         CancellationToken stop
-    ) => nodes.CallAsync((invoker, options) => ask(new Auth.AuthClient(invoker), options), stop);
+    ) => nodes.CallAsync((invoker, options) => call(new Auth.AuthClient(invoker), options), stop);
 
     private async Task CopyRoleAsync(string role, CancellationToken stop)
     {
@@ -59,10 +59,10 @@ internal sealed class EtcdUsers(EtcdNodes source, EtcdNodes target, Action<strin
         }
 
         var named = new Named { Name = role };
-        var there = await CallAsync(source, (auth, options) => auth.RoleGetAsync(named, options), stop);
+        var inSource = await CallAsync(source, (auth, options) => auth.RoleGetAsync(named, options), stop);
         _ = await AddAsync((auth, options) => auth.RoleAddAsync(named, options), stop);
-        var here = await CallAsync(target, (auth, options) => auth.RoleGetAsync(named, options), stop);
-        if (here.Items.Except(there.Items).Any())
+        var inTarget = await CallAsync(target, (auth, options) => auth.RoleGetAsync(named, options), stop);
+        if (inTarget.Items.Except(inSource.Items).Any())
         {
             _roles.Remove(role);
             ReportOnce(
@@ -71,7 +71,7 @@ internal sealed class EtcdUsers(EtcdNodes source, EtcdNodes target, Action<strin
             return;
         }
 
-        foreach (var permission in there.Items.Except(here.Items))
+        foreach (var permission in inSource.Items.Except(inTarget.Items))
         {
             var grant = new PermissionOfRole { Role = role, Permission = permission };
             _ = await CallAsync(target, (auth, options) => auth.RoleGrantPermissionAsync(grant, options), stop);
@@ -83,42 +83,42 @@ internal sealed class EtcdUsers(EtcdNodes source, EtcdNodes target, Action<strin
     private async Task CopyUserAsync(string user, CancellationToken stop)
     {
         var named = new Named { Name = user };
-        var shown = RowText.Escaped(user);
-        var there = (await CallAsync(source, (auth, options) => auth.UserGetAsync(named, options), stop)).Items;
-        var made = new NewUser
+        var displayName = RowText.Escaped(user);
+        var inSource = (await CallAsync(source, (auth, options) => auth.UserGetAsync(named, options), stop)).Items;
+        var newUser = new NewUser
         {
             Name = user,
             Options = new UserOptions { NoPassword = true },
         };
-        if (await AddAsync((auth, options) => auth.UserAddAsync(made, options), stop))
+        if (await AddAsync((auth, options) => auth.UserAddAsync(newUser, options), stop))
         {
             ReportOnce(
-                $"The user '{shown}' is here without a password, which etcd does not reveal: 'etcdctl user passwd "
-                    + $"{shown}' sets it."
+                $"The user '{displayName}' is here without a password, which etcd does not reveal: 'etcdctl user passwd "
+                    + $"{displayName}' sets it."
             );
         }
 
         // Ignore two roles that the target adds by itself: every token has "monitor", and etcd's "root" is listed as
         // "admin".
-        var here = (await CallAsync(target, (auth, options) => auth.UserGetAsync(named, options), stop)).Items;
-        if (here.Except(there).Any(role => role != "monitor" && !(role == "admin" && there.Contains(Root))))
+        var inTarget = (await CallAsync(target, (auth, options) => auth.UserGetAsync(named, options), stop)).Items;
+        if (inTarget.Except(inSource).Any(role => role != "monitor" && !(role == "admin" && inSource.Contains(Root))))
         {
             ReportOnce(
-                $"The user '{shown}' stays as it is: a token of that name has roles here that it lacks in etcd."
+                $"The user '{displayName}' stays as it is: a token of that name has roles here that it lacks in etcd."
             );
             return;
         }
 
         foreach (
-            var role in there.Where(role =>
-                role == Root ? !here.Contains("admin") || there.Contains("admin") : !here.Contains(role)
+            var role in inSource.Where(role =>
+                role == Root ? !inTarget.Contains("admin") || inSource.Contains("admin") : !inTarget.Contains(role)
             )
         )
         {
             if (!_roles.Contains(role))
             {
                 ReportOnce(
-                    $"The user '{shown}' does not get the role '{RowText.Escaped(role)}', which was not copied."
+                    $"The user '{displayName}' does not get the role '{RowText.Escaped(role)}', which was not copied."
                 );
                 continue;
             }

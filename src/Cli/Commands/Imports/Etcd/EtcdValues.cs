@@ -12,22 +12,22 @@ internal sealed class EtcdValues(long maxInMemory = 64 << 20) : IDisposable
 
     /// <summary>Stores a value.</summary>
     /// <exception cref="IOException">The temporary folder has no free space.</exception>
-    internal Kept Store(ByteString value)
+    internal StoredValue Store(ByteString value)
     {
         if (_inMemory + value.Length <= maxInMemory)
         {
             _inMemory += value.Length;
-            return new Kept(value, 0, value.Length);
+            return new StoredValue(value, 0, value.Length);
         }
 
         _file ??= Open();
         RandomAccess.Write(_file.SafeFileHandle, value.Span, _inFile);
         _inFile += value.Length;
-        return new Kept(null, _inFile - value.Length, value.Length);
+        return new StoredValue(null, _inFile - value.Length, value.Length);
     }
 
     /// <summary>Reads a value again.</summary>
-    internal ByteString Read(Kept stored)
+    internal ByteString Read(StoredValue stored)
     {
         if (stored.Value is { } value)
         {
@@ -55,5 +55,5 @@ internal sealed class EtcdValues(long maxInMemory = 64 << 20) : IDisposable
     /// <param name="Value">The value; null when it is in the file.</param>
     /// <param name="Offset">Where it begins in the file.</param>
     /// <param name="Length">Its length.</param>
-    internal readonly record struct Kept(ByteString? Value, long Offset, int Length);
+    internal readonly record struct StoredValue(ByteString? Value, long Offset, int Length);
 }

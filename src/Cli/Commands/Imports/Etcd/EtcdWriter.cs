@@ -19,7 +19,7 @@ internal sealed class EtcdWriter(
 )
 {
     private const int MaxChanges = 1024;
-    private const int MaxOfTransaction = 128;
+    private const int MaxChangesPerTransaction = 128;
     private const int MaxBytes = 1 << 20;
     private const int Tries = 5;
 
@@ -32,38 +32,38 @@ internal sealed class EtcdWriter(
     /// <param name="stop">Cancels the call.</param>
     internal async Task WriteAsync(IEnumerable<EtcdChange> changes, Action<int>? written, CancellationToken stop)
     {
-        foreach (var part in Batches(changes))
+        foreach (var batch in Batches(changes))
         {
-            await MakeLeasesAsync(part, stop);
-            await WriteBatchAsync(part, stop);
-            written?.Invoke(part.Count);
+            await GrantLeasesAsync(batch, stop);
+            await WriteBatchAsync(batch, stop);
+            written?.Invoke(batch.Count);
         }
     }
 
     /// <summary>Splits changes into requests. A revision is split only if it is too large for one request.</summary>
     private static IEnumerable<List<EtcdChange>> Batches(IEnumerable<EtcdChange> changes)
     {
-        var part = new List<EtcdChange>();
+        var batch = new List<EtcdChange>();
         var bytes = 0;
         foreach (var change in changes)
         {
-            while (part.Count == MaxChanges || (part.Count > 0 && bytes + LengthOf(change) > MaxBytes))
+            while (batch.Count == MaxChanges || (batch.Count > 0 && bytes + LengthOf(change) > MaxBytes))
             {
-                var cut = part.FindIndex(earlier => earlier.Revision == change.Revision) is > 0 and var at
+                var cut = batch.FindIndex(earlier => earlier.Revision == change.Revision) is > 0 and var at
                     ? at
-                    : part.Count;
-                yield return part[..cut];
-                part = part[cut..];
-                bytes = part.Sum(LengthOf);
+                    : batch.Count;
+                yield return batch[..cut];
+                batch = batch[cut..];
+                bytes = batch.Sum(LengthOf);
             }
 
-            part.Add(change);
+            batch.Add(change);
             bytes += LengthOf(change);
         }
 
-        if (part.Count > 0)
+        if (batch.Count > 0)
         {
-            yield return part;
+            yield return batch;
         }
     }
 
@@ -77,20 +77,20 @@ internal sealed class EtcdWriter(
             && wrong.Status.Detail.Contains("larger than max", StringComparison.Ordinal)
         );
 
-    private Task MakeLeasesAsync(List<EtcdChange> part, CancellationToken stop) =>
+    private Task GrantLeasesAsync(List<EtcdChange> batch, CancellationToken stop) =>
         leases.GrantMissingAsync(
-            part.Select(static change => change.Lease).Where(static lease => lease > 0).Distinct(),
+            batch.Select(static change => change.Lease).Where(static lease => lease > 0).Distinct(),
             stop
         );
 
-    private async Task WriteBatchAsync(List<EtcdChange> part, CancellationToken stop)
+    private async Task WriteBatchAsync(List<EtcdChange> batch, CancellationToken stop)
     {
-        for (var tries = 1; part.Count > 0; )
+        for (var tries = 1; batch.Count > 0; )
         {
             try
             {
-                var written = KeepsVersions ? await ImportAsync(part, stop) : await TransactAsync(part, stop);
-                part = part[written..];
+                var written = KeepsVersions ? await ImportAsync(batch, stop) : await TransactAsync(batch, stop);
+                batch = batch[written..];
             }
             catch (RpcException old) when (old.StatusCode == StatusCode.Unimplemented && KeepsVersions)
             {
@@ -100,18 +100,18 @@ internal sealed class EtcdWriter(
             catch (RpcException gone) when (gone.StatusCode == StatusCode.NotFound && tries++ < Tries)
             {
                 // A lease expired in the target while its clients keep it alive in etcd.
-                await leases.RenewAsync(everyOne: true, stop);
-                await MakeLeasesAsync(part, stop);
+                await leases.RenewAsync(renewAll: true, stop);
+                await GrantLeasesAsync(batch, stop);
             }
-            catch (RpcException wrong) when (IsRowError(wrong) && part.Count > 1)
+            catch (RpcException wrong) when (IsRowError(wrong) && batch.Count > 1)
             {
                 // One of the rows is invalid. Bisect to find it, and write the others.
-                await WriteBatchAsync(part[..(part.Count / 2)], stop);
-                part = part[(part.Count / 2)..];
+                await WriteBatchAsync(batch[..(batch.Count / 2)], stop);
+                batch = batch[(batch.Count / 2)..];
             }
             catch (RpcException wrong) when (IsRowError(wrong))
             {
-                rejected(part[0].Key, wrong.Status.Detail);
+                rejected(batch[0].Key, wrong.Status.Detail);
                 return;
             }
             catch (RpcException failed)
@@ -122,11 +122,11 @@ internal sealed class EtcdWriter(
     }
 
     /// <returns>How many of the changes are written.</returns>
-    private async Task<int> ImportAsync(List<EtcdChange> part, CancellationToken stop)
+    private async Task<int> ImportAsync(List<EtcdChange> batch, CancellationToken stop)
     {
         var request = new ImportRequest();
         request.Changes.AddRange(
-            part.Select(
+            batch.Select(
                 (change, at) =>
                     new ImportedChange
                     {
@@ -134,7 +134,7 @@ internal sealed class EtcdWriter(
                         Value = change.Value,
                         Lease = LeaseOf(change),
                         Version = change.Version,
-                        BeginsRevision = at > 0 && part[at - 1].Revision != change.Revision,
+                        BeginsRevision = at > 0 && batch[at - 1].Revision != change.Revision,
                     }
             )
         );
@@ -148,9 +148,9 @@ internal sealed class EtcdWriter(
 
     /// <summary>Writes the first revision of the changes with etcd's standard API.</summary>
     /// <returns>How many of the changes are written.</returns>
-    private async Task<int> TransactAsync(List<EtcdChange> part, CancellationToken stop)
+    private async Task<int> TransactAsync(List<EtcdChange> batch, CancellationToken stop)
     {
-        var changes = part.TakeWhile(change => change.Revision == part[0].Revision).Take(MaxOfTransaction).ToList();
+        var changes = batch.TakeWhile(change => change.Revision == batch[0].Revision).Take(MaxChangesPerTransaction).ToList();
         var deletes = new TxnRequest();
         var puts = new TxnRequest();
         foreach (var change in changes)

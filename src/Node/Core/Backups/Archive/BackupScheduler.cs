@@ -223,7 +223,7 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
             PreparedBackup? increment = null;
             if (!needsFull && _archive.Ledger.Chain is { Count: > 0 } chain && chain.Count <= _schedule.Increments)
             {
-                var leaderlessRows = await _source.CopiesAsync(token).ConfigureAwait(false);
+                var leaderlessRows = await _source.GatherLeaderlessRowsAsync(token).ConfigureAwait(false);
                 increment = _source.PrepareIncrement(chain[^1].Revision, leaderlessRows, out _);
             }
 

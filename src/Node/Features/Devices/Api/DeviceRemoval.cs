@@ -30,7 +30,7 @@ internal sealed class DeviceRemoval(string key)
             Outcome.Transacted { Results: [OperationResult.Deleted { Existed: true }] } => new Result.Deleted(
                 outcome.Revision
             ),
-            Outcome.Transacted => new Result.Refused(
+            Outcome.Transacted => new Result.Rejected(
                 new Problem(ProblemCode.Absent, "there is no such device", "device") { Revision = outcome.Revision }
             ),
             _ => throw new InvariantException($"no answer for {outcome}"),

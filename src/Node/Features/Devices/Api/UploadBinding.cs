@@ -41,15 +41,15 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
         (JsonValueKind.False, JsonTokenType.False),
     ];
 
-    private readonly Moment _moment = request.CaptureMoment();
-    private readonly OrderedDictionary<string, Table?> _found = new(StringComparer.Ordinal);
+    private readonly DefaultsContext _defaults = request.CaptureMoment();
+    private readonly OrderedDictionary<string, Table?> _lookedUpTables = new(StringComparer.Ordinal);
     private readonly OrderedDictionary<string, UploadTable> _tables = new(StringComparer.Ordinal);
-    private long _added;
+    private long _addedBytes;
 
     /// <summary>The transaction to propose.</summary>
     public Transaction Bind()
     {
-        var rejected = ImmutableArray.CreateBuilder<UploadRefusal>();
+        var rejected = ImmutableArray.CreateBuilder<UploadRejection>();
         var writes = ImmutableArray.CreateBuilder<UploadedWrite>(input.Writes.Length);
         foreach (var write in input.Writes)
         {
@@ -58,7 +58,7 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
             {
                 // The rows bound so far give the index of the row that failed. A rejected write keeps its position,
                 // without rows.
-                rejected.Add(new UploadRefusal(writes.Count, bound.Count, kind, Shortened(detail), []));
+                rejected.Add(new UploadRejection(writes.Count, bound.Count, kind, Shortened(detail), []));
                 bound.Clear();
             }
 
@@ -74,14 +74,14 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
         );
 
         // A missing table must still be missing: this node may be behind, and a rejection is stored permanently.
-        var required = _found.Select(static table => new TableRequirement(table.Key, table.Value?.Revision ?? 0));
+        var required = _lookedUpTables.Select(static table => new TableRequirement(table.Key, table.Value?.Revision ?? 0));
         return new Transaction([.. required], [], [upload], []);
     }
 
     private static string Shortened(string detail) =>
         detail.Length <= MaxDetailLength ? detail : string.Concat(detail.EnumerateRunes().Take(MaxDetailLength)) + "…";
 
-    private static string? CheckForm(StatedRow row) =>
+    private static string? CheckForm(UploadRowInput row) =>
         row switch
         {
             { Table: TableNames.KeyValue } => "kv has no columns to merge: use a table",
@@ -100,7 +100,7 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
     /// <summary>
     /// Checks only the columns that changed, so that an app may continue to send a column that was removed.
     /// </summary>
-    private static Fault? CheckColumns(TableDefinition definition, JsonElement? seen, JsonElement value)
+    private static ValidationError? CheckColumns(TableDefinition definition, JsonElement? baseRow, JsonElement value)
     {
         Dictionary<string, JsonElement>? before = null;
         foreach (var member in value.EnumerateObject())
@@ -111,7 +111,7 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
                 continue;
             }
 
-            before ??= seen?.EnumerateObject().ToDictionary(static one => one.Name, static one => one.Value) ?? [];
+            before ??= baseRow?.EnumerateObject().ToDictionary(static one => one.Name, static one => one.Value) ?? [];
             var isUnchanged = before.TryGetValue(member.Name, out var old)
                 ? JsonElement.DeepEquals(old, member.Value)
                 : at < 0 && member.Value.ValueKind == JsonValueKind.Null;
@@ -137,7 +137,7 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
         if (
             input.Sender is not { } sender
             || request.Caller is not { Right: not Right.Admin } caller
-            || _moment.StateVersion < EntryFormats.OfDeviceQuotas
+            || _defaults.StateVersion < EntryFormats.OfDeviceQuotas
         )
         {
             return input.Sender;
@@ -150,7 +150,7 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
     }
 
     // Validates the rows of one write and adds them to the list. Returns the first rejection, or null.
-    private (RejectionKind, string)? Bind(StatedWrite write, List<UploadRow> bound)
+    private (RejectionKind, string)? Bind(UploadWriteInput write, List<UploadRow> bound)
     {
         var named = write.Rows.Length > 1 ? new HashSet<(string, string)>() : null;
         foreach (var row in write.Rows)
@@ -180,11 +180,11 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
     }
 
     // Checks a row against its table, and adds the table's columns to the upload if they are not there yet.
-    private (RejectionKind, string)? Bind(StatedRow row, List<UploadRow> bound)
+    private (RejectionKind, string)? Bind(UploadRowInput row, List<UploadRow> bound)
     {
-        if (!_found.TryGetValue(row.Table, out var table))
+        if (!_lookedUpTables.TryGetValue(row.Table, out var table))
         {
-            _found[row.Table] = table = request.Node.Definitions.Find(rows, row.Table, rows.Position.Revision);
+            _lookedUpTables[row.Table] = table = request.Node.Definitions.Find(rows, row.Table, rows.Position.Revision);
         }
 
         if (table?.Definition is not { } definition)
@@ -210,12 +210,12 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
 
         var isListed = _tables.ContainsKey(row.Table);
         var added = generated.Length + (isListed ? 0 : LengthOf(definition));
-        if (_added + added > MaxAddedBytes)
+        if (_addedBytes + added > MaxAddedBytes)
         {
             return (RejectionKind.TooLarge, "the upload's definitions and defaults have more than 2 MiB");
         }
 
-        _added += added;
+        _addedBytes += added;
         if (!isListed)
         {
             _tables[row.Table] = new UploadTable(
@@ -234,7 +234,7 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
                 : definition.Columns.Sum(static column =>
                     16L
                     + column.Utf8Name.Length
-                    + (column.Earlier?.Length ?? 0)
+                    + (column.ValueInOlderRows?.Length ?? 0)
                     + ((column.Default as ColumnDefault.Constant)?.Json.Length ?? 0)
                 );
     }
@@ -257,7 +257,7 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
             column.Name,
             input.Sender is null ? ColumnRule.Newest : column.Merge,
             (byte)(kinds | (column.Nullable ? 1 << (int)JsonValueKind.Null : 0)),
-            column.Earlier,
+            column.ValueInOlderRows,
             byDefault,
             IsGenerated(column)
         );
@@ -274,7 +274,7 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
                 {
                     json.WriteString(
                         column.Utf8Name,
-                        column.Default is ColumnDefault.Now ? _moment.Now : _moment.NewUuid()
+                        column.Default is ColumnDefault.Now ? _defaults.Now : _defaults.NewUuid()
                     );
                 }
 

@@ -11,15 +11,15 @@ namespace RaftCluster.Node.Features.Devices;
 /// <param name="Key">The row's key.</param>
 /// <param name="Base">The row as the device saw it; null for an insert.</param>
 /// <param name="Value">The row after the device's change; null for a delete.</param>
-internal sealed record StatedRow(string Table, byte[] Key, JsonElement? Base, JsonElement? Value);
+internal sealed record UploadRowInput(string Table, byte[] Key, JsonElement? Base, JsonElement? Value);
 
 /// <summary>Rows that change atomically, as a device sends them.</summary>
-internal sealed record StatedWrite(string Id, bool Wins, StatedRow[] Rows);
+internal sealed record UploadWriteInput(string Id, bool Wins, UploadRowInput[] Rows);
 
 /// <summary>The parsed body of an upload. It is valid only as long as the JSON that it was read from.</summary>
 /// <param name="Sender">The device; null if the upload names none, and so is not recorded.</param>
 /// <param name="Writes">The writes, in order.</param>
-internal sealed record UploadInput(UploadSender? Sender, StatedWrite[] Writes)
+internal sealed record UploadInput(UploadSender? Sender, UploadWriteInput[] Writes)
 {
     /// <summary>The maximum number of rows in all writes together, which also limits the number of writes.</summary>
     public const int MaxRows = 1000;
@@ -29,7 +29,7 @@ internal sealed record UploadInput(UploadSender? Sender, StatedWrite[] Writes)
 
     /// <summary>Reads a body.</summary>
     /// <returns>The error; null if the body is well-formed.</returns>
-    public static Fault? Read(JsonElement json, ReadOnlySpan<byte> body, out UploadInput input)
+    public static ValidationError? Read(JsonElement json, ReadOnlySpan<byte> body, out UploadInput input)
     {
         var reader = new ObjectReader(json);
         var device = ReadId(reader, "device");
@@ -43,7 +43,7 @@ internal sealed record UploadInput(UploadSender? Sender, StatedWrite[] Writes)
         reader.End();
         if (writes.Sum(static write => write.Rows.Length) > MaxRows)
         {
-            reader.Fail(new Fault("writes", $"have more than {MaxRows} rows together", ValidationErrorKind.TooLong));
+            reader.Fail(new ValidationError("writes", $"have more than {MaxRows} rows together", ValidationErrorKind.TooLong));
         }
 
         // Only a hash is stored: a reader of $devices must not learn an id, because the id alone identifies a device.
@@ -55,10 +55,10 @@ internal sealed record UploadInput(UploadSender? Sender, StatedWrite[] Writes)
         return reader.Fault;
     }
 
-    private static StatedWrite ReadWrite(ObjectReader reader) =>
+    private static UploadWriteInput ReadWrite(ObjectReader reader) =>
         new(Required(reader, "id", ReadId(reader, "id")) ?? "", reader.Flag("wins"), ReadList(reader, "rows", ReadRow));
 
-    private static StatedRow ReadRow(ObjectReader reader) =>
+    private static UploadRowInput ReadRow(ObjectReader reader) =>
         new(
             Required(reader, "table", reader.Text("table")) ?? "",
             Required(reader, "key", reader.Utf8("key")) ?? [],
@@ -101,7 +101,7 @@ internal sealed record UploadInput(UploadSender? Sender, StatedWrite[] Writes)
 
         if (list.GetArrayLength() > MaxRows)
         {
-            reader.Fail(new Fault(name, $"has more than {MaxRows} items", ValidationErrorKind.TooLong));
+            reader.Fail(new ValidationError(name, $"has more than {MaxRows} items", ValidationErrorKind.TooLong));
             return [];
         }
 

@@ -50,7 +50,7 @@ internal sealed class UploadWrite(UploadInput input) : Write
         {
             UploadState.Applied => new Uploaded(outcome.Revision, input.Writes, uploaded.Rejected),
             UploadState.Replayed => new Uploaded(uploaded.FirstRevision, input.Writes, uploaded.Rejected),
-            _ => new Result.Refused(OutOfStep(uploaded) with { Revision = outcome.Revision }),
+            _ => new Result.Rejected(OutOfStep(uploaded) with { Revision = outcome.Revision }),
         };
     }
 

@@ -4,4 +4,4 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Features.Devices;
 
 /// <summary>An upload's writes were applied, except for those that were rejected.</summary>
-internal sealed record Uploaded(long Revision, StatedWrite[] Writes, IReadOnlyList<UploadRefusal> Rejections) : Result;
+internal sealed record Uploaded(long Revision, UploadWriteInput[] Writes, IReadOnlyList<UploadRejection> Rejections) : Result;

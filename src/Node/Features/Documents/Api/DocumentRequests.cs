@@ -12,7 +12,7 @@ namespace RaftCluster.Node.Features.Documents;
 /// <param name="Rejection">Why it can't be opened; null when it can.</param>
 /// <param name="Leader">The leader, which hosts the room; null if this node leads.</param>
 /// <param name="Term">The term in which this node leads.</param>
-internal readonly record struct RoomPlace(Problem? Rejection, Member? Leader = null, long Term = 0);
+internal readonly record struct RoomLocation(Problem? Rejection, Member? Leader = null, long Term = 0);
 
 /// <summary>
 /// Decides who may open a Yjs document, and which node hosts its room (the open document with its editors).
@@ -96,7 +96,7 @@ internal static class DocumentRequests
     /// Finds the leader, which hosts the room. If that is this node, waits until it has applied everything that was
     /// committed before.
     /// </summary>
-    public static async ValueTask<RoomPlace> FindRoomAsync(RequestContext request, DocumentName name)
+    public static async ValueTask<RoomLocation> FindRoomAsync(RequestContext request, DocumentName name)
     {
         var node = request.Node;
         using var deadline = request.StartDeadline();
@@ -127,18 +127,18 @@ internal static class DocumentRequests
     /// <summary>
     /// Translates an error into the close code of a WebSocket, which tells the client whether to reconnect.
     /// </summary>
-    public static Closing ClosingOf(Problem problem) =>
+    public static CloseReason ClosingOf(Problem problem) =>
         new(
             problem.Code switch
             {
-                ProblemCode.Malformed => Closing.Rejected + 400,
-                ProblemCode.Unauthenticated => Closing.Rejected + 401,
-                ProblemCode.Forbidden or ProblemCode.ForeignOrigin => Closing.Rejected + 403,
-                ProblemCode.TableAbsent => Closing.Rejected + 404,
-                ProblemCode.TableConflict or ProblemCode.NotHome => Closing.Rejected + 409,
-                ProblemCode.TooLarge => Closing.Rejected + 413,
-                ProblemCode.Internal => Closing.Failed.Code,
-                _ => Closing.Later,
+                ProblemCode.Malformed => CloseReason.Rejected + 400,
+                ProblemCode.Unauthenticated => CloseReason.Rejected + 401,
+                ProblemCode.Forbidden or ProblemCode.ForeignOrigin => CloseReason.Rejected + 403,
+                ProblemCode.TableAbsent => CloseReason.Rejected + 404,
+                ProblemCode.TableConflict or ProblemCode.NotHome => CloseReason.Rejected + 409,
+                ProblemCode.TooLarge => CloseReason.Rejected + 413,
+                ProblemCode.Internal => CloseReason.Failed.Code,
+                _ => CloseReason.Later,
             },
             problem.Detail
         );

@@ -17,11 +17,11 @@ internal sealed partial class RoomHost(NodeServices node) : IRoomHost
     private readonly ConcurrentDictionary<string, bool> _warnedTables = new(StringComparer.Ordinal);
 
     /// <inheritdoc/>
-    public Closing? Check(DocumentName name, long term)
+    public CloseReason? Check(DocumentName name, long term)
     {
         if (node.Consensus.LedTerm != term)
         {
-            return Closing.LeaderChanged;
+            return CloseReason.LeaderChanged;
         }
 
         return DocumentRequests.CheckTable(name, RequestRouter.Find(node, name.Table)) is { } problem
@@ -30,7 +30,7 @@ internal sealed partial class RoomHost(NodeServices node) : IRoomHost
     }
 
     /// <inheritdoc/>
-    public async ValueTask<Closing?> WriteAsync(DocumentName name, RoomWrite write)
+    public async ValueTask<CloseReason?> WriteAsync(DocumentName name, RoomWrite write)
     {
         var request = new InternalRequest(node);
         var change = new DocumentWrite(name, write);
@@ -41,7 +41,7 @@ internal sealed partial class RoomHost(NodeServices node) : IRoomHost
         {
             if (!change.TryOtherWitness(failed))
             {
-                return Closing.Removed;
+                return CloseReason.Removed;
             }
 
             decision = await Proposals.DecideAsync(request, change, key: null, deadline);
@@ -61,9 +61,9 @@ internal sealed partial class RoomHost(NodeServices node) : IRoomHost
         return problem switch
         {
             null => null,
-            { Code: ProblemCode.NoLeader or ProblemCode.CommitTimeout } => new(Closing.Restart, problem.Detail),
-            { Code: ProblemCode.QuotaExceeded } => new(Closing.Later, problem.Detail) { IsForSpace = true },
-            { Code: ProblemCode.Fenced } => new(Closing.Rejected + 409, "a lock guards the document's rows"),
+            { Code: ProblemCode.NoLeader or ProblemCode.CommitTimeout } => new(CloseReason.Restart, problem.Detail),
+            { Code: ProblemCode.QuotaExceeded } => new(CloseReason.Later, problem.Detail) { IsForSpace = true },
+            { Code: ProblemCode.Fenced } => new(CloseReason.Rejected + 409, "a lock guards the document's rows"),
             _ => DocumentRequests.ClosingOf(problem),
         };
     }

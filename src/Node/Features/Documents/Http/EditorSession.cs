@@ -29,7 +29,7 @@ internal sealed class EditorSession(Call call, EditorSocket socket, OpenRoom roo
         }
         finally
         {
-            editor.Close(Closing.Failed);
+            editor.Close(CloseReason.Failed);
             call.Api.Get<Rooms>().Leave(room, editor);
         }
 
@@ -46,12 +46,12 @@ internal sealed class EditorSession(Call call, EditorSocket socket, OpenRoom roo
                 var isClosed = () => editor.IsClosed;
                 while (!editor.IsClosed && await reader.ReadAsync(editor, longMessages) is { } message)
                 {
-                    await EditorPacing.AdmitAsync(call, message is EditorMessage.WhatIsNew, isClosed);
+                    await EditorPacing.AdmitAsync(call, message is EditorMessage.SyncRequest, isClosed);
                     call.Account?.Charge(Limit.WriteBytes, reader.Length);
                     if (message is EditorMessage.Edit)
                     {
                         // The room checks tokens only periodically, and a revoked token must not write.
-                        editor.Check();
+                        editor.CheckToken();
                     }
 
                     room.Receive(editor, message);
@@ -63,20 +63,20 @@ internal sealed class EditorSession(Call call, EditorSocket socket, OpenRoom roo
                 }
             }
 
-            editor.Close(Closing.Left);
+            editor.Close(CloseReason.Left);
             await EditorSocket.DrainAsync(socket.Socket);
         }
         catch (TimeoutException)
         {
-            editor.Close(Closing.Slow);
+            editor.Close(CloseReason.Slow);
         }
         catch (Exception exception) when (EditorSocket.IsDisconnect(exception))
         {
-            editor.Close(Closing.Left);
+            editor.Close(CloseReason.Left);
         }
         finally
         {
-            editor.Close(Closing.Failed);
+            editor.Close(CloseReason.Failed);
         }
     }
 
@@ -119,19 +119,19 @@ internal sealed class EditorSession(Call call, EditorSocket socket, OpenRoom roo
         var expected = response.Known.Ranges.IsEmpty ? response.RowBytes / 4 * 3 : 0;
         if (!memory.TryResize(expected, Admission.OrAlone))
         {
-            editor.Close(Closing.Busy);
+            editor.Close(CloseReason.Busy);
             return [];
         }
 
         if (response.ToMessage(row => room.Read(row, response.Revision)) is not { } message)
         {
-            editor.Close(Closing.Compacted);
+            editor.Close(CloseReason.Compacted);
             return [];
         }
 
         if (!memory.TryResize(message.Length, Admission.OrAlone))
         {
-            editor.Close(Closing.Busy);
+            editor.Close(CloseReason.Busy);
             return [];
         }
 
@@ -145,7 +145,7 @@ internal sealed class EditorSession(Call call, EditorSocket socket, OpenRoom roo
             var length = Math.Min(ChunkSize, message.Length - at);
             if (!await socket.SendAsync(message.AsMemory(at, length), isLast: at + length == message.Length))
             {
-                editor.Close(Closing.Slow);
+                editor.Close(CloseReason.Slow);
             }
         }
     }

@@ -142,7 +142,7 @@ internal sealed class EditorSocket : IDisposable
     /// </summary>
     /// <param name="closing">The close code and reason.</param>
     /// <param name="receiving">The task that reads until the editor has closed.</param>
-    public async Task CloseAsync(Closing closing, Task receiving)
+    public async Task CloseAsync(CloseReason closing, Task receiving)
     {
         try
         {
@@ -167,7 +167,7 @@ internal sealed class EditorSocket : IDisposable
     }
 
     /// <summary>Sends the frame that closes a socket.</summary>
-    public static Task SendCloseAsync(WebSocket socket, Closing closing)
+    public static Task SendCloseAsync(WebSocket socket, CloseReason closing)
     {
         _ = Utf8.FromUtf16(closing.Reason, stackalloc byte[MaxReasonBytes], out var fits, out _);
         return socket.CloseOutputAsync(

@@ -16,13 +16,13 @@ internal sealed class LeaderPipe(Call call, EditorSocket editor, WebSocket toLea
     private static readonly TimeSpan _pollInterval = TimeSpan.FromMilliseconds(500);
 
     /// <summary>Why this node aborted the connection to the leader; null unless it has.</summary>
-    private volatile Closing? _abortReason;
+    private volatile CloseReason? _abortReason;
 
     /// <summary>Runs until either side closes, or another node leads.</summary>
     public async Task RunAsync()
     {
         var receiving = RelayToLeaderAsync();
-        Closing closing;
+        CloseReason closing;
 
         // Poll for a new leader, because one that hangs or is cut off leaves a connection that looks alive.
         await using (
@@ -46,12 +46,12 @@ internal sealed class LeaderPipe(Call call, EditorSocket editor, WebSocket toLea
         var isStopping = call.Api.Feeds.IsStopping;
         if (isStopping || call.Api.Consensus.Leadership.Leader?.Id != leader.Id)
         {
-            _abortReason = isStopping ? Closing.Stopping : Closing.LeaderChanged;
+            _abortReason = isStopping ? CloseReason.Stopping : CloseReason.LeaderChanged;
             toLeader.Abort();
         }
     }
 
-    private async Task<Closing> RelayToEditorAsync()
+    private async Task<CloseReason> RelayToEditorAsync()
     {
         try
         {
@@ -61,18 +61,18 @@ internal sealed class LeaderPipe(Call call, EditorSocket editor, WebSocket toLea
                 var chunk = await toLeader.ReceiveAsync(buffer, CancellationToken.None);
                 if (chunk.MessageType == WebSocketMessageType.Close)
                 {
-                    return new Closing((int)toLeader.CloseStatus!, toLeader.CloseStatusDescription ?? "");
+                    return new CloseReason((int)toLeader.CloseStatus!, toLeader.CloseStatusDescription ?? "");
                 }
 
                 if (!await editor.SendAsync(buffer[..chunk.Count], chunk.EndOfMessage))
                 {
-                    return Closing.Slow;
+                    return CloseReason.Slow;
                 }
             }
         }
         catch (Exception exception) when (EditorSocket.IsDisconnect(exception))
         {
-            return _abortReason ?? Closing.LeaderChanged;
+            return _abortReason ?? CloseReason.LeaderChanged;
         }
     }
 
@@ -111,7 +111,7 @@ internal sealed class LeaderPipe(Call call, EditorSocket editor, WebSocket toLea
 
         try
         {
-            await EditorSocket.SendCloseAsync(toLeader, Closing.Left);
+            await EditorSocket.SendCloseAsync(toLeader, CloseReason.Left);
         }
         catch (Exception exception) when (EditorSocket.IsDisconnect(exception))
         {

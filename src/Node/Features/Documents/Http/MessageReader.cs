@@ -40,7 +40,7 @@ internal sealed class MessageReader(WebSocket socket, Call call) : IDisposable
             if (chunk.MessageType != WebSocketMessageType.Binary)
             {
                 return chunk.MessageType == WebSocketMessageType.Text
-                    ? new EditorMessage.Refused(Closing.Damaged)
+                    ? new EditorMessage.Rejected(CloseReason.Damaged)
                     : null;
             }
 
@@ -54,10 +54,10 @@ internal sealed class MessageReader(WebSocket socket, Call call) : IDisposable
             var lacksMemory = needsLargerBuffer && !TryGrow(ref buffer, maxLength);
 
             // The state is optional unless it must replace an update of this editor that did not fit.
-            var isOptionalState = isState && editor.Overflow is null;
+            var isOptionalState = isState && editor.OverflowReason is null;
             if (lacksMemory && !isOptionalState)
             {
-                return new EditorMessage.Refused(Closing.Busy);
+                return new EditorMessage.Rejected(CloseReason.Busy);
             }
 
             // Discard a message that is too long, or an optional state that does not fit into memory. The room learns
@@ -65,9 +65,9 @@ internal sealed class MessageReader(WebSocket socket, Call call) : IDisposable
             if (length > maxLength || lacksMemory)
             {
                 var message = EditorMessage.OfTooLong(buffer);
-                return message is EditorMessage.Refused || chunk.EndOfMessage || await SkipAsync(buffer)
+                return message is EditorMessage.Rejected || chunk.EndOfMessage || await SkipAsync(buffer)
                     ? message
-                    : new EditorMessage.Refused(Closing.LongUpdate);
+                    : new EditorMessage.Rejected(CloseReason.LongUpdate);
             }
 
             if (chunk.EndOfMessage)

@@ -34,7 +34,7 @@ internal static class OpenDocument
                 await DocumentRequests.FindRoomAsync(call, name) switch
                 {
                     { Rejection: { } rejection } => call.RejectAsync(rejection),
-                    { Leader: { } leader } => PipeAsync(call, credentials, leader),
+                    { Leader: { } leader } => ProxyToLeaderAsync(call, credentials, leader),
                     var here => ServeAsync(call, name, editor, here.Term),
                 }
             );
@@ -70,10 +70,10 @@ internal static class OpenDocument
         await new EditorSession(call, socket, room, editor).RunAsync();
     }
 
-    private static async ValueTask PipeAsync(Call call, Credentials credentials, Member leader)
+    private static async ValueTask ProxyToLeaderAsync(Call call, Credentials credentials, Member leader)
     {
-        using var file = call.Api.Budgets.ForwardingSockets.TryReserve(1, call.BudgetOwner);
-        if (file is null)
+        using var socketReservation = call.Api.Budgets.ForwardingSockets.TryReserve(1, call.BudgetOwner);
+        if (socketReservation is null)
         {
             await call.RejectAsync(
                 new Problem(ProblemCode.Overloaded, "this node has no free socket to the leader") { Retryable = true }

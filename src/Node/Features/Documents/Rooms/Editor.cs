@@ -22,14 +22,14 @@ internal readonly record struct Outgoing(byte[]? Message, SyncResponse? Sync = n
 /// <param name="mayWrite">Whether its updates are accepted.</param>
 /// <param name="check">Returns why it is no longer authorized, or null.</param>
 /// <param name="memory">Counts what waits to be sent to it; null for no budget.</param>
-internal sealed class Editor(bool mayWrite, Func<Closing?>? check = null, Reservation? memory = null)
+internal sealed class Editor(bool mayWrite, Func<CloseReason?>? check = null, Reservation? memory = null)
 {
     /// <summary>Memory is reserved in whole steps, so an editor that keeps up never takes the budget's lock.</summary>
     private const int Step = 4 << 10;
 
     private readonly Lock _lock = new();
     private readonly Channel<Outgoing> _outbox = Channel.CreateUnbounded<Outgoing>(new() { SingleReader = true });
-    private readonly TaskCompletionSource<Closing> _closed = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource<CloseReason> _closed = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>The save checks that wait for its first response, or for its complete state.</summary>
     private List<byte[]> _deferredSaveChecks = [];
@@ -44,7 +44,7 @@ internal sealed class Editor(bool mayWrite, Func<Closing?>? check = null, Reserv
     /// <summary>The owner whose share of the node's memory it uses.</summary>
     public string? Owner => memory?.Owner;
 
-    public Task<Closing> Closed => _closed.Task;
+    public Task<CloseReason> Closed => _closed.Task;
 
     public bool IsClosed => _closed.Task.IsCompleted;
 
@@ -67,7 +67,7 @@ internal sealed class Editor(bool mayWrite, Func<Closing?>? check = null, Reserv
     /// <summary>
     /// Why one of its updates did not fit; null if all did. While this is set, only its complete state is stored.
     /// </summary>
-    public Closing? Overflow { get; set; }
+    public CloseReason? OverflowReason { get; set; }
 
     /// <summary>When its complete state was last requested.</summary>
     public TimeSpan StateRequestedAt { get; set; }
@@ -88,7 +88,7 @@ internal sealed class Editor(bool mayWrite, Func<Closing?>? check = null, Reserv
     public int PresentClients { get; set; }
 
     /// <summary>Closes it if its token is no longer valid.</summary>
-    public void Check()
+    public void CheckToken()
     {
         if (check?.Invoke() is { } closing)
         {
@@ -109,11 +109,11 @@ internal sealed class Editor(bool mayWrite, Func<Closing?>? check = null, Reserv
 
             if (_unsent > DocumentLimits.Unsent)
             {
-                Close(Closing.Slow);
+                Close(CloseReason.Slow);
             }
             else if (memory?.TryResize((_memory + outgoing.OwnMemory) / Step * Step) == false)
             {
-                Close(Closing.Busy);
+                Close(CloseReason.Busy);
             }
             else if (_outbox.Writer.TryWrite(outgoing))
             {
@@ -129,7 +129,7 @@ internal sealed class Editor(bool mayWrite, Func<Closing?>? check = null, Reserv
     {
         if (_deferredSaveChecks.Sum(static deferred => deferred.Length + 16) > DocumentLimits.Unstored)
         {
-            Close(Closing.TooManySaveChecks);
+            Close(CloseReason.TooManySaveChecks);
         }
         else
         {
@@ -190,7 +190,7 @@ internal sealed class Editor(bool mayWrite, Func<Closing?>? check = null, Reserv
     }
 
     /// <summary>Ends the connection. The first cause counts. Safe from any thread.</summary>
-    public void Close(Closing closing)
+    public void Close(CloseReason closing)
     {
         _ = _closed.TrySetResult(closing);
         _ = _outbox.Writer.TryComplete();

@@ -16,27 +16,27 @@ internal abstract record EditorMessage
         {
             Messages.Sync => ReadSync(reader.Number(), reader.Bytes()),
             Messages.Awareness => ReadPresence(reader.Bytes()),
-            Messages.QueryAwareness => new WhoIsThere(),
-            Messages.Saved when reader.Bytes().Length <= DocumentLimits.Update => new IsSaved(message.ToArray()),
+            Messages.QueryAwareness => new PresenceQuery(),
+            Messages.Saved when reader.Bytes().Length <= DocumentLimits.Update => new SaveCheck(message.ToArray()),
             _ => null,
         };
-        return read is not null && reader.IsComplete ? read : new Refused(Closing.Damaged);
+        return read is not null && reader.IsComplete ? read : new Rejected(CloseReason.Damaged);
     }
 
     /// <summary>Classifies a message that is too long to be read, by its first bytes.</summary>
     public static EditorMessage OfTooLong(ReadOnlySpan<byte> beginning) =>
         beginning switch
         {
-            [Messages.Sync, Messages.Step2, ..] => new LongAnswer(),
+            [Messages.Sync, Messages.Step2, ..] => new LongResponse(),
             [Messages.Sync, Messages.Update, ..] => new LongEdit(),
-            _ => new Refused(Closing.LongMessage),
+            _ => new Rejected(CloseReason.LongMessage),
         };
 
     private static EditorMessage? ReadSync(long step, ReadOnlySpan<byte> body) =>
         step switch
         {
             Messages.Step1 => ReadVector(body),
-            Messages.Step2 when body.Length > DocumentLimits.State => new LongAnswer(),
+            Messages.Step2 when body.Length > DocumentLimits.State => new LongResponse(),
             Messages.Update when body.Length > DocumentLimits.Update => new LongEdit(),
             Messages.Step2 or Messages.Update when UpdateOutline.Read(body) is { } outline => new Edit(
                 new DocumentUpdate(body.ToArray(), outline),
@@ -45,7 +45,7 @@ internal abstract record EditorMessage
             _ => null,
         };
 
-    private static WhatIsNew? ReadVector(ReadOnlySpan<byte> body)
+    private static SyncRequest? ReadVector(ReadOnlySpan<byte> body)
     {
         var reader = new WireReader(body);
         var ranges = new List<ClockRange>();
@@ -59,10 +59,10 @@ internal abstract record EditorMessage
             }
         }
 
-        return reader.IsComplete ? new WhatIsNew(new ClockSet(ranges)) : null;
+        return reader.IsComplete ? new SyncRequest(new ClockSet(ranges)) : null;
     }
 
-    private static Present? ReadPresence(ReadOnlySpan<byte> body)
+    private static PresenceUpdate? ReadPresence(ReadOnlySpan<byte> body)
     {
         var reader = new WireReader(body);
         var states = new List<PresenceState>(1);
@@ -75,30 +75,30 @@ internal abstract record EditorMessage
             states.Add(new PresenceState(client, clock, json.SequenceEqual("null"u8) ? null : json.ToArray()));
         }
 
-        return reader.IsComplete ? new Present(states) : null;
+        return reader.IsComplete ? new PresenceUpdate(states) : null;
     }
 
     /// <summary>Sync step 1, with the clocks that the editor has.</summary>
-    public sealed record WhatIsNew(ClockSet Known) : EditorMessage;
+    public sealed record SyncRequest(ClockSet Known) : EditorMessage;
 
     /// <summary>An update. As sync step 2, it is the response to the room's sync step 1.</summary>
     public sealed record Edit(DocumentUpdate Update, bool IsResponse) : EditorMessage;
 
     /// <summary>A sync step 2 that is too long to be read.</summary>
-    public sealed record LongAnswer : EditorMessage;
+    public sealed record LongResponse : EditorMessage;
 
     /// <summary>An update that is too long for a row.</summary>
     public sealed record LongEdit : EditorMessage;
 
     /// <summary>An awareness (presence) update.</summary>
-    public sealed record Present(List<PresenceState> States) : EditorMessage;
+    public sealed record PresenceUpdate(List<PresenceState> States) : EditorMessage;
 
     /// <summary>A request for the presence of all editors.</summary>
-    public sealed record WhoIsThere : EditorMessage;
+    public sealed record PresenceQuery : EditorMessage;
 
     /// <summary>A save check (message 102), with all its bytes, because it is echoed back.</summary>
-    public sealed record IsSaved(byte[] Message) : EditorMessage;
+    public sealed record SaveCheck(byte[] Message) : EditorMessage;
 
     /// <summary>A message that ends the connection.</summary>
-    public sealed record Refused(Closing Closing) : EditorMessage;
+    public sealed record Rejected(CloseReason Closing) : EditorMessage;
 }

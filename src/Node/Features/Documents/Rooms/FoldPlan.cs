@@ -23,7 +23,7 @@ internal static class FoldPlan
     {
         var covered = rows.CoveredBy(state.Outline);
         // The state must be stored if it has content that no row has, or replaces an update that did not fit.
-        var isNeeded = author.Overflow is not null || !rows.Union.Covers(state.Outline);
+        var isNeeded = author.OverflowReason is not null || !rows.Union.Covers(state.Outline);
         var size = rows.Size + DocumentRow.SizeOf(state) - covered.Sum(static row => (long)row.Size);
         var ranges = rows.Ranges + state.Outline.Ranges - covered.Sum(static row => (long)row.Outline.Ranges);
         var bringsBenefit = isNeeded || covered.Count >= 2;

@@ -42,7 +42,7 @@ internal sealed class FoldScheduler(StoredRows rows, int early)
     private int _nextEditor;
 
     private bool IsDue =>
-        _needsRepair || _bytes > MaxBytes || _updates + early >= Math.Max(MinUpdates, rows.Folded / RowBytesForUpdate);
+        _needsRepair || _bytes > MaxBytes || _updates + early >= Math.Max(MinUpdates, rows.FoldedBytes / RowBytesForUpdate);
 
     public void OnRowAdded(StoredRow row)
     {
@@ -54,7 +54,7 @@ internal sealed class FoldScheduler(StoredRows rows, int early)
     public void OnRowsRemoved()
     {
         _updates = Math.Min(_updates, rows.Updates);
-        _bytes = Math.Min(_bytes, rows.Size - rows.Folded);
+        _bytes = Math.Min(_bytes, rows.Size - rows.FoldedBytes);
     }
 
     /// <summary>Records that rows were removed whose content no other row has. An editor's state restores it.</summary>

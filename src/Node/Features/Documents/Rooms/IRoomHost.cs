@@ -10,11 +10,11 @@ internal interface IRoomHost
     /// <summary>Why a document can't stay open here; null when it can.</summary>
     /// <param name="name">The document.</param>
     /// <param name="term">The term in which this node led when the room was opened.</param>
-    Closing? Check(DocumentName name, long term);
+    CloseReason? Check(DocumentName name, long term);
 
     /// <summary>Proposes a write.</summary>
     /// <returns>Why it was not committed, or may not have been; null when it was.</returns>
-    ValueTask<Closing?> WriteAsync(DocumentName name, RoomWrite write);
+    ValueTask<CloseReason?> WriteAsync(DocumentName name, RoomWrite write);
 
     /// <summary>Reports a failure of the store that has ended a room.</summary>
     void Fail(StorageException failure);

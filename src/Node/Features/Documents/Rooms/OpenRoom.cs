@@ -26,7 +26,7 @@ internal sealed class OpenRoom
     private Task _writing = Task.CompletedTask;
     private bool _isWriting;
     private volatile bool _isTickDue;
-    private Closing? _end;
+    private CloseReason? _end;
 
     public OpenRoom(Rooms rooms, DocumentName name, long term, string? owner)
     {
@@ -93,7 +93,7 @@ internal sealed class OpenRoom
                 () => WriteAsync(writing),
                 () =>
                 {
-                    End(Closing.Failed);
+                    End(CloseReason.Failed);
                     writing.SetResult();
                 }
             );
@@ -110,7 +110,7 @@ internal sealed class OpenRoom
     }
 
     /// <summary>Closes all editors, and accepts no new ones.</summary>
-    public void End(Closing closing)
+    public void End(CloseReason closing)
     {
         lock (_lock)
         {
@@ -133,7 +133,7 @@ internal sealed class OpenRoom
     {
         await BackgroundTasks.RunAsync("document room", OnFailure.Log, _ => ServeAsync(), CancellationToken.None);
         // This has an effect only if the room failed; otherwise it has already ended.
-        End(Closing.Failed);
+        End(CloseReason.Failed);
         await _writing;
         lock (_lock)
         {
@@ -155,13 +155,13 @@ internal sealed class OpenRoom
 
     // The main loop: loads the document's rows, and then applies each committed change, handles ticks and admits
     // editors. Returns why the room ends.
-    private async Task<Closing> FollowAsync()
+    private async Task<CloseReason> FollowAsync()
     {
         var changes = new RoomChanges(Hub, Name, Apply);
         var revision = Hub.Store.Applied.Revision;
         if (!await changes.LoadAsync(revision, CancellationToken.None))
         {
-            return Closing.Compacted;
+            return CloseReason.Compacted;
         }
 
         using var cursor = new ChangeCursor(Hub, changes.Filter, revision + 1);
@@ -174,7 +174,7 @@ internal sealed class OpenRoom
             var step = await cursor.ReadAsync(changes.Begin(), CancellationToken.None);
             if (step == FeedStep.Compacted)
             {
-                return Closing.Compacted;
+                return CloseReason.Compacted;
             }
 
             if (_isTickDue && Tick(Hub.Time.GetElapsedTime(opened), ++ticks) is { } closing)
@@ -182,12 +182,12 @@ internal sealed class OpenRoom
                 return closing;
             }
 
-            if (Admit(cursor.Next - 1, out var isAwaited) is { } end)
+            if (Admit(cursor.Next - 1, out var hasWaitingEditors) is { } end)
             {
                 return end;
             }
 
-            if (step == FeedStep.AtEnd && isAwaited)
+            if (step == FeedStep.AtEnd && hasWaitingEditors)
             {
                 // The hub is slightly behind the store, and may have no reason to wake this room, so read from the
                 // store.
@@ -206,7 +206,7 @@ internal sealed class OpenRoom
         Wake();
     }
 
-    private Closing? Tick(TimeSpan now, int number)
+    private CloseReason? Tick(TimeSpan now, int number)
     {
         _isTickDue = false;
         Editor[] editors;
@@ -216,19 +216,19 @@ internal sealed class OpenRoom
             editors = number % TicksBetweenTokenChecks == 0 ? [.. _room.Editors] : [];
         }
 
-        Array.ForEach(editors, static editor => editor.Check());
+        Array.ForEach(editors, static editor => editor.CheckToken());
         return _rooms.Host.Check(Name, _term);
     }
 
     /// <summary>Admits the waiting editors whose revision the room has reached.</summary>
     /// <returns>Why the room ends; null when it continues.</returns>
-    private Closing? Admit(long reached, out bool isAwaited)
+    private CloseReason? Admit(long reached, out bool hasWaitingEditors)
     {
         lock (_lock)
         {
-            if (_room.End is { } end)
+            if (_room.EndReason is { } end)
             {
-                isAwaited = false;
+                hasWaitingEditors = false;
                 return end;
             }
 
@@ -240,10 +240,10 @@ internal sealed class OpenRoom
             }
 
             _joining.RemoveRange(0, count);
-            isAwaited = _joining.Count > 0;
-            if (!isAwaited && !_isWriting && _room.Editors.Count == 0)
+            hasWaitingEditors = _joining.Count > 0;
+            if (!hasWaitingEditors && !_isWriting && _room.Editors.Count == 0)
             {
-                _end ??= Closing.Left;
+                _end ??= CloseReason.Left;
             }
 
             return _end;
@@ -279,7 +279,7 @@ internal sealed class OpenRoom
     }
 
     // Finishes the last write, if there was one, and takes the next.
-    private RoomWrite? NextWrite(RoomWrite? last, Closing? rejection)
+    private RoomWrite? NextWrite(RoomWrite? last, CloseReason? rejection)
     {
         lock (_lock)
         {
@@ -296,7 +296,7 @@ internal sealed class OpenRoom
 
     private void Fail(StorageException failure)
     {
-        End(Closing.Failed);
+        End(CloseReason.Failed);
         _rooms.Host.Fail(failure);
     }
 }

@@ -26,7 +26,7 @@ internal sealed class Room
     private readonly FoldScheduler _foldScheduler;
 
     /// <summary>This room's writes whose committed rows it has not received yet.</summary>
-    private readonly Dictionary<string, RoomWrite> _written = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, RoomWrite> _awaitingCommit = new(StringComparer.Ordinal);
 
     /// <summary>What the rows held before the first removal since the last tick; null without one.</summary>
     private UpdateOutline? _beforeRemovals;
@@ -47,7 +47,7 @@ internal sealed class Room
     }
 
     /// <summary>Why the room can't continue; null while it can.</summary>
-    public Closing? End { get; private set; }
+    public CloseReason? EndReason { get; private set; }
 
     public IReadOnlyList<Editor> Editors => _editors;
 
@@ -85,7 +85,7 @@ internal sealed class Room
         editor.IsListening = true;
         switch (message)
         {
-            case EditorMessage.WhatIsNew request:
+            case EditorMessage.SyncRequest request:
                 Sync(editor, request.Known);
                 break;
             case EditorMessage.Edit edit when editor.MayWrite:
@@ -94,31 +94,31 @@ internal sealed class Room
             case EditorMessage.Edit { Update.Outline.IsEmpty: false }:
                 editor.Send(Messages.PermissionDenied);
                 break;
-            case EditorMessage.LongAnswer when editor is { HasResponded: true, RowsToFold: > 0, Overflow: null }:
+            case EditorMessage.LongResponse when editor is { HasResponded: true, RowsToFold: > 0, OverflowReason: null }:
                 // The document is too large to be folded, which is no fault of the editor.
                 editor.RowsToFold = 0;
                 _foldScheduler.ResetCounts();
                 break;
-            case EditorMessage.LongAnswer when editor is { MayWrite: true, HasResponded: false }:
+            case EditorMessage.LongResponse when editor is { MayWrite: true, HasResponded: false }:
             case EditorMessage.LongEdit when editor.MayWrite:
                 // The update was too long to read. The queue then requests the editor's complete state, which can be
                 // split into rows.
-                Enqueue(new Waiting(editor, null), isResponse: message is EditorMessage.LongAnswer);
+                Enqueue(new PendingMessage(editor, null), isResponse: message is EditorMessage.LongResponse);
                 break;
-            case EditorMessage.LongAnswer or EditorMessage.LongEdit:
-                editor.Close(editor.Overflow ?? Closing.LongMessage);
+            case EditorMessage.LongResponse or EditorMessage.LongEdit:
+                editor.Close(editor.OverflowReason ?? CloseReason.LongMessage);
                 break;
-            case EditorMessage.IsSaved request when editor.MayWrite:
+            case EditorMessage.SaveCheck request when editor.MayWrite:
                 ReceiveSaveCheck(editor, request.Message);
                 break;
-            case EditorMessage.Present present when TryReserve(Presence.CostOf(present.States), Admission.OrAlone):
+            case EditorMessage.PresenceUpdate present when TryReserve(Presence.CostOf(present.States), Admission.OrAlone):
                 BroadcastPresence(_presence.Apply(editor, present.States, _now), except: editor);
                 break;
-            case EditorMessage.WhoIsThere:
+            case EditorMessage.PresenceQuery:
                 editor.Send(Messages.OfPresence(_presence.States));
                 break;
-            case EditorMessage.Refused rejected:
-                _meters.BadUpdates.Add(rejected.Closing == Closing.Damaged ? 1 : 0);
+            case EditorMessage.Rejected rejected:
+                _meters.BadUpdates.Add(rejected.Closing == CloseReason.Damaged ? 1 : 0);
                 editor.Close(rejected.Closing);
                 break;
         }
@@ -129,7 +129,7 @@ internal sealed class Room
     /// </summary>
     public void Apply(long revision, IReadOnlyList<RowChange> changes)
     {
-        if (End is not null)
+        if (EndReason is not null)
         {
             return;
         }
@@ -153,14 +153,14 @@ internal sealed class Room
 
         if (hadRows && _rows.Count == 0)
         {
-            Close(Closing.Removed);
+            Close(CloseReason.Removed);
             _beforeRemovals = null;
         }
 
         if (!TryReserve(0, Admission.OrAlone))
         {
-            End ??= Closing.Busy;
-            Close(End);
+            EndReason ??= CloseReason.Busy;
+            Close(EndReason);
         }
 
         if (hasRemoved)
@@ -181,8 +181,8 @@ internal sealed class Room
         {
             // The witness is a row that must still exist, so that the write does not bring back a removed document. One
             // of the room's latest rows most likely does.
-            write.Witness = _written.Keys.FirstOrDefault() ?? _rows.AnyId;
-            _written.Add(write.Id, write);
+            write.Witness = _awaitingCommit.Keys.FirstOrDefault() ?? _rows.AnyId;
+            _awaitingCommit.Add(write.Id, write);
         }
 
         return write;
@@ -190,11 +190,11 @@ internal sealed class Room
 
     /// <param name="write">The write.</param>
     /// <param name="rejection">Why it was not committed, or may not have been; null when it was.</param>
-    public void Finish(RoomWrite write, Closing? rejection)
+    public void Finish(RoomWrite write, CloseReason? rejection)
     {
         if (rejection is not null)
         {
-            _ = _written.Remove(write.Id);
+            _ = _awaitingCommit.Remove(write.Id);
         }
         else if (write.BeginsFold)
         {
@@ -202,7 +202,7 @@ internal sealed class Room
             _foldScheduler.OnFoldStored();
         }
 
-        if (rejection is { Code: Closing.Restart })
+        if (rejection is { Code: CloseReason.Restart })
         {
             Close(rejection);
         }
@@ -225,7 +225,7 @@ internal sealed class Room
         _foldScheduler.RequestState(_editors, now);
         foreach (var editor in _editors)
         {
-            if (editor.Overflow is { } overflow && now - editor.StateRequestedAt > _stateTimeout)
+            if (editor.OverflowReason is { } overflow && now - editor.StateRequestedAt > _stateTimeout)
             {
                 editor.Close(overflow);
             }
@@ -242,7 +242,7 @@ internal sealed class Room
     }
 
     /// <summary>Closes all editors, and drops what waits to be stored.</summary>
-    public void Close(Closing closing)
+    public void Close(CloseReason closing)
     {
         _editors.ForEach(editor => editor.Close(closing));
         _queue.Clear();
@@ -265,7 +265,7 @@ internal sealed class Room
     {
         var isFold = edit.IsResponse && editor is { HasResponded: true, RowsToFold: > 0 };
         var outline = edit.Update.Outline;
-        var waiting = new Waiting(editor, edit.Update, IsFold: isFold)
+        var waiting = new PendingMessage(editor, edit.Update, IsFold: isFold)
         {
             // An update for an empty document is from an older copy if it was made offline, or by clients that this
             // editor does not report.
@@ -280,7 +280,7 @@ internal sealed class Room
 
         if (edit.Update.Bytes.Length > DocumentLimits.Update)
         {
-            Enqueue(new Waiting(editor, null), edit.IsResponse);
+            Enqueue(new PendingMessage(editor, null), edit.IsResponse);
             return;
         }
 
@@ -288,25 +288,25 @@ internal sealed class Room
         var admission = waiting.Memory > MemoryBudget.MaxSmallSize ? Admission.Strict : Admission.OrAlone;
         if (!TryReserve(waiting.Memory, admission))
         {
-            editor.Close(Closing.Busy);
+            editor.Close(CloseReason.Busy);
             return;
         }
 
         Enqueue(waiting, edit.IsResponse);
     }
 
-    private void Enqueue(Waiting waiting, bool isResponse)
+    private void Enqueue(PendingMessage waiting, bool isResponse)
     {
         var editor = waiting.From;
         _queue.Add(waiting);
         if (isResponse && !editor.HasResponded)
         {
             editor.HasResponded = true;
-            editor.TakeDeferredSaveChecks().ForEach(saveCheck => _queue.Add(new Waiting(editor, null, saveCheck)));
+            editor.TakeDeferredSaveChecks().ForEach(saveCheck => _queue.Add(new PendingMessage(editor, null, saveCheck)));
         }
     }
 
-    private void ReceiveFold(Waiting fold)
+    private void ReceiveFold(PendingMessage fold)
     {
         var editor = fold.From;
         _foldScheduler.OnStateReceived(editor, fold.Update!.Outline);
@@ -314,9 +314,9 @@ internal sealed class Room
         {
             _queue.Add(fold);
         }
-        else if (editor.Overflow is not null)
+        else if (editor.OverflowReason is not null)
         {
-            editor.Close(Closing.Busy);
+            editor.Close(CloseReason.Busy);
         }
     }
 
@@ -333,7 +333,7 @@ internal sealed class Room
         // editor's first response.
         if (editor.HasResponded)
         {
-            _queue.Add(new Waiting(editor, null, saveCheck));
+            _queue.Add(new PendingMessage(editor, null, saveCheck));
         }
         else
         {
@@ -346,8 +346,8 @@ internal sealed class Room
     {
         if (id == DocumentRow.RemovedId)
         {
-            End = Closing.Removed;
-            Close(End);
+            EndReason = CloseReason.Removed;
+            Close(EndReason);
             return;
         }
 
@@ -357,7 +357,7 @@ internal sealed class Room
             return;
         }
 
-        var updates = _written.Remove(id, out var localWrite) ? localWrite.Updates : DocumentRow.Read(value);
+        var updates = _awaitingCommit.Remove(id, out var localWrite) ? localWrite.Updates : DocumentRow.Read(value);
         if (updates is null)
         {
             _meters.BadUpdates.Add();

@@ -5,7 +5,7 @@ namespace RaftCluster.Node.Features.Documents;
 /// <param name="Update">The update or the fold; null for a save check, and for an update that was too long.</param>
 /// <param name="SaveCheck">The save check.</param>
 /// <param name="IsFold">Whether the update is the editor's whole state.</param>
-internal sealed record Waiting(Editor From, DocumentUpdate? Update, byte[]? SaveCheck = null, bool IsFold = false)
+internal sealed record PendingMessage(Editor From, DocumentUpdate? Update, byte[]? SaveCheck = null, bool IsFold = false)
 {
     /// <summary>Whether the editor made the update before it connected, or has it from elsewhere.</summary>
     public bool IsCopy { get; init; }
@@ -42,7 +42,7 @@ internal sealed class RoomWrite(bool isFold = false)
     public List<Editor> Authors { get; } = [];
 
     /// <summary>The messages that this write resolves, in the order of their arrival.</summary>
-    public List<Waiting> Resolved { get; } = [];
+    public List<PendingMessage> Resolved { get; } = [];
 
     /// <summary>Whether it is a step of a fold that has nothing new, so that its failure loses nothing.</summary>
     public bool IsOptional { get; set; }

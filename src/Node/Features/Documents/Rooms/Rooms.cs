@@ -78,7 +78,7 @@ internal sealed class Rooms(ChangeHub hub, IRoomHost host, NodeBudgets budgets) 
             running = [.. _running];
         }
 
-        Array.ForEach(running, static room => room.Key.End(Closing.Stopping));
+        Array.ForEach(running, static room => room.Key.End(CloseReason.Stopping));
         return Task.WhenAll(running.Select(static room => room.Value));
     }
 
@@ -89,7 +89,7 @@ internal sealed class Rooms(ChangeHub hub, IRoomHost host, NodeBudgets budgets) 
     {
         if (_isStopped)
         {
-            room.End(Closing.Stopping);
+            room.End(CloseReason.Stopping);
             return;
         }
 

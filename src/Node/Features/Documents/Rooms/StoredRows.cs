@@ -63,7 +63,7 @@ internal sealed class StoredRows
     /// The size of the last fold, the complete state that replaced older rows. Release 0.3.0 did not mark a fold's
     /// rows, so the largest row counts too.
     /// </summary>
-    public long Folded =>
+    public long FoldedBytes =>
         Math.Max(_inFolds, _largest ??= _rows.Values.Select(static row => row.Size).DefaultIfEmpty().Max());
 
     /// <summary>The combined outline of all rows.</summary>

@@ -147,21 +147,21 @@ internal static class UpdateMerge
         }
 
         // Yjs applies an update fastest when the highest client comes first.
-        var done = new ClockRange(-1, 0, 0);
+        var yielded = new ClockRange(-1, 0, 0);
         foreach (var run in runs.OrderBy(static run => (-run.Clocks.Client, run.Clocks.Start)))
         {
-            done = done.Client == run.Clocks.Client ? done : new ClockRange(run.Clocks.Client, 0, 0);
-            for (var rest = run; rest.Bytes.Count > 0 && done.End < run.Clocks.End; )
+            yielded = yielded.Client == run.Clocks.Client ? yielded : new ClockRange(run.Clocks.Client, 0, 0);
+            for (var rest = run; rest.Bytes.Count > 0 && yielded.End < run.Clocks.End; )
             {
                 var item = TakeFirst(ref rest);
-                var remaining = item.Clocks with { Start = Math.Max(item.Clocks.Start, done.End) };
+                var remaining = item.Clocks with { Start = Math.Max(item.Clocks.Start, yielded.End) };
                 while (known.FirstMissing(remaining) is { } missing)
                 {
                     yield return item.Slice(missing);
                     remaining = remaining with { Start = missing.End };
                 }
 
-                done = done with { End = Math.Max(done.End, item.Clocks.End) };
+                yielded = yielded with { End = Math.Max(yielded.End, item.Clocks.End) };
             }
         }
     }

@@ -11,7 +11,7 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> requestState)
 {
     private const int SharedRowBytes = 256 << 10;
 
-    private readonly Queue<Waiting> _waiting = new();
+    private readonly Queue<PendingMessage> _waiting = new();
 
     /// <summary>The remaining steps of the running fold.</summary>
     private readonly Queue<RoomWrite> _steps = new();
@@ -30,7 +30,7 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> requestState)
             : _waitingMemory
                 + _steps.SelectMany(static step => step.Updates).Sum(static part => (long)part.Bytes.Length);
 
-    public void Add(Waiting pending)
+    public void Add(PendingMessage pending)
     {
         Account(pending, 1);
         _waiting.Enqueue(pending);
@@ -68,9 +68,9 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> requestState)
             write.Resolved.Add(_waiting.Dequeue());
             if (next.IsTooLong)
             {
-                Overflow(next.From, Closing.LongUpdate);
+                Overflow(next.From, CloseReason.LongUpdate);
             }
-            else if (next.Update is { } update && next.From.Overflow is null && !_rejected.Contains(next.From))
+            else if (next.Update is { } update && next.From.OverflowReason is null && !_rejected.Contains(next.From))
             {
                 AddUpdate(write, next.From, update);
             }
@@ -82,16 +82,16 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> requestState)
     /// <summary>Ends a write, and confirms the save checks that waited for it.</summary>
     /// <param name="write">The write.</param>
     /// <param name="rejection">Why it was not committed; null when it was.</param>
-    public void Finish(RoomWrite write, Closing? rejection)
+    public void Finish(RoomWrite write, CloseReason? rejection)
     {
         if (rejection is not null)
         {
             Fail(write, rejection);
         }
         // The editor's complete state is stored now, and with it the update that did not fit.
-        else if (write.CompletesState && write.Authors[0] is { Overflow: not null } author)
+        else if (write.CompletesState && write.Authors[0] is { OverflowReason: not null } author)
         {
-            author.Overflow = null;
+            author.OverflowReason = null;
             author.TakeDeferredSaveChecks().ForEach(author.Send);
         }
 
@@ -103,7 +103,7 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> requestState)
                 continue;
             }
 
-            if (pending.From.Overflow is null)
+            if (pending.From.OverflowReason is null)
             {
                 pending.From.Send(saveCheck);
             }
@@ -124,7 +124,7 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> requestState)
         }
     }
 
-    private void Account(Waiting pending, int sign)
+    private void Account(PendingMessage pending, int sign)
     {
         pending.From.CountUnstored(sign * pending.Cost);
         _waitingMemory += sign * pending.Memory;
@@ -143,13 +143,13 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> requestState)
             : DocumentLimits.Rows;
         if (rows.Size > maxSize)
         {
-            Overflow(author, Closing.Full);
+            Overflow(author, CloseReason.Full);
             return;
         }
 
         if (rows.Ranges + update.Outline.Ranges > DocumentLimits.Ranges)
         {
-            Overflow(author, Closing.Fragmented);
+            Overflow(author, CloseReason.Fragmented);
             return;
         }
 
@@ -157,10 +157,10 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> requestState)
         write.Authors.Add(author);
     }
 
-    private RoomWrite BeginFold(Waiting fold)
+    private RoomWrite BeginFold(PendingMessage fold)
     {
         var steps = _rejected.Contains(fold.From) ? [] : FoldPlan.Of(rows, fold.From, fold.Update!);
-        if (steps.Count == 0 && fold.From.Overflow is { } overflow)
+        if (steps.Count == 0 && fold.From.OverflowReason is { } overflow)
         {
             Reject(fold.From, overflow);
         }
@@ -171,7 +171,7 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> requestState)
         return first;
     }
 
-    private void Fail(RoomWrite write, Closing rejection)
+    private void Fail(RoomWrite write, CloseReason rejection)
     {
         _steps.Clear();
         if (write.IsOptional)
@@ -196,13 +196,13 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> requestState)
     /// Handles an update that did not fit, by requesting its editor's complete state. That includes the update, can be
     /// split, and may be smaller.
     /// </summary>
-    private void Overflow(Editor editor, Closing cause)
+    private void Overflow(Editor editor, CloseReason cause)
     {
-        editor.Overflow ??= cause;
+        editor.OverflowReason ??= cause;
         requestState(editor);
     }
 
-    private void Reject(Editor editor, Closing closing)
+    private void Reject(Editor editor, CloseReason closing)
     {
         _ = _rejected.Add(editor);
         editor.Close(closing);

@@ -45,10 +45,10 @@ internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
                 _queues[prefix] = queue = new WaitQueue(prefix);
             }
 
-            var own = new Entry(created, key);
-            queue.Known.Add(own);
+            var ownClaim = new Entry(created, key);
+            queue.Cached.Add(ownClaim);
             queue.Waiters++;
-            return new Waiter(this, queue, own);
+            return new Waiter(this, queue, ownClaim);
         }
     }
 
@@ -66,7 +66,7 @@ internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
         }
     }
 
-    private async ValueTask<Standing> GetPositionAsync(WaitQueue queue, Entry own, CancellationToken aborted)
+    private async ValueTask<QueuePosition> GetPositionAsync(WaitQueue queue, Entry ownClaim, CancellationToken aborted)
     {
         while (true)
         {
@@ -75,32 +75,32 @@ internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
             bool isComplete;
             lock (_gate)
             {
-                var older = queue.Known.GetViewBetween(
+                var older = queue.Cached.GetViewBetween(
                     new Entry(long.MinValue, ByteString.Empty),
-                    new Entry(own.Created, ByteString.Empty)
+                    new Entry(ownClaim.Created, ByteString.Empty)
                 );
                 predecessor = older.Max;
-                isComplete = own.Created <= queue.CompleteUpTo;
+                isComplete = ownClaim.Created <= queue.CompleteUpTo;
             }
 
             // Open the view after reading the cache, so that it includes everything that other waiters have seen.
             using var view = read();
-            if (!ExistsIn(view, own))
+            if (!ExistsIn(view, ownClaim))
             {
-                Forget(queue, own);
-                return new Standing(null, Exists: false, view.Position.Revision);
+                Forget(queue, ownClaim);
+                return new QueuePosition(null, Exists: false, view.Position.Revision);
             }
 
             // Without a cached predecessor, the waiter is first only if the cache has all older claims.
             var isCertain = predecessor is null ? isComplete : ExistsIn(view, predecessor);
             if (isCertain)
             {
-                return new Standing(predecessor?.Key, Exists: true, view.Position.Revision);
+                return new QueuePosition(predecessor?.Key, Exists: true, view.Position.Revision);
             }
 
             if (predecessor is null)
             {
-                await ReadAsync(view, queue, own, aborted);
+                await ReadAsync(view, queue, ownClaim, aborted);
             }
             else
             {
@@ -113,7 +113,7 @@ internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
     {
         lock (_gate)
         {
-            queue.Known.Remove(gone);
+            queue.Cached.Remove(gone);
         }
     }
 
@@ -121,7 +121,7 @@ internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
     /// Reads the range, and caches the claim directly before the waiter's. If there is none, it caches the next claims
     /// in order.
     /// </summary>
-    private async ValueTask ReadAsync(IRowReader view, WaitQueue queue, Entry own, CancellationToken aborted)
+    private async ValueTask ReadAsync(IRowReader view, WaitQueue queue, Entry ownClaim, CancellationToken aborted)
     {
         var upTo = view.Position.Revision;
         var max = CachedPerWaiter * queue.Waiters;
@@ -131,11 +131,11 @@ internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
         foreach (var row in view.Range(TableNames.KeyValue, KeyRange.Prefix(queue.Prefix.Memory), upTo))
         {
             Interlocked.Increment(ref _rowsRead);
-            if (row.Created < own.Created)
+            if (row.Created < ownClaim.Created)
             {
                 predecessor = row.Created > (predecessor?.Created ?? 0) ? row : predecessor;
             }
-            else if (row.Created > own.Created && row.Created <= upTo && predecessor is null)
+            else if (row.Created > ownClaim.Created && row.Created <= upTo && predecessor is null)
             {
                 newestFirst.Enqueue(EntryOf(row), -row.Created);
                 if (newestFirst.Count > max)
@@ -144,10 +144,10 @@ internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
                     upTo = Math.Min(upTo, newestFirst.Dequeue().Created - 1);
                 }
             }
-            else if (row.Created == own.Created && !row.Key.Span.SequenceEqual(own.Key.Span))
+            else if (row.Created == ownClaim.Created && !row.Key.Span.SequenceEqual(ownClaim.Key.Span))
             {
                 // One transaction created both claims. Later waiters must find this one with a read of their own.
-                upTo = own.Created;
+                upTo = ownClaim.Created;
             }
 
             if (pace.ShouldYield)
@@ -161,11 +161,11 @@ internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
         {
             if (predecessor is not null)
             {
-                queue.Known.Add(EntryOf(predecessor));
+                queue.Cached.Add(EntryOf(predecessor));
                 return;
             }
 
-            queue.Known.UnionWith(newestFirst.UnorderedItems.Select(static item => item.Element));
+            queue.Cached.UnionWith(newestFirst.UnorderedItems.Select(static item => item.Element));
             queue.CompleteUpTo = Math.Max(queue.CompleteUpTo, upTo);
         }
     }
@@ -176,17 +176,17 @@ internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
     /// <param name="Predecessor">The key of an older claim; null when there is none.</param>
     /// <param name="Exists">Whether the waiter's own claim still exists.</param>
     /// <param name="Revision">The revision at which this was true.</param>
-    internal readonly record struct Standing(ByteString? Predecessor, bool Exists, long Revision);
+    internal readonly record struct QueuePosition(ByteString? Predecessor, bool Exists, long Revision);
 
     /// <summary>One waiter's registration. Disposing it leaves the queue.</summary>
-    internal sealed class Waiter(ClaimQueues queues, WaitQueue queue, Entry own) : IDisposable
+    internal sealed class Waiter(ClaimQueues queues, WaitQueue queue, Entry ownClaim) : IDisposable
     {
         /// <summary>
         /// Finds the waiter's position. Claims that this node has not applied yet can only be newer, so they do not
         /// matter.
         /// </summary>
-        public ValueTask<Standing> GetPositionAsync(CancellationToken aborted) =>
-            queues.GetPositionAsync(queue, own, aborted);
+        public ValueTask<QueuePosition> GetPositionAsync(CancellationToken aborted) =>
+            queues.GetPositionAsync(queue, ownClaim, aborted);
 
         /// <inheritdoc/>
         public void Dispose() => queues.Leave(queue);
@@ -203,7 +203,7 @@ internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
         public int Waiters { get; set; }
 
         /// <summary>The cached claims. A claim stays here until a waiter finds that it is gone.</summary>
-        public SortedSet<Entry> Known { get; } = new(_byAge);
+        public SortedSet<Entry> Cached { get; } = new(_byAge);
 
         /// <summary>Every claim created up to this revision is either cached or gone.</summary>
         public long CompleteUpTo { get; set; }

@@ -20,7 +20,7 @@ namespace RaftCluster.Node.Features.Etcd.Elections;
 /// <param name="api">The node's services.</param>
 /// <param name="transactions">Writes rows.</param>
 /// <param name="leases">Creates leases for clients that supply none.</param>
-internal sealed class Claims(NodeServices api, TransactionService transactions, LeaseService leases)
+internal sealed class Claims(NodeServices api, TransactionService transactions, EtcdLeaseService leases)
 {
     /// <summary>The TTL in seconds of a lease that is created for such a client, as in etcd.</summary>
     private const long ImplicitLeaseTtl = 60;
@@ -67,7 +67,7 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
         {
             var grant = new LeaseGrantRequest { TTL = ImplicitLeaseTtl };
             var reply = await call.StepAsync(
-                step => leases.GrantAsync(step.ForwardAs(LeaseService.Grant, grant), grant),
+                step => leases.GrantAsync(step.ForwardAs(EtcdLeaseService.Grant, grant), grant),
                 outlivesClient: true
             );
             if (reply.Message is not LeaseGrantResponse granted)
@@ -82,7 +82,7 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
         var holds = false;
         try
         {
-            (claim, var rejection) = await EnterAsync(call, name, lease, value);
+            (claim, var rejection) = await WriteClaimAsync(call, name, lease, value);
             rejection ??= await WaitAsync(call, claim!, isImplicitLease) ?? CheckToken(call, claim!);
             call.Aborted.ThrowIfCancellationRequested();
             holds = rejection is null;
@@ -92,7 +92,7 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
         {
             if (!holds)
             {
-                await LeaveAsync(call, claim, isImplicitLease ? lease : 0);
+                await RemoveClaimAsync(call, claim, isImplicitLease ? lease : 0);
             }
         }
     }
@@ -160,7 +160,7 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
         return EtcdRejections.OfAny(now?.Require(key));
     }
 
-    private async ValueTask<(Claim? Claim, EtcdStatus? Rejection)> EnterAsync(
+    private async ValueTask<(Claim? Claim, EtcdStatus? Rejection)> WriteClaimAsync(
         EtcdCall call,
         ByteString name,
         long lease,
@@ -243,7 +243,7 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
         }
     }
 
-    private async ValueTask LeaveAsync(EtcdCall call, Claim? claim, long implicitLease)
+    private async ValueTask RemoveClaimAsync(EtcdCall call, Claim? claim, long implicitLease)
     {
         if (claim is not null)
         {
@@ -262,7 +262,7 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
         {
             var revoke = new LeaseRevokeRequest { ID = implicitLease };
             await call.StepAsync(
-                step => leases.RevokeAsync(step.ForwardAs(LeaseService.Revoke, revoke), revoke),
+                step => leases.RevokeAsync(step.ForwardAs(EtcdLeaseService.Revoke, revoke), revoke),
                 outlivesClient: true
             );
         }

@@ -57,7 +57,7 @@ internal sealed class EtcdSeriesCollector(
         writer.Set(EtcdSeries.SizeInUse, size);
         writer.Set(
             EtcdSeries.Quota,
-            space?.Current is { } room ? size + Math.Max(0, room.Free - room.Reserve - room.Working) : null
+            space?.Current is { } disk ? size + Math.Max(0, disk.Free - disk.Reserve - disk.Working) : null
         );
         using var rows = store.Read();
         writer.Set(EtcdSeries.Keys, rows.SizeOf(TableNames.KeyValue).Rows);

@@ -144,7 +144,7 @@ internal sealed class KeyValueService(
             }
 
             // Kubernetes compacts every five minutes, and must get a success even while a subscription holds history.
-            floor = HistoryCompaction.Hold(api, rows, request.Revision).Floor;
+            floor = HistoryCompaction.LimitByHolds(api, rows, request.Revision).Floor;
         }
 
         var (outcome, rejection) = await proposals.ProposeAsync(
@@ -212,7 +212,7 @@ internal sealed class KeyValueService(
         range.Revision = response.Header.Revision - 1;
         var isComplete = await transactions.CompleteAsync(
             call,
-            [new OpenRead(range, read => response.PrevKvs.AddRange(read.Kvs))]
+            [new PendingRead(range, read => response.PrevKvs.AddRange(read.Kvs))]
         );
         return isComplete ? reply : EtcdStatus.ResponseLost;
     }

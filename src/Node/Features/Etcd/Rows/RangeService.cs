@@ -16,7 +16,7 @@ internal sealed class RangeService(EtcdHeaders headers, EtcdReads reads)
     /// </summary>
     private const int MaxBufferedBytes = 64 << 20;
 
-    private static readonly EtcdStatus _beyondGrpc = new(
+    private static readonly EtcdStatus _tooLongForGrpc = new(
         StatusCode.ResourceExhausted,
         "raftcluster: the response would have more than 2 GiB: request it in pages, or by RangeStream"
     );
@@ -149,7 +149,7 @@ internal sealed class RangeService(EtcdHeaders headers, EtcdReads reads)
         );
         if (measured != EtcdStatus.Ok)
         {
-            return length > int.MaxValue ? _beyondGrpc : measured;
+            return length > int.MaxValue ? _tooLongForGrpc : measured;
         }
 
         using var output = new ChunkedRangeWriter(call.Http.Http, (int)length);

@@ -7,7 +7,7 @@ namespace RaftCluster.Node.Features.Etcd.Rows;
 /// <summary>A read that must still be served from history to complete a response.</summary>
 /// <param name="Range">Which rows, at which revision.</param>
 /// <param name="Fill">Puts them into the response.</param>
-internal readonly record struct OpenRead(RangeRequest Range, Action<RangeResponse> Fill);
+internal readonly record struct PendingRead(RangeRequest Range, Action<RangeResponse> Fill);
 
 /// <summary>
 /// Builds etcd's responses from the results of a transaction. Each operation's header has the revision at that point:
@@ -30,7 +30,7 @@ internal sealed class TransactionResponseBuilder
     }
 
     /// <summary>The reads that must still be served from history; null if there are none.</summary>
-    public List<OpenRead>? PendingReads { get; private set; }
+    public List<PendingRead>? PendingReads { get; private set; }
 
     /// <summary>The responses of a branch.</summary>
     /// <param name="plan">The branch.</param>
@@ -130,7 +130,7 @@ internal sealed class TransactionResponseBuilder
         }
 
         (PendingReads ??= []).Add(
-            new OpenRead(
+            new PendingRead(
                 range,
                 read =>
                 {

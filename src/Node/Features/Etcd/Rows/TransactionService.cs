@@ -68,13 +68,13 @@ internal sealed class TransactionService(
         }
 
         var writes = false;
-        var isHistoric = false;
+        var readsOldRevisions = false;
         var usesLeases = false;
         var isLocal = true;
         foreach (var operation in TransactionPath.All(request))
         {
             writes |= operation.RequestRange is null;
-            isHistoric |= operation.RequestRange is { Revision: not 0 };
+            readsOldRevisions |= operation.RequestRange is { Revision: not 0 };
             usesLeases |= operation.RequestPut is { Lease: not 0 };
             isLocal &= operation.RequestRange is not { Serializable: false };
         }
@@ -91,7 +91,7 @@ internal sealed class TransactionService(
             return await reads.PrepareAsync(call, isLocal) ?? await RunReadOnlyAsync(call, request);
         }
 
-        if (isHistoric && await ReserveAsync(call, request, all: false) is { } missing)
+        if (readsOldRevisions && await ReserveAsync(call, request, all: false) is { } missing)
         {
             return missing;
         }
@@ -149,7 +149,7 @@ internal sealed class TransactionService(
 
     /// <summary>Completes the response to a write, by serving its pending reads from history.</summary>
     /// <returns>Whether all of them succeeded.</returns>
-    public async ValueTask<bool> CompleteAsync(EtcdCall call, IReadOnlyList<OpenRead> pendingReads)
+    public async ValueTask<bool> CompleteAsync(EtcdCall call, IReadOnlyList<PendingRead> pendingReads)
     {
         if (!await api.Session.WaitForAsync(pendingReads.Max(static read => read.Range.Revision), call.Deadline.Token))
         {
@@ -238,7 +238,7 @@ internal sealed class TransactionService(
     }
 
     private static async ValueTask<EtcdStatus?> ReadAsync(
-        TxnResponse answer,
+        TxnResponse target,
         IRowReader rows,
         TxnRequest request,
         TransactionPath path,
@@ -246,8 +246,8 @@ internal sealed class TransactionService(
         Pace pace
     )
     {
-        answer.Succeeded = path.HasSucceeded(request);
-        foreach (var operation in answer.Succeeded ? request.Success : request.Failure)
+        target.Succeeded = path.HasSucceeded(request);
+        foreach (var operation in target.Succeeded ? request.Success : request.Failure)
         {
             var response = new ResponseOp();
             var header = new ResponseHeader();
@@ -275,7 +275,7 @@ internal sealed class TransactionService(
                 return rejection;
             }
 
-            answer.Responses.Add(response);
+            target.Responses.Add(response);
         }
 
         return null;

@@ -144,7 +144,7 @@ internal sealed class ClusterService(NodeServices api, EtcdHeaders headers, Etcd
             return Reply.Of(response());
         }
 
-        return (call.Result as Result.Refused)?.Problem.Code switch
+        return (call.Result as Result.Rejected)?.Problem.Code switch
         {
             ProblemCode.NoSuchMember => EtcdStatus.MemberNotFound,
             ProblemCode.AddressTaken => EtcdStatus.PeerUrlExists,

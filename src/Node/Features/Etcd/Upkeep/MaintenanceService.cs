@@ -138,8 +138,8 @@ internal sealed class MaintenanceService(Http.HttpServices api, EtcdHeaders head
         );
         return call.Result switch
         {
-            Result.Led => Reply.Of(new MoveLeaderResponse { Header = Header() }),
-            Result.Refused { Problem.Code: ProblemCode.LeaderNotChanged } => EtcdStatus.BadTransferee,
+            Result.LeaderReported => Reply.Of(new MoveLeaderResponse { Header = Header() }),
+            Result.Rejected { Problem.Code: ProblemCode.LeaderNotChanged } => EtcdStatus.BadTransferee,
             var other => EtcdRejections.Of(call, other),
         };
     }

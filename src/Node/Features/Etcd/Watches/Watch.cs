@@ -18,7 +18,7 @@ internal sealed class Watch : IDisposable
     /// <summary>
     /// How many copies of the key are in memory: in the request, the range, the filter and the hub's index.
     /// </summary>
-    private const int ReplicasOfKey = 4;
+    private const int CopiesOfKey = 4;
 
     private readonly bool _filtersAll;
     private int _isDue;
@@ -92,7 +92,7 @@ internal sealed class Watch : IDisposable
     public bool HasReached(long revision) => revision >= Start - 1 && Cursor.HasPassed(revision);
 
     /// <summary>The memory that a watch takes.</summary>
-    public static long CostOf(WatchCreateRequest request) => Overhead + ((long)ReplicasOfKey * request.CalculateSize());
+    public static long CostOf(WatchCreateRequest request) => Overhead + ((long)CopiesOfKey * request.CalculateSize());
 
     /// <inheritdoc/>
     public void Dispose()

@@ -31,11 +31,11 @@ internal sealed class WatchEvents(ResponseMeter? budget) : IChangeReceiver
     private List<Event> _events = [];
     private long _bytes;
     private bool _isContinuation;
-    private long _failedAt;
+    private long _failedRevision;
     private EtcdStatus? _rejection;
 
     /// <inheritdoc/>
-    public bool IsFull => _bytes >= SliceBytes || _failedAt > 0;
+    public bool IsFull => _bytes >= SliceBytes || _failedRevision > 0;
 
     /// <summary>Reads complete revisions. Only a watch that allows fragments may get a part of one.</summary>
     /// <param name="watch">The watch.</param>
@@ -46,14 +46,14 @@ internal sealed class WatchEvents(ResponseMeter? budget) : IChangeReceiver
         _watch = watch;
         _bytes = 0;
         _isContinuation = cursor.IsInsideTransaction;
-        _failedAt = 0;
+        _failedRevision = 0;
         _rejection = null;
         var events = _events;
         FeedStep step;
         do
         {
             step = await cursor.ReadAsync(this, stop);
-        } while (step == FeedStep.More && cursor.IsInsideTransaction && _failedAt == 0 && !watch.AllowsFragments);
+        } while (step == FeedStep.More && cursor.IsInsideTransaction && _failedRevision == 0 && !watch.AllowsFragments);
 
         _events = [];
         if (step == FeedStep.Compacted)
@@ -61,14 +61,14 @@ internal sealed class WatchEvents(ResponseMeter? budget) : IChangeReceiver
             return new WatchStep([], HasMore: false, cursor.OldestRevision);
         }
 
-        if (_failedAt == 0)
+        if (_failedRevision == 0)
         {
             return new WatchStep(events, HasMore: step != FeedStep.AtEnd);
         }
 
         // Send the earlier revisions first. The one that failed is then retried alone.
-        _ = events.RemoveAll(watchEvent => watchEvent.Kv.ModRevision == _failedAt);
-        cursor.MoveTo(_failedAt);
+        _ = events.RemoveAll(watchEvent => watchEvent.Kv.ModRevision == _failedRevision);
+        cursor.MoveTo(_failedRevision);
         if (events.Count > 0)
         {
             return new WatchStep(events, HasMore: true);
@@ -77,22 +77,22 @@ internal sealed class WatchEvents(ResponseMeter? budget) : IChangeReceiver
         // If memory is only short for now, the caller retries. Otherwise report "compacted", which makes the client
         // read the rows again: that is the only way past this revision.
         var isBusy = _rejection == EtcdStatus.TooManyRequests;
-        return new WatchStep([], HasMore: isBusy, Compacted: isBusy ? 0 : _failedAt + 1, _rejection);
+        return new WatchStep([], HasMore: isBusy, Compacted: isBusy ? 0 : _failedRevision + 1, _rejection);
     }
 
     /// <inheritdoc/>
     public bool Receive(IChangeIterator change)
     {
-        if (_failedAt > 0 || !_watch.Wants(change))
+        if (_failedRevision > 0 || !_watch.Wants(change))
         {
-            return _failedAt == 0;
+            return _failedRevision == 0;
         }
 
         var before = _watch.WantsPrevious ? change.ReadBefore() : null;
         if (_watch.WantsPrevious && before is null && change.Kind != ChangeOperation.Insert)
         {
             // Without the previous row, the client would mistake an update for an insert.
-            _failedAt = change.Revision;
+            _failedRevision = change.Revision;
             return false;
         }
 
@@ -105,7 +105,7 @@ internal sealed class WatchEvents(ResponseMeter? budget) : IChangeReceiver
         // is read one slice at a time.
         if (!_isContinuation && budget?.Charge(bytes) is { } rejection)
         {
-            _failedAt = change.Revision;
+            _failedRevision = change.Revision;
             _rejection = rejection;
             return false;
         }

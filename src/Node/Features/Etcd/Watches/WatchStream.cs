@@ -118,9 +118,9 @@ internal sealed partial class WatchStream(
             // arrive.
             await end.CancelAsync();
             await receiving;
-            while (_requests.Reader.TryRead(out var unanswered))
+            while (_requests.Reader.TryRead(out var unhandled))
             {
-                unanswered.Memory?.Dispose();
+                unhandled.Memory?.Dispose();
             }
         }
     }

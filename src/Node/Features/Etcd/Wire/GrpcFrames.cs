@@ -95,7 +95,7 @@ internal static class GrpcFrames
     }
 
     /// <inheritdoc cref="IEtcdStream.TryReadSingle"/>
-    public static (T? Message, EtcdStatus? Fault)? TryReadOnly<T>(
+    public static (T? Message, EtcdStatus? Fault)? TryReadSingle<T>(
         PipeReader input,
         MessageParser<T> parser,
         int maxLength,

@@ -87,7 +87,7 @@ internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, DecodeLi
 
     /// <inheritdoc/>
     public (T? Message, EtcdStatus? Fault)? TryReadSingle<T>(MessageParser<T> parser)
-        where T : class, IMessage<T> => GrpcFrames.TryReadOnly(http.Request.BodyReader, parser, maxLength, this);
+        where T : class, IMessage<T> => GrpcFrames.TryReadSingle(http.Request.BodyReader, parser, maxLength, this);
 
     /// <inheritdoc/>
     public bool TryReserve(int length)

@@ -145,7 +145,7 @@ internal sealed class JsonStream(
         {
             case ReceiveStatus.TooLong:
                 return EtcdStatus.RequestTooLarge;
-            case ReceiveStatus.NoRoom:
+            case ReceiveStatus.OutOfMemory:
                 return EtcdStatus.TooManyRequests;
             case ReceiveStatus.Stalled:
                 return new EtcdStatus(

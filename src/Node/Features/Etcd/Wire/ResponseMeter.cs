@@ -23,7 +23,7 @@ internal sealed class ResponseMeter(Reservation memory, bool isJson)
     /// How many times its size a response takes in memory: as rows and as bytes to send, and for the gateway also as
     /// base64 in UTF-16.
     /// </summary>
-    private readonly int _copies = isJson ? 8 : 2;
+    private readonly int _memoryFactor = isJson ? 8 : 2;
 
     private long _charged;
     private long _requested;
@@ -40,7 +40,7 @@ internal sealed class ResponseMeter(Reservation memory, bool isJson)
     public EtcdStatus? Charge(long bytes)
     {
         var size = _charged + bytes;
-        if (size > Small && size * _copies > memory.Amount && Reserve(size) is { } rejection)
+        if (size > Small && size * _memoryFactor > memory.Amount && Reserve(size) is { } rejection)
         {
             return rejection;
         }
@@ -81,16 +81,16 @@ internal sealed class ResponseMeter(Reservation memory, bool isJson)
             _largest = memory.Pool.LargestFor(memory.Owner);
         }
 
-        if (size * _copies > _largest)
+        if (size * _memoryFactor > _largest)
         {
             return new EtcdStatus(
                 StatusCode.ResourceExhausted,
-                $"raftcluster: the response would have more than {ByteSize.Format(_largest / _copies)}, which is all that "
+                $"raftcluster: the response would have more than {ByteSize.Format(_largest / _memoryFactor)}, which is all that "
                     + "this node's memory allows for one: ask for less at once"
             );
         }
 
-        _requested = Math.Min((size * _copies) + Step, _largest);
+        _requested = Math.Min((size * _memoryFactor) + Step, _largest);
         return memory.TryResize(_requested) ? null : EtcdStatus.TooManyRequests;
     }
 }

@@ -80,7 +80,7 @@ internal sealed record PushInput(PushTarget Target, ImmutableArray<string?> Valu
     /// <param name="stored">Its secrets.</param>
     /// <param name="headers">All headers.</param>
     /// <returns>The error; null if every header has a value.</returns>
-    public Fault? JoinHeaders(
+    public ValidationError? JoinHeaders(
         PushTarget? previous,
         PushSecrets? stored,
         out ImmutableArray<KeyValuePair<string, string>> headers
@@ -97,7 +97,7 @@ internal sealed record PushInput(PushTarget Target, ImmutableArray<string?> Valu
                 ?? reusable.FirstOrDefault(one => one.Key.Equals(name, StringComparison.OrdinalIgnoreCase)).Value;
             if (value is null)
             {
-                return new Fault(
+                return new ValidationError(
                     JsonPaths.Member("push.headers", name),
                     "is null, but no value is stored for this host"
                 );

@@ -70,7 +70,7 @@ internal static class SubscriptionChecks
             return Problem.Malformed("from", $"from is {from}, but the newest revision is {newest}");
         }
 
-        return from is > 0 and var first && !EventRenderer.Has(rows, first)
+        return from is > 0 and var first && !EventRenderer.HasRevision(rows, first)
             ? new Problem(
                 ProblemCode.Compacted,
                 $"revision {first} was compacted; the oldest that can be delivered is {oldest + 1}, and 0 is all rows",

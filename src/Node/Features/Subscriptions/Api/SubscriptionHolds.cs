@@ -13,7 +13,7 @@ internal sealed class SubscriptionHolds(SubscriptionManager subscriptions) : IHi
         {
             // The oldest event needs its row as it was before. A lost subscription needs nothing.
             var next = subscription.ReadProgress(rows).Next;
-            long? needed = EventRenderer.Has(rows, next) ? next - 1 : null;
+            long? needed = EventRenderer.HasRevision(rows, next) ? next - 1 : null;
             yield return new HistoryHold(subscription.Name, needed, subscription.Definition.Hold);
         }
     }

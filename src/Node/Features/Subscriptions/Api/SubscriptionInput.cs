@@ -26,13 +26,13 @@ internal sealed record SubscriptionInput(SubscriptionDefinition Definition, long
 
     /// <summary>Reads a definition.</summary>
     /// <returns>The error; null if the definition is valid.</returns>
-    public static Fault? Read(JsonElement json, out SubscriptionInput input)
+    public static ValidationError? Read(JsonElement json, out SubscriptionInput input)
     {
         var reader = new ObjectReader(json);
         var defaults = new SubscriptionDefinition();
         var words = SubscriptionDefinition.Operations.Select(SubscriptionDefinition.NameOf).ToArray();
-        var on = Texts(reader, "on", MaxListItems, word => words.Contains(word) ? null : NoneOf(word, words));
-        var retries = Texts(reader, "retries", MaxRetries, text => CheckTime(text, default, Ledger.MaxPause, out _));
+        var on = ReadStrings(reader, "on", MaxListItems, word => words.Contains(word) ? null : NoneOf(word, words));
+        var retries = ReadStrings(reader, "retries", MaxRetries, text => CheckTime(text, default, Ledger.MaxPause, out _));
         var push = reader.Optional("push") is { } target ? PushInput.Read(reader, target) : null;
         var definition = new SubscriptionDefinition
         {
@@ -40,17 +40,17 @@ internal sealed record SubscriptionInput(SubscriptionDefinition Definition, long
             Prefix = reader.Text("prefix") ?? "",
             On = defaults.On.RemoveAll(operation => on?.Contains(SubscriptionDefinition.NameOf(operation)) == false),
             Where =
-                Texts(reader, "where", MaxListItems, text => Where.Parse(text) is null ? $"is not {Where.Form}" : null)
+                ReadStrings(reader, "where", MaxListItems, text => Where.Parse(text) is null ? $"is not {Where.Form}" : null)
                 ?? [],
-            Changed = Texts(reader, "changed", MaxListItems, static name => name.Length == 0 ? "is empty" : null) ?? [],
-            IsTotal = Choice(reader, "order", "key", "total") == 1,
+            Changed = ReadStrings(reader, "changed", MaxListItems, static name => name.Length == 0 ? "is empty" : null) ?? [],
+            HasTotalOrder = ReadChoiceIndex(reader, "order", "key", "total") == 1,
             By = reader.Text("by"),
-            IsOfAnySite = Choice(reader, "origin", "own", "any") == 1,
+            IncludesOtherSites = ReadChoiceIndex(reader, "origin", "own", "any") == 1,
             Hold = Time(reader, "hold", _second, TimeSpan.FromDays(90)) ?? defaults.Hold,
             ClaimFor = Time(reader, "claimFor", _second, TimeSpan.FromHours(12)) ?? defaults.ClaimFor,
             Retries = retries is { } pauses ? [.. pauses.Select(TimeOf)] : defaults.Retries,
-            StopsOnFailure = Choice(reader, "onFailure", "dead", "stop") == 1,
-            Format = (EventFormat)Choice(reader, "format", SubscriptionDefinition.Formats),
+            StopsOnFailure = ReadChoiceIndex(reader, "onFailure", "dead", "stop") == 1,
+            Format = (EventFormat)ReadChoiceIndex(reader, "format", SubscriptionDefinition.Formats),
             Push = push?.Target,
         };
         input = new SubscriptionInput(definition, reader.Integer("from", 0, Operation.Compact.HighestRaise), push)
@@ -87,11 +87,11 @@ internal sealed record SubscriptionInput(SubscriptionDefinition Definition, long
     /// <param name="name">The member.</param>
     /// <param name="max">The maximum number of items.</param>
     /// <param name="check">Returns an error message for an item, or null if it is valid.</param>
-    public static ImmutableArray<string>? Texts(ObjectReader reader, string name, int max, Func<string, string?> check)
+    public static ImmutableArray<string>? ReadStrings(ObjectReader reader, string name, int max, Func<string, string?> check)
     {
         var texts = ImmutableArray.CreateBuilder<string>();
         var isPresent = reader.Has(name);
-        foreach (var item in Items(reader, name, max))
+        foreach (var item in ReadItems(reader, name, max))
         {
             var error =
                 item.ValueKind == JsonValueKind.String
@@ -110,7 +110,7 @@ internal sealed record SubscriptionInput(SubscriptionDefinition Definition, long
     }
 
     /// <summary>Reads the items of a list; empty when the member is missing.</summary>
-    public static JsonElement[] Items(ObjectReader reader, string name, int max)
+    public static JsonElement[] ReadItems(ObjectReader reader, string name, int max)
     {
         switch (reader.Optional(name))
         {
@@ -127,7 +127,7 @@ internal sealed record SubscriptionInput(SubscriptionDefinition Definition, long
         return [];
     }
 
-    private static Fault? Check(SubscriptionDefinition definition)
+    private static ValidationError? Check(SubscriptionDefinition definition)
     {
         var columnMember = definition switch
         {
@@ -156,14 +156,14 @@ internal sealed record SubscriptionInput(SubscriptionDefinition Definition, long
             ),
             { On.IsEmpty: true } => new("on", "is empty: leave it out for all changes"),
             { By: "" } => new("by", "is empty: leave it out to keep the order of each row"),
-            { By: not null, IsTotal: true } => new("by", "does not go with the order total"),
+            { By: not null, HasTotalOrder: true } => new("by", "does not go with the order total"),
             { Push: null, Format: not EventFormat.Json } => new("format", "needs push: workers take plain JSON"),
             _ => null,
         };
     }
 
     // Reads a member that must be one of the words, and returns the word's index. The first word is the default.
-    private static int Choice(ObjectReader reader, string name, params string[] words)
+    private static int ReadChoiceIndex(ObjectReader reader, string name, params string[] words)
     {
         var word = reader.Text(name) ?? words[0];
         if (!words.Contains(word))

@@ -134,7 +134,7 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
             return null;
         }
 
-        if (!StoresInfo(request))
+        if (!CanStoreOwnerAndStart(request))
         {
             const string Detail = "subscriptions have owners once 'raftctl upgrade finish' has run; nothing was done";
             return new Problem(ProblemCode.NotSupported, Detail, "owner");
@@ -148,7 +148,7 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
     private SubscriptionOwner? NewOwner(RequestContext request, SubscriptionOwner? stored)
     {
         var isUnchanged = stored is not null && (input.Owner ?? stored.Token) == stored.Token;
-        if (isUnchanged || !StoresInfo(request))
+        if (isUnchanged || !CanStoreOwnerAndStart(request))
         {
             return null;
         }
@@ -207,7 +207,7 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
         }
 
         var rejection = node.Get<SubscriptionManager>().Pusher is { } pusher
-            ? pusher.Reject(push.Target)
+            ? pusher.ValidateTarget(push.Target)
             : "this node sends no webhooks";
         if (rejection is not null)
         {

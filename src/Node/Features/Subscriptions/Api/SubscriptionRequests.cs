@@ -24,19 +24,19 @@ internal static class SubscriptionRequests
             request,
             async (_, cancellation) =>
             {
-                var keeper = request.Node.Get<SubscriptionManager>();
-                if (!await keeper.LeadsAsync(confirms: true, cancellation))
+                var manager = request.Node.Get<SubscriptionManager>();
+                if (!await manager.LeadsAsync(confirms: true, cancellation))
                 {
                     return null;
                 }
 
-                var all = keeper.FindAll();
+                var all = manager.FindAll();
                 var allowed = all.FindAll(one => SubscriptionChecks.Authorize(request.Caller, one.Definition) is null);
-                var found = await Task.WhenAll(allowed.Select(one => StatusAsync(one, cancellation).AsTask()));
+                var found = await Task.WhenAll(allowed.Select(one => SaveAndGetStatusAsync(one, cancellation).AsTask()));
                 // A status is null if its position could not be saved. Then, as after a lost leadership, the null
                 // result has the request tried again.
                 request.IsFresh =
-                    found.All(static one => one is not null) && await keeper.LeadsAsync(false, cancellation);
+                    found.All(static one => one is not null) && await manager.LeadsAsync(false, cancellation);
                 var items = found
                     .Select(static one => one!.Status)
                     .OrderBy(static one => one.Name, StringComparer.Ordinal);
@@ -48,7 +48,7 @@ internal static class SubscriptionRequests
         RunAsync(
             request,
             name,
-            async (found, cancellation) => await StatusAsync(found, cancellation),
+            async (found, cancellation) => await SaveAndGetStatusAsync(found, cancellation),
             confirmsLeadership: true,
             isReadOnly: true
         );
@@ -60,7 +60,7 @@ internal static class SubscriptionRequests
             (found, cancellation) =>
             {
                 found.Change(static ledger => ledger.PauseFor("it was paused on request"));
-                return SaveAsync(request, found, cancellation);
+                return SaveChangeAsync(request, found, cancellation);
             },
             confirmsLeadership: true
         );
@@ -71,23 +71,23 @@ internal static class SubscriptionRequests
             name,
             async (found, cancellation) =>
             {
-                if (await StatusAsync(found, cancellation) is { Status: { State: SubscriptionState.Lost } lost })
+                if (await SaveAndGetStatusAsync(found, cancellation) is { Status: { State: SubscriptionState.Lost } lost })
                 {
-                    return new Result.Refused(SubscriptionChecks.Lost(lost));
+                    return new Result.Rejected(SubscriptionChecks.Lost(lost));
                 }
 
                 using (var rows = request.Node.Store.Read())
                 {
                     if (found.FindDefinitionError(rows) is { } fault)
                     {
-                        return new Result.Refused(
+                        return new Result.Rejected(
                             new Problem(ProblemCode.Conflict, $"'{name}' can't be resumed: {fault}")
                         );
                     }
                 }
 
                 found.Change(static ledger => ledger.Resume());
-                return await SaveAsync(request, found, cancellation);
+                return await SaveChangeAsync(request, found, cancellation);
             },
             confirmsLeadership: true
         );
@@ -100,7 +100,7 @@ internal static class SubscriptionRequests
             async (found, cancellation) =>
                 await found.ReplayLettersAsync(cancellation) switch
                 {
-                    true => await SaveAsync(request, found, cancellation),
+                    true => await SaveChangeAsync(request, found, cancellation),
                     false => Overloaded("the unfinished events of all subscriptions take the memory for a replay"),
                     null => null,
                 },
@@ -114,7 +114,7 @@ internal static class SubscriptionRequests
             async (found, cancellation) =>
             {
                 request.MayBeApplied = true;
-                return await found.DiscardLettersAsync(cancellation) ? await StatusAsync(found, cancellation) : null;
+                return await found.DiscardLettersAsync(cancellation) ? await SaveAndGetStatusAsync(found, cancellation) : null;
             }
         );
 
@@ -133,9 +133,9 @@ internal static class SubscriptionRequests
 
         Result Read(Subscription found)
         {
-            var from = default(EventPlace);
+            var from = default(EventPosition);
             return after is not null && found.Ids.Read(after, out from) is { } error
-                ? new Result.Refused(Problem.Malformed("after", $"after {error}"))
+                ? new Result.Rejected(Problem.Malformed("after", $"after {error}"))
                 : ReadLetters(request.Node, found, from.Next, max, memory ??= found.ReserveForLetters());
         }
     }
@@ -160,12 +160,12 @@ internal static class SubscriptionRequests
         bool isReadOnly = false
     )
     {
-        var keeper = request.Node.Get<SubscriptionManager>();
+        var manager = request.Node.Get<SubscriptionManager>();
         return LeaderPath.RunAsync(request, DecideAsync, body);
 
         async ValueTask<Result?> DecideAsync(RequestContext context, CancellationToken cancellation)
         {
-            if (!await keeper.LeadsAsync(confirmsLeadership, cancellation) || !keeper.TryFind(name, out var found))
+            if (!await manager.LeadsAsync(confirmsLeadership, cancellation) || !manager.TryFind(name, out var found))
             {
                 return null;
             }
@@ -173,11 +173,11 @@ internal static class SubscriptionRequests
             var rejection = found is null
                 ? SubscriptionChecks.Absent(name)
                 : Authorize(context.Caller, found, isReadOnly);
-            var result = rejection is null ? await step(found!, cancellation) : new Result.Refused(rejection);
+            var result = rejection is null ? await step(found!, cancellation) : new Result.Rejected(rejection);
             // A deposed leader may have stale state, so it confirms its leadership before it rejects a request.
-            var needsConfirmation = result is Result.Refused && !confirmsLeadership;
+            var needsConfirmation = result is Result.Rejected && !confirmsLeadership;
             context.IsFresh = (confirmsLeadership || needsConfirmation) && result is not null;
-            return !needsConfirmation || await keeper.LeadsAsync(confirms: true, cancellation) ? result : null;
+            return !needsConfirmation || await manager.LeadsAsync(confirms: true, cancellation) ? result : null;
         }
     }
 
@@ -186,13 +186,13 @@ internal static class SubscriptionRequests
         SubscriptionChecks.Authorize(caller, found.Definition)
         ?? (isReadOnly ? null : SubscriptionChecks.AuthorizeUse(caller, found.Name, found.Definition, found.Owner));
 
-    private static Result.Refused Overloaded(string detail) =>
+    private static Result.Rejected Overloaded(string detail) =>
         new(new Problem(ProblemCode.Overloaded, detail) { Retryable = true });
 
     /// <summary>
     /// Returns the status after saving its position, so that no election rolls the reported position back.
     /// </summary>
-    private static async ValueTask<SubscriptionFound?> StatusAsync(
+    private static async ValueTask<SubscriptionFound?> SaveAndGetStatusAsync(
         Subscription subscription,
         CancellationToken cancellation
     )
@@ -203,20 +203,20 @@ internal static class SubscriptionRequests
     }
 
     // Saves a change that the request has made to the ledger, and returns the status.
-    private static async ValueTask<Result?> SaveAsync(
+    private static async ValueTask<Result?> SaveChangeAsync(
         RequestContext request,
         Subscription subscription,
         CancellationToken cancellation
     )
     {
         request.MayBeApplied = true;
-        return await StatusAsync(subscription, cancellation);
+        return await SaveAndGetStatusAsync(subscription, cancellation);
     }
 
     private static Result ReadLetters(
         NodeServices node,
         Subscription found,
-        EventPlace from,
+        EventPosition from,
         int max,
         Reservation memory
     )
@@ -233,9 +233,9 @@ internal static class SubscriptionRequests
             // memory.
             if (!isFull && renderer.Render(letter) is { } json)
             {
-                items.Add((ids.Of(letter.Place()), letter, json));
+                items.Add((ids.Of(letter.ToPosition()), letter, json));
             }
-            else if (isFull || renderer.Denied > 0)
+            else if (isFull || renderer.DeniedBytes > 0)
             {
                 return items.Count > 0
                     ? new LettersListed(items, Next: items[^1].Id)

@@ -25,7 +25,7 @@ internal sealed record EventsTaken(Delivery? Delivery, TimeSpan Until, bool IsPa
 /// A claim was settled, or extended by <paramref name="Until"/>. <paramref name="Open"/> is the number of events that
 /// it still covers.
 /// </summary>
-internal sealed record ClaimKept(long Claim, int Open, TimeSpan? Until) : Result;
+internal sealed record ClaimUpdated(long Claim, int Open, TimeSpan? Until) : Result;
 
 /// <summary>A page of dead letters, each with its event's JSON.</summary>
 internal sealed record LettersListed(IReadOnlyList<(string Id, DeadLetter Letter, byte[] Event)> Items, string? Next)

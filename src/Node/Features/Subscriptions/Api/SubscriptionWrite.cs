@@ -101,7 +101,7 @@ internal abstract class SubscriptionWrite(string name) : Write
     /// Whether every member's version supports <see cref="SystemTables.SubscriptionInfo"/>, which stores a
     /// subscription's owner and starting point.
     /// </summary>
-    protected static bool StoresInfo(RequestContext request) =>
+    protected static bool CanStoreOwnerAndStart(RequestContext request) =>
         request.Node.Consensus.StateVersion >= EntryFormats.OfSubscriptionInfo;
 
     /// <summary>
@@ -116,7 +116,7 @@ internal abstract class SubscriptionWrite(string name) : Write
             LastClaim = before?.LastClaim ?? 0,
         };
         yield return Save(ProgressPart.Position, progress.ToArray());
-        if (StoresInfo(request))
+        if (CanStoreOwnerAndStart(request))
         {
             var key = SubscriptionStart.KeyOf(name);
             yield return new Operation.Put(
@@ -146,7 +146,7 @@ internal sealed class SubscriptionRemoval(string name) : SubscriptionWrite(name)
             Save(ProgressPart.Secrets, null),
             DeadLetters.RemoveAll(Name)
         );
-        if (StoresInfo(request))
+        if (CanStoreOwnerAndStart(request))
         {
             operations.Add(new Operation.Delete(SystemTables.SubscriptionInfo, SubscriptionStart.KeyOf(Name)));
             operations.Add(new Operation.Delete(SystemTables.SubscriptionInfo, SubscriptionOwner.KeyOf(Name)));

@@ -72,7 +72,7 @@ internal static class WorkerRequests
 
                 if (found.IsLost && found.GetStatus() is { State: SubscriptionState.Lost } lost)
                 {
-                    return new Result.Refused(SubscriptionChecks.Lost(lost));
+                    return new Result.Rejected(SubscriptionChecks.Lost(lost));
                 }
 
                 var left = wait - node.Time.GetElapsedTime(started);
@@ -91,7 +91,7 @@ internal static class WorkerRequests
                 var revoked = recheck() ?? SubscriptionRequests.Authorize(request.Caller, found, isReadOnly: false);
                 if (revoked is not null)
                 {
-                    return new Result.Refused(revoked);
+                    return new Result.Rejected(revoked);
                 }
             }
 
@@ -126,7 +126,7 @@ internal static class WorkerRequests
             {
                 if (found.Ids.Read(id, out _) is { } error)
                 {
-                    return new Result.Refused(Problem.Malformed(list, $"{id} in {list} {error}"));
+                    return new Result.Rejected(Problem.Malformed(list, $"{id} in {list} {error}"));
                 }
             }
 
@@ -134,7 +134,7 @@ internal static class WorkerRequests
             // An event that has become a dead letter can no longer be reported as done. Otherwise the ledger applies
             // all verdicts or none.
             var unclaimed = found.Change(ledger =>
-                verdicts.Find(verdict => verdict.IsDone && found.IsDead(ledger, verdict.Place))?.Place
+                verdicts.Find(verdict => verdict.IsDone && found.IsDead(ledger, verdict.Position))?.Position
                 ?? ledger.Settle(claim, verdicts, out open)
             );
             if (unclaimed is { } position)
@@ -146,7 +146,7 @@ internal static class WorkerRequests
             }
 
             request.MayBeApplied = true;
-            return await found.SaveAsync(cancellation) ? new ClaimKept(claim, open, Until: null) : null;
+            return await found.SaveAsync(cancellation) ? new ClaimUpdated(claim, open, Until: null) : null;
         }
     }
 
@@ -180,7 +180,7 @@ internal static class WorkerRequests
             }
 
             return found.Change(ledger => ledger.Extend(claim)) is > 0 and var open
-                ? new ClaimKept(claim, open, found.Definition.ClaimFor)
+                ? new ClaimUpdated(claim, open, found.Definition.ClaimFor)
                 : Conflict($"claim {claim} has ended: it ran out, or all its events are settled");
         }
     }
@@ -218,27 +218,27 @@ internal static class WorkerRequests
     /// Reads the lists <c>done</c>, <c>release</c> and <c>again</c>. Only the leader can check that their ids belong to
     /// this subscription.
     /// </summary>
-    private static List<Verdict> ReadVerdicts(ObjectReader reader, out List<(string List, string Id)> ids)
+    private static List<WorkerVerdict> ReadVerdicts(ObjectReader reader, out List<(string List, string Id)> ids)
     {
         var allIds = ids = [];
-        var verdicts = new List<Verdict>();
-        var listByPosition = new Dictionary<EventPlace, string>();
+        var verdicts = new List<WorkerVerdict>();
+        var listByPosition = new Dictionary<EventPosition, string>();
         foreach (var list in (string[])["done", "release"])
         {
-            _ = SubscriptionInput.Texts(
+            _ = SubscriptionInput.ReadStrings(
                 reader,
                 list,
                 MaxEvents,
                 id =>
                 {
                     var error = ReadId(id, list, out var position);
-                    verdicts.Add(new Verdict(position, IsDone: list == "done") { IsReleased = list == "release" });
+                    verdicts.Add(new WorkerVerdict(position, IsDone: list == "done") { IsReleased = list == "release" });
                     return error;
                 }
             );
         }
 
-        foreach (var (at, json) in SubscriptionInput.Items(reader, "again", MaxEvents).Index())
+        foreach (var (at, json) in SubscriptionInput.ReadItems(reader, "again", MaxEvents).Index())
         {
             var item = new ObjectReader(json);
             if (ReadId(item.Text("id") ?? "", "again", out var position) is { } error)
@@ -247,7 +247,7 @@ internal static class WorkerRequests
             }
 
             var after = SubscriptionInput.Time(item, "after", TimeSpan.Zero, Ledger.MaxPause);
-            verdicts.Add(new Verdict(position, IsDone: false, after, item.Text("why")));
+            verdicts.Add(new WorkerVerdict(position, IsDone: false, after, item.Text("why")));
             item.End();
             if (item.Fault is { } fault)
             {
@@ -257,7 +257,7 @@ internal static class WorkerRequests
 
         return verdicts;
 
-        string? ReadId(string id, string list, out EventPlace position)
+        string? ReadId(string id, string list, out EventPosition position)
         {
             allIds.Add((list, id));
             if (EventIds.Parse(id, out position) is { } malformed)
@@ -270,7 +270,7 @@ internal static class WorkerRequests
         }
     }
 
-    private static Result.Refused? RejectIfWebhook(Subscription subscription) =>
+    private static Result.Rejected? RejectIfWebhook(Subscription subscription) =>
         subscription.Definition.Push is null
             ? null
             : new(
@@ -280,10 +280,10 @@ internal static class WorkerRequests
                 )
             );
 
-    private static Result.Refused? RejectUnknownClaim(Subscription subscription, long claim) =>
+    private static Result.Rejected? RejectUnknownClaim(Subscription subscription, long claim) =>
         claim > subscription.Change(static ledger => ledger.LastClaim)
             ? Conflict($"subscription '{subscription.Name}' has never given claim {claim}")
             : null;
 
-    private static Result.Refused Conflict(string detail) => new(new Problem(ProblemCode.Conflict, detail, "claim"));
+    private static Result.Rejected Conflict(string detail) => new(new Problem(ProblemCode.Conflict, detail, "claim"));
 }

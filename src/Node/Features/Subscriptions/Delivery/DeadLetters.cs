@@ -27,9 +27,9 @@ internal sealed record DeadLetter(
     string Why
 )
 {
-    public EventPlace Place() => new(Revision, Position);
+    public EventPosition ToPosition() => new(Revision, Position);
 
-    public EventFacts Facts() => new(Time, Op: "", Table: "", Key: [], Site: null, Lane);
+    public EventMetadata ToMetadata() => new(Time, Op: "", Table: "", Key: [], Site: null, Lane);
 }
 
 /// <summary>
@@ -51,7 +51,7 @@ internal static class DeadLetters
     /// <param name="rows">A view.</param>
     /// <param name="name">The subscription.</param>
     /// <param name="from">The first event to include.</param>
-    public static IEnumerable<DeadLetter> Read(IRowReader rows, string name, EventPlace from = default)
+    public static IEnumerable<DeadLetter> Read(IRowReader rows, string name, EventPosition from = default)
     {
         var keys = RangeOf($"{name}/letters/") with { Start = LetterKey(name, from) };
         return rows.Range(SystemTables.Dead, keys, rows.Position.Revision)
@@ -59,26 +59,26 @@ internal static class DeadLetters
     }
 
     /// <summary>The letter of an event; null when it has none.</summary>
-    public static DeadLetter? Find(IRowReader rows, string name, EventPlace place) =>
-        rows.Get(SystemTables.Dead, LetterKey(name, place), rows.Position.Revision) is { } row
+    public static DeadLetter? Find(IRowReader rows, string name, EventPosition position) =>
+        rows.Get(SystemTables.Dead, LetterKey(name, position), rows.Position.Revision) is { } row
             ? JsonSerializer.Deserialize(row.Value.Span, SubscriptionJson.Default.DeadLetter)
             : null;
 
     /// <summary>Copies a letter's change.</summary>
-    public static void ReadChange(IRowReader rows, string name, EventPlace place, IBufferWriter<byte> output)
+    public static void ReadChange(IRowReader rows, string name, EventPosition position, IBufferWriter<byte> output)
     {
-        foreach (var piece in rows.Range(SystemTables.Dead, RangeOf(PiecesOf(name, place)), rows.Position.Revision))
+        foreach (var piece in rows.Range(SystemTables.Dead, RangeOf(PiecesOf(name, position)), rows.Position.Revision))
         {
             output.Write(piece.Value.Span);
         }
     }
 
     /// <summary>The operations that write a letter's change. They come before <see cref="Write"/>.</summary>
-    public static IEnumerable<Operation.Put> WriteChange(string name, EventPlace place, byte[] change)
+    public static IEnumerable<Operation.Put> WriteChange(string name, EventPosition position, byte[] change)
     {
         for (var at = 0; at < change.Length; at += PieceBytes)
         {
-            var key = Encoding.UTF8.GetBytes($"{PiecesOf(name, place)}{at / PieceBytes:D4}");
+            var key = Encoding.UTF8.GetBytes($"{PiecesOf(name, position)}{at / PieceBytes:D4}");
             var piece = change.AsMemory(at, Math.Min(PieceBytes, change.Length - at));
             yield return new Operation.Put(SystemTables.Dead, key, piece, ContentType: null);
         }
@@ -87,13 +87,13 @@ internal static class DeadLetters
     public static Operation Write(string name, DeadLetter letter) =>
         new Operation.Put(
             SystemTables.Dead,
-            LetterKey(name, letter.Place()),
+            LetterKey(name, letter.ToPosition()),
             JsonSerializer.SerializeToUtf8Bytes(letter, SubscriptionJson.Default.DeadLetter),
             SystemTables.ContentType
         );
 
-    public static Operation[] Remove(string name, EventPlace place) =>
-        [new Operation.Delete(SystemTables.Dead, LetterKey(name, place)), RemoveRange(PiecesOf(name, place))];
+    public static Operation[] Remove(string name, EventPosition position) =>
+        [new Operation.Delete(SystemTables.Dead, LetterKey(name, position)), RemoveRange(PiecesOf(name, position))];
 
     public static Operation RemoveAll(string name) => RemoveRange($"{name}/");
 
@@ -105,11 +105,11 @@ internal static class DeadLetters
 
     private static KeyRange RangeOf(string prefix) => KeyRange.Prefix(Encoding.UTF8.GetBytes(prefix));
 
-    private static byte[] LetterKey(string name, EventPlace place) =>
-        Encoding.UTF8.GetBytes($"{name}/letters/{Format(place)}");
+    private static byte[] LetterKey(string name, EventPosition position) =>
+        Encoding.UTF8.GetBytes($"{name}/letters/{Format(position)}");
 
-    private static string PiecesOf(string name, EventPlace place) => $"{name}/changes/{Format(place)}/";
+    private static string PiecesOf(string name, EventPosition position) => $"{name}/changes/{Format(position)}/";
 
-    private static string Format(EventPlace place) =>
-        string.Create(CultureInfo.InvariantCulture, $"{place.Revision:D19}-{place.Position:D12}");
+    private static string Format(EventPosition position) =>
+        string.Create(CultureInfo.InvariantCulture, $"{position.Revision:D19}-{position.Position:D12}");
 }

@@ -35,9 +35,9 @@ internal sealed class EventIds
 
     /// <summary>Reads an id of any subscription.</summary>
     /// <returns>The validation error, or null.</returns>
-    public static string? Parse(string id, out EventPlace place)
+    public static string? Parse(string id, out EventPosition eventPosition)
     {
-        place = default;
+        eventPosition = default;
         if (
             id.Split('-') is not [var first, var second, { Length: ShortMark or LongMark }]
             || !long.TryParse(first, NumberStyles.None, CultureInfo.InvariantCulture, out var revision)
@@ -47,18 +47,18 @@ internal sealed class EventIds
             return "is no id of an event: one looks like 812-0-3f9c07d2a41be655";
         }
 
-        place = new EventPlace(revision, position);
+        eventPosition = new EventPosition(revision, position);
         return null;
     }
 
-    public string Of(EventPlace place) =>
-        string.Create(CultureInfo.InvariantCulture, $"{place.Revision}-{place.Position}-{_mark}");
+    public string Of(EventPosition eventPosition) =>
+        string.Create(CultureInfo.InvariantCulture, $"{eventPosition.Revision}-{eventPosition.Position}-{_mark}");
 
     /// <summary>Reads an id of this subscription.</summary>
     /// <returns>The validation error, or null.</returns>
-    public string? Read(string id, out EventPlace place)
+    public string? Read(string id, out EventPosition eventPosition)
     {
-        if (Parse(id, out place) is { } malformed)
+        if (Parse(id, out eventPosition) is { } malformed)
         {
             return malformed;
         }

@@ -11,13 +11,13 @@ internal interface IEventSink
     bool IsFull { get; }
 
     /// <summary>The position of the first event that the sink needs. The reader skips earlier ones.</summary>
-    EventPlace NextNeeded { get; }
+    EventPosition NextNeeded { get; }
 
     /// <summary>Receives the next event.</summary>
-    void Add(EventPlace position, EventFacts facts);
+    void Add(EventPosition position, EventMetadata facts);
 
     /// <summary>Reports that there are no more events before a position.</summary>
-    void ReadUpTo(EventPlace position);
+    void ReadUpTo(EventPosition position);
 }
 
 /// <summary>
@@ -42,9 +42,9 @@ internal sealed class EventReader : IChangeReceiver, IDisposable
     private bool _isBlocked;
 
     // While the initial rows are read: the next row's position, and the remaining tables and keys.
-    private EventPlace? _row;
+    private EventPosition? _nextInitialRow;
     private Queue<string>? _tables;
-    private KeyRange _rest;
+    private KeyRange _remainingKeys;
 
     /// <param name="definition">The subscription.</param>
     /// <param name="saved">Its saved progress.</param>
@@ -65,16 +65,16 @@ internal sealed class EventReader : IChangeReceiver, IDisposable
         _sink = sink;
         _selector = new EventSelector(definition, node.Tables);
         _openView = () => _view ??= _store.Read();
-        _rest = KeyRange.Prefix(definition.PrefixBytes());
+        _remainingKeys = KeyRange.Prefix(definition.PrefixBytes());
         // RowsAt is the revision whose rows are delivered first. Progress that still stands there has not finished
         // them.
-        _row = saved.Next == saved.RowsAt ? new EventPlace(saved.RowsAt, 0) : null;
+        _nextInitialRow = saved.Next == saved.RowsAt ? new EventPosition(saved.RowsAt, 0) : null;
         var filter = new ChangeFilter(definition.Table, definition.PrefixBytes(), definition.On.AsSpan());
-        _cursor = new ChangeCursor(hub, filter, _row is null ? saved.Next : saved.Next + 1, wake: wake)
+        _cursor = new ChangeCursor(hub, filter, _nextInitialRow is null ? saved.Next : saved.Next + 1, wake: wake)
         {
             // The cursor must count from the first key of a removed range, not from the prefix, because an event's
             // index includes the rows before the prefix.
-            Keys = _rest with
+            Keys = _remainingKeys with
             {
                 Start = default,
             },
@@ -82,7 +82,7 @@ internal sealed class EventReader : IChangeReceiver, IDisposable
     }
 
     /// <summary>The first revision that was not read to its end.</summary>
-    public long Next => _row?.Revision ?? _cursor.Next;
+    public long Next => _nextInitialRow?.Revision ?? _cursor.Next;
 
     bool IChangeReceiver.IsFull => _sink.IsFull;
 
@@ -99,13 +99,13 @@ internal sealed class EventReader : IChangeReceiver, IDisposable
         try
         {
             _isBlocked = false;
-            if (_sink.NextNeeded.Revision > _row?.Revision)
+            if (_sink.NextNeeded.Revision > _nextInitialRow?.Revision)
             {
                 // The sink is already past the initial rows.
-                _row = null;
+                _nextInitialRow = null;
             }
 
-            return _row is null ? await ReadChangesAsync(awaited, cancellation) : ReadRows(_openView());
+            return _nextInitialRow is null ? await ReadChangesAsync(awaited, cancellation) : ReadRows(_openView());
         }
         finally
         {
@@ -119,7 +119,7 @@ internal sealed class EventReader : IChangeReceiver, IDisposable
 
     bool IChangeReceiver.Receive(IChangeIterator change)
     {
-        var position = new EventPlace(change.Revision, _cursor.Position);
+        var position = new EventPosition(change.Revision, _cursor.Position);
         if (position < _sink.NextNeeded)
         {
             return !_sink.IsFull;
@@ -151,7 +151,7 @@ internal sealed class EventReader : IChangeReceiver, IDisposable
         }
 
         var step = await _cursor.ReadAsync(this, cancellation);
-        _sink.ReadUpTo(new EventPlace(_cursor.Next, _cursor.IsInsideTransaction ? _cursor.Position + 1 : 0));
+        _sink.ReadUpTo(new EventPosition(_cursor.Next, _cursor.IsInsideTransaction ? _cursor.Position + 1 : 0));
         // The store has the awaited revision, but the hub has not announced it yet. Repositioning makes the cursor look
         // again.
         if (step == FeedStep.AtEnd && _cursor.Next <= awaited)
@@ -165,7 +165,7 @@ internal sealed class EventReader : IChangeReceiver, IDisposable
 
     private bool ReadRows(IRowReader view)
     {
-        var revision = _row!.Value.Revision;
+        var revision = _nextInitialRow!.Value.Revision;
         // The rows can't be read if their revision is unknown or compacted, or if the filter does not fit them.
         if (revision == 0 || revision < view.OldestRevision || !_selector.CanEvaluate(_openView, revision))
         {
@@ -179,20 +179,20 @@ internal sealed class EventReader : IChangeReceiver, IDisposable
         var left = (long)BytesInSlice;
         while (_tables.TryPeek(out var table))
         {
-            foreach (var row in view.Range(table, _rest, revision))
+            foreach (var row in view.Range(table, _remainingKeys, revision))
             {
-                var position = _row.Value;
+                var position = _nextInitialRow.Value;
                 if (position >= _sink.NextNeeded && _selector.Select(view, table, row, revision, time) is { } facts)
                 {
                     _sink.Add(position, facts);
                 }
 
-                _row = position.Next;
+                _nextInitialRow = position.Next;
                 left -= CostOfRow + row.Key.Length + row.Value.Length;
                 if (left <= 0 || _sink.IsFull)
                 {
                     // The next slice starts at the smallest key after this row.
-                    _rest = _rest with
+                    _remainingKeys = _remainingKeys with
                     {
                         Start = (byte[])[.. row.Key.Span, 0],
                     };
@@ -202,11 +202,11 @@ internal sealed class EventReader : IChangeReceiver, IDisposable
             }
 
             _ = _tables.Dequeue();
-            _rest = KeyRange.Prefix(_definition.PrefixBytes());
+            _remainingKeys = KeyRange.Prefix(_definition.PrefixBytes());
         }
 
-        _row = null;
-        _sink.ReadUpTo(new EventPlace(revision + 1, 0));
+        _nextInitialRow = null;
+        _sink.ReadUpTo(new EventPosition(revision + 1, 0));
         return true;
     }
 }

@@ -29,7 +29,7 @@ internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, 
     private const int UnreservedBytes = 8 << 10;
 
     /// <summary>An event is in memory by itself, and again in the body of a push or in an entry.</summary>
-    private const int Copies = 2;
+    private const int CopiesInMemory = 2;
 
     /// <summary>The factor by which JSON can lengthen a text: an escaped control character takes six bytes.</summary>
     private const int MaximumGrowth = 6;
@@ -45,10 +45,10 @@ internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, 
     public long Bytes { get; private set; }
 
     /// <summary>The reservation that the last event needed and did not get; 0 when it got it.</summary>
-    public long Denied { get; private set; }
+    public long DeniedBytes { get; private set; }
 
     /// <summary>Whether a view has a revision, and the rows as they were before it.</summary>
-    public static bool Has(IRowReader rows, long revision) =>
+    public static bool HasRevision(IRowReader rows, long revision) =>
         revision > 0 && Math.Max(1, revision - 1) >= rows.OldestRevision;
 
     /// <summary>
@@ -59,9 +59,9 @@ internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, 
     /// <summary>Renders an event for its next attempt.</summary>
     public DeliveredEvent? Render(PendingEvent pending)
     {
-        var position = pending.Place;
+        var position = pending.Position;
         var attempt = pending.Attempts + 1;
-        var facts = pending.Facts!;
+        var facts = pending.Metadata!;
         if (Compose(HeadOf(position, facts.Time, attempt), pending) is not { } json)
         {
             return null;
@@ -82,7 +82,7 @@ internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, 
     }
 
     /// <summary>Renders a dead letter's event, with the number of its last attempt.</summary>
-    public byte[]? Render(DeadLetter letter) => Compose(HeadOf(letter.Place(), letter.Time, letter.Attempts), letter);
+    public byte[]? Render(DeadLetter letter) => Compose(HeadOf(letter.ToPosition(), letter.Time, letter.Attempts), letter);
 
     /// <inheritdoc/>
     public void Dispose() => _json.Dispose();
@@ -90,7 +90,7 @@ internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, 
     /// <summary>
     /// Fills in the row's table and key, which a dead letter has only in its change, because a key may be long.
     /// </summary>
-    private static EventFacts Complete(EventFacts facts, EventFields fields) =>
+    private static EventMetadata Complete(EventMetadata facts, EventFields fields) =>
         facts with
         {
             Op = Encoding.UTF8.GetString(fields.Operation),
@@ -101,7 +101,7 @@ internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, 
         };
 
     /// <summary>The event's own fields, which come before those of its change.</summary>
-    private string HeadOf(EventPlace position, long time, int attempt)
+    private string HeadOf(EventPosition position, long time, int attempt)
     {
         var at = UnixTime.FromMicroseconds(time).ToString("yyyy-MM-ddTHH:mm:ss.fffZ", CultureInfo.InvariantCulture);
         return string.Create(
@@ -112,14 +112,14 @@ internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, 
 
     private byte[]? Compose(string head, PendingEvent pending)
     {
-        var facts = pending.Facts!;
-        var revision = pending.Place.Revision;
+        var facts = pending.Metadata!;
+        var revision = pending.Position.Revision;
         if (pending.IsLetter)
         {
-            return DeadLetters.Find(rows, name, pending.Place) is { } letter ? Compose(head, letter) : null;
+            return DeadLetters.Find(rows, name, pending.Position) is { } letter ? Compose(head, letter) : null;
         }
 
-        if (!Has(rows, revision))
+        if (!HasRevision(rows, revision))
         {
             return null;
         }
@@ -138,7 +138,7 @@ internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, 
     }
 
     private byte[]? Compose(string head, DeadLetter letter) =>
-        Compose(head, letter.Bytes, output => DeadLetters.ReadChange(rows, name, letter.Place(), output));
+        Compose(head, letter.Bytes, output => DeadLetters.ReadChange(rows, name, letter.ToPosition(), output));
 
     /// <param name="head">The text that replaces the change's opening brace.</param>
     /// <param name="stored">The stored length of the change's key and rows.</param>
@@ -186,14 +186,14 @@ internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, 
         // The first event must get through on any node. Further ones only make the batch longer.
         var cost = CostOf(Bytes + (MaximumGrowth * stored));
         var admission = Bytes == 0 ? Admission.OrAlone : Admission.Strict;
-        Denied = Bytes + stored <= UnreservedBytes || memory.TryResize(cost, admission) ? 0 : cost;
-        return Denied == 0;
+        DeniedBytes = Bytes + stored <= UnreservedBytes || memory.TryResize(cost, admission) ? 0 : cost;
+        return DeniedBytes == 0;
     }
 
     /// <summary>
     /// A reservation is capped at the pool's size, so that a very long event does not overdraw other pools.
     /// </summary>
-    private long CostOf(long bytes) => bytes <= UnreservedBytes ? 0 : Math.Min(Copies * bytes, memory.Pool.Maximum);
+    private long CostOf(long bytes) => bytes <= UnreservedBytes ? 0 : Math.Min(CopiesInMemory * bytes, memory.Pool.Maximum);
 
     /// <summary>Copies each piece to its offset in an array. Without an array it only counts.</summary>
     private sealed class PieceWriter(byte[]? target, int start) : IBufferWriter<byte>

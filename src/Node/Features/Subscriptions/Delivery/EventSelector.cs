@@ -26,7 +26,7 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
     private (long At, long Revision) _bound = (-1, -1);
     private RowFilter? _filter;
     private RowShape? _shape;
-    private bool _fits = true;
+    private bool _columnsExist = true;
 
     private bool ReadsRows => !definition.Where.IsEmpty || _changed.Length > 0 || _by is not null;
 
@@ -43,7 +43,7 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
 
         var rows = view();
         Bind(rows, revision);
-        return _fits
+        return _columnsExist
             || tables.Find(rows, definition.Table!, rows.Position.Revision) is not { } now
             || definition.CheckColumns(now.Definition) is null;
     }
@@ -51,7 +51,7 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
     /// <summary>The event for the iterator's current change; null when the change is filtered out.</summary>
     /// <param name="change">The iterator.</param>
     /// <param name="rows">Returns a view that is not older than the iterator's.</param>
-    public EventFacts? Select(IChangeIterator change, Func<IRowReader> rows)
+    public EventMetadata? Select(IChangeIterator change, Func<IRowReader> rows)
     {
         // The names of system tables start with a dollar sign, and no subscription covers them.
         if (change.Table[0] == '$')
@@ -61,7 +61,7 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
 
         var site = change.ReadSite();
         // By default, changes that other sites made to a shared table are left out.
-        if (site is not null && !definition.IsOfAnySite && site != (_localSite ??= OwnSite.Read(rows())?.Name))
+        if (site is not null && !definition.IncludesOtherSites && site != (_localSite ??= OwnSite.Read(rows())?.Name))
         {
             return null;
         }
@@ -80,11 +80,11 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
         var op = SubscriptionDefinition.NameOf(change.Kind);
         return lane is null
             ? null
-            : new EventFacts(change.Time, op, _lastTable, change.Key.ToArray(), site, lane.Value);
+            : new EventMetadata(change.Time, op, _lastTable, change.Key.ToArray(), site, lane.Value);
     }
 
     /// <summary>The event for a row's state at a revision; null when the row is filtered out.</summary>
-    public EventFacts? Select(IRowReader rows, string table, Row row, long revision, long time)
+    public EventMetadata? Select(IRowReader rows, string table, Row row, long revision, long time)
     {
         var lane = (ulong?)LaneOf(Encoding.UTF8.GetBytes(table), row.Key.Span);
         if (ReadsRows)
@@ -95,11 +95,11 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
 
         return lane is null
             ? null
-            : new EventFacts(time, EventFacts.Snapshot, table, row.Key.ToArray(), null, lane.Value);
+            : new EventMetadata(time, EventMetadata.Snapshot, table, row.Key.ToArray(), null, lane.Value);
     }
 
     private ulong LaneOf(ReadOnlySpan<byte> table, ReadOnlySpan<byte> key) =>
-        definition.IsTotal ? 0 : XxHash3.HashToUInt64(key, (long)XxHash3.HashToUInt64(table));
+        definition.HasTotalOrder ? 0 : XxHash3.HashToUInt64(key, (long)XxHash3.HashToUInt64(table));
 
     /// <returns>The event's lane; null when the filters leave it out.</returns>
     private ulong? Evaluate(Row? row, Row? former, ulong laneOfKey)
@@ -171,7 +171,7 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
             var columns = table?.Definition ?? TableDefinition.Free;
             var wheres = definition.Where.Select(Where.Parse);
             _shape = new RowShape(columns);
-            _fits = definition.CheckColumns(columns) is null;
+            _columnsExist = definition.CheckColumns(columns) is null;
             if (RowFilter.Bind(wheres!, columns, out _filter) is not null)
             {
                 // The column came later, or had another type then: each row's own value decides.

@@ -29,19 +29,19 @@ internal sealed class EventWindow
     /// <summary>With this many ready events, no more need to be read.</summary>
     private const int EnoughReady = 2000;
 
-    private readonly SortedDictionary<EventPlace, PendingEvent> _changes = [];
-    private readonly SortedDictionary<EventPlace, PendingEvent> _letters = [];
+    private readonly SortedDictionary<EventPosition, PendingEvent> _changes = [];
+    private readonly SortedDictionary<EventPosition, PendingEvent> _letters = [];
     private readonly WindowBudget? _budget;
     private readonly ulong _laneRule;
 
     // Saved progress has only the positions of its events. These are the saved events whose key and lane a new leader
     // has yet to read from the change log.
-    private readonly Queue<PendingEvent> _toLocate = new();
+    private readonly Queue<PendingEvent> _awaitingMetadata = new();
 
     // Every event before the first position was read or parked. Every event that was ever handed out is before the
     // second.
-    private EventPlace _read;
-    private EventPlace _touched;
+    private EventPosition _readUpTo;
+    private EventPosition _savedUpTo;
     private long _eventBytes;
 
     /// <summary>Resumes from saved progress.</summary>
@@ -52,7 +52,7 @@ internal sealed class EventWindow
     {
         _budget = budget;
         _laneRule = laneRule;
-        _read = _touched = saved.Reached;
+        _readUpTo = _savedUpTo = saved.Reached;
         foreach (var (lane, from) in saved.Parked)
         {
             Parked.Park(lane, from);
@@ -88,13 +88,13 @@ internal sealed class EventWindow
     /// <summary>
     /// Whether it has discarded saved progress for lack of memory. Finished events are then delivered again.
     /// </summary>
-    public bool HasForgotten { get; private set; }
+    public bool HasDiscardedProgress { get; private set; }
 
     /// <summary>How much memory it takes.</summary>
     public long Bytes => _eventBytes + ((long)ParkedLaneBytes * Parked.Count);
 
     /// <summary>Whether the lanes are complete. Before that, a saved claim may hold a key that looks free.</summary>
-    public bool IsLoaded => _toLocate.Count == 0;
+    public bool IsLoaded => _awaitingMetadata.Count == 0;
 
     public bool IsFull => IsLoaded && (IsAtLimit || Lanes.Ready >= EnoughReady);
 
@@ -102,7 +102,7 @@ internal sealed class EventWindow
     public bool MayNeedRefill => IsLoaded && Parked is { HasCandidates: true, IsRefilling: false };
 
     /// <summary>The first position that it needs from the change log.</summary>
-    public EventPlace NextNeeded => _toLocate.TryPeek(out var first) ? first.Place : _read;
+    public EventPosition NextNeeded => _awaitingMetadata.TryPeek(out var first) ? first.Position : _readUpTo;
 
     /// <summary>The oldest change that it holds; null for none.</summary>
     public PendingEvent? Oldest => _changes.Count > 0 ? _changes.First().Value : null;
@@ -110,54 +110,54 @@ internal sealed class EventWindow
     /// <summary>The oldest revision that is still needed.</summary>
     public long Next =>
         Parked.All.Aggregate(
-            (Oldest?.Place ?? _read).Revision,
+            (Oldest?.Position ?? _readUpTo).Revision,
             static (oldest, lane) => Math.Min(oldest, lane.From.Revision)
         );
 
     private bool IsAtLimit =>
         _changes.Count >= MaxEvents || Bytes >= MaxBytes || _budget?.MayGrow(Bytes, HasConsumers) == false;
 
-    public PendingEvent? Find(EventPlace position) =>
+    public PendingEvent? Find(EventPosition position) =>
         _changes.GetValueOrDefault(position) ?? _letters.GetValueOrDefault(position);
 
     /// <summary>Whether an event at this position can have been handed out.</summary>
-    public bool HasPassed(EventPlace position) => position < _read;
+    public bool HasPassed(EventPosition position) => position < _readUpTo;
 
     /// <summary>Adds the next event of the change log, unless it is already finished or its lane is parked.</summary>
-    public void Add(EventPlace position, EventFacts facts)
+    public void Add(EventPosition position, EventMetadata facts)
     {
         ReadUpTo(position);
         // If there is no memory for the next saved event, discard the saved progress from here on.
-        if (_toLocate.TryPeek(out var saved) && saved.Place == position && _budget?.MayLoad(Bytes) == false)
+        if (_awaitingMetadata.TryPeek(out var saved) && saved.Position == position && _budget?.MayLoad(Bytes) == false)
         {
-            HasForgotten = true;
+            HasDiscardedProgress = true;
             DiscardFrom(position);
         }
 
-        if (_toLocate.TryPeek(out saved) && saved.Place == position)
+        if (_awaitingMetadata.TryPeek(out saved) && saved.Position == position)
         {
-            Complete(_toLocate.Dequeue(), facts);
+            SetMetadata(_awaitingMetadata.Dequeue(), facts);
         }
-        else if (position >= _read && !Parked.Contains(facts.Lane))
+        else if (position >= _readUpTo && !Parked.Contains(facts.Lane))
         {
             AddChange(position, facts);
         }
 
-        _read = EventPlace.Max(_read, position.Next);
+        _readUpTo = EventPosition.Max(_readUpTo, position.Next);
     }
 
     /// <summary>
     /// Records that there are no more events before a position. Saved events before it are finished, because a changed
     /// filter has left them out.
     /// </summary>
-    public void ReadUpTo(EventPlace position)
+    public void ReadUpTo(EventPosition position)
     {
-        while (_toLocate.TryPeek(out var saved) && saved.Place < position)
+        while (_awaitingMetadata.TryPeek(out var saved) && saved.Position < position)
         {
-            Finish(_toLocate.Dequeue());
+            Finish(_awaitingMetadata.Dequeue());
         }
 
-        _read = EventPlace.Max(_read, position);
+        _readUpTo = EventPosition.Max(_readUpTo, position);
     }
 
     /// <summary>
@@ -180,18 +180,18 @@ internal sealed class EventWindow
 
             if (Lanes.Trim(lane, keep: hasFailed ? 1 : LaneEvents) is [var first, ..] removed)
             {
-                Parked.Park(lane, first.Place);
-                removed.ForEach(Forget);
+                Parked.Park(lane, first.Position);
+                removed.ForEach(RemoveFromWindow);
             }
         }
     }
 
     /// <summary>Begins to refill the parked lanes that have run empty.</summary>
     /// <returns>Where to read from; null when there is none.</returns>
-    public EventPlace? BeginRefill() => IsLoaded ? Parked.BeginRefill(lane => Lanes.ChangesOf(lane) == 0) : null;
+    public EventPosition? BeginRefill() => IsLoaded ? Parked.BeginRefill(lane => Lanes.ChangesOf(lane) == 0) : null;
 
     /// <summary>Adds an event that was read again for the parked lanes.</summary>
-    public void Refill(EventPlace position, EventFacts facts)
+    public void Refill(EventPosition position, EventMetadata facts)
     {
         RefilledUpTo(position);
         if (Parked.Accepts(facts.Lane, position))
@@ -210,9 +210,9 @@ internal sealed class EventWindow
     }
 
     /// <summary>Records that the lanes being refilled have no more events before a position.</summary>
-    public void RefilledUpTo(EventPlace position)
+    public void RefilledUpTo(EventPosition position)
     {
-        Parked.Advance(position, _read);
+        Parked.Advance(position, _readUpTo);
         _budget?.Resize(Bytes);
     }
 
@@ -220,16 +220,16 @@ internal sealed class EventWindow
     public bool HasMemoryForLetters(int count) => _budget?.MayAdd((long)count * EventBytes) != false;
 
     /// <summary>Adds a dead letter, unless its event is already in the window.</summary>
-    public void AddLetter(EventPlace position, EventFacts facts)
+    public void AddLetter(EventPosition position, EventMetadata facts)
     {
         if (Find(position) is null)
         {
             Insert(new PendingEvent(position, isLetter: true));
         }
 
-        if (_letters.GetValueOrDefault(position) is { Facts: null } letter)
+        if (_letters.GetValueOrDefault(position) is { Metadata: null } letter)
         {
-            Complete(letter, facts);
+            SetMetadata(letter, facts);
         }
     }
 
@@ -238,11 +238,11 @@ internal sealed class EventWindow
     /// </summary>
     public void KeepAsLetter(PendingEvent pending)
     {
-        if (_changes.Remove(pending.Place))
+        if (_changes.Remove(pending.Position))
         {
             Lanes.MakeLetter(pending);
-            _letters.Add(pending.Place, pending);
-            Parked.OnLeft(pending.Facts!.Lane);
+            _letters.Add(pending.Position, pending);
+            Parked.OnLeft(pending.Metadata!.Lane);
         }
     }
 
@@ -250,14 +250,14 @@ internal sealed class EventWindow
     public void Claim(PendingEvent pending, long claim)
     {
         Lanes.Set(pending, claim, due: 0);
-        Touch(pending);
+        IncludeInProgress(pending);
     }
 
     /// <summary>
     /// Includes an event in the saved progress from now on, because reading it again would lose its state.
     /// </summary>
-    public void Touch(PendingEvent pending) =>
-        _touched = pending.IsLetter ? _touched : EventPlace.Max(_touched, pending.Place.Next);
+    public void IncludeInProgress(PendingEvent pending) =>
+        _savedUpTo = pending.IsLetter ? _savedUpTo : EventPosition.Max(_savedUpTo, pending.Position.Next);
 
     /// <summary>Removes an event, so that its lane continues.</summary>
     public void Finish(PendingEvent pending)
@@ -268,15 +268,15 @@ internal sealed class EventWindow
         }
 
         Lanes.Set(pending, claim: 0, due: 0, isFinished: true);
-        Forget(pending);
-        if (pending.Facts is { } facts)
+        RemoveFromWindow(pending);
+        if (pending.Metadata is { } facts)
         {
             Parked.OnLeft(facts.Lane);
         }
 
-        while (_toLocate.TryPeek(out var saved) && saved.IsFinished)
+        while (_awaitingMetadata.TryPeek(out var saved) && saved.IsFinished)
         {
-            _ = _toLocate.Dequeue();
+            _ = _awaitingMetadata.Dequeue();
         }
     }
 
@@ -284,22 +284,22 @@ internal sealed class EventWindow
     /// The progress to save. Events after the last one that was handed out are left to be read again.
     /// </summary>
     /// <param name="cluster">The cluster's id.</param>
-    /// <param name="ending">Events that the same transaction writes as dead letters.</param>
-    /// <param name="keepsEnding">Whether those stay open, as by <see cref="KeepAsLetter"/>.</param>
-    public SubscriptionProgress ToProgress(ulong cluster, IReadOnlySet<PendingEvent> ending, bool keepsEnding)
+    /// <param name="becomingLetters">Events that the same transaction writes as dead letters.</param>
+    /// <param name="keepsLettersOpen">Whether those stay open, as by <see cref="KeepAsLetter"/>.</param>
+    public SubscriptionProgress ToProgress(ulong cluster, IReadOnlySet<PendingEvent> becomingLetters, bool keepsLettersOpen)
     {
-        var open = _changes.Values.TakeWhile(one => one.Place < _touched).ToList();
-        var reached = _changes.Values.Skip(open.Count).FirstOrDefault()?.Place ?? _read;
+        var open = _changes.Values.TakeWhile(one => one.Position < _savedUpTo).ToList();
+        var reached = _changes.Values.Skip(open.Count).FirstOrDefault()?.Position ?? _readUpTo;
 #if CHAOS
         open.RemoveAll(one => one.Claim < 0 && StateMachine.Mutant.Is(StateMachine.Mutant.ProgressBeforeResponse));
 #endif
-        var others = open.Concat(_letters.Values).Where(one => !ending.Contains(one)).Select(one => one.ToOpen());
-        var kept = ending
-            .Where(one => keepsEnding && !one.IsFinished)
-            .Select(static one => one.ToOpen() with { IsLetter = true });
+        var others = open.Concat(_letters.Values).Where(one => !becomingLetters.Contains(one)).Select(one => one.ToOpen());
+        var openLetters = becomingLetters
+            .Where(one => keepsLettersOpen && !one.IsFinished)
+            .Select(static one => one.ToOpen() with { IsDeadLetter = true });
         return new SubscriptionProgress(cluster, reached)
         {
-            Open = [.. others, .. kept],
+            Open = [.. others, .. openLetters],
             Parked = [.. Parked.All.Where(lane => lane.From < reached)],
             LaneRule = _laneRule,
         };
@@ -310,31 +310,31 @@ internal sealed class EventWindow
     {
         // The constructor may have moved the read position back. A change at or after it will be read from the change
         // log again.
-        var isCut = !open.IsLetter && open.Place >= _read;
+        var isReadAgain = !open.IsDeadLetter && open.Place >= _readUpTo;
         var hasMemory = _budget?.MayLoad(Bytes) != false;
-        if (!open.IsLetter && !isCut && !hasMemory)
+        if (!open.IsDeadLetter && !isReadAgain && !hasMemory)
         {
-            HasForgotten = true;
-            _read = _touched = open.Place;
+            HasDiscardedProgress = true;
+            _readUpTo = _savedUpTo = open.Place;
             Parked.DiscardFrom(open.Place);
         }
 
-        if (isCut || !hasMemory)
+        if (isReadAgain || !hasMemory)
         {
             return;
         }
 
-        var pending = new PendingEvent(open.Place, open.IsLetter)
+        var pending = new PendingEvent(open.Place, open.IsDeadLetter)
         {
             Attempts = open.Attempts,
             Due = open.Due,
             Claim = open.Claim,
-            Returned = open.Returned,
+            ReturnedByClaim = open.Returned,
         };
         Insert(pending);
-        if (!open.IsLetter)
+        if (!open.IsDeadLetter)
         {
-            _toLocate.Enqueue(pending);
+            _awaitingMetadata.Enqueue(pending);
         }
     }
 
@@ -342,47 +342,47 @@ internal sealed class EventWindow
     /// Discards the saved progress from a position on, which is before all events that are still to be located. Those
     /// events are delivered again, even finished ones.
     /// </summary>
-    private void DiscardFrom(EventPlace position)
+    private void DiscardFrom(EventPosition position)
     {
-        while (_toLocate.TryDequeue(out var saved))
+        while (_awaitingMetadata.TryDequeue(out var saved))
         {
             Finish(saved);
         }
 
         Parked.DiscardFrom(position);
-        _read = _touched = position;
+        _readUpTo = _savedUpTo = position;
     }
 
-    private void AddChange(EventPlace position, EventFacts facts)
+    private void AddChange(EventPosition position, EventMetadata facts)
     {
         if (Find(position) is null)
         {
             var pending = new PendingEvent(position, isLetter: false);
             Insert(pending);
-            Complete(pending, facts);
+            SetMetadata(pending, facts);
         }
     }
 
     private void Insert(PendingEvent pending)
     {
-        (pending.IsLetter ? _letters : _changes).Add(pending.Place, pending);
+        (pending.IsLetter ? _letters : _changes).Add(pending.Position, pending);
         Count(EventBytes);
     }
 
-    private void Complete(PendingEvent pending, EventFacts facts)
+    private void SetMetadata(PendingEvent pending, EventMetadata facts)
     {
         if (!pending.IsFinished)
         {
-            pending.Facts = facts;
+            pending.Metadata = facts;
             Count(facts.Key.Length);
             Lanes.Add(pending);
         }
     }
 
-    private void Forget(PendingEvent pending)
+    private void RemoveFromWindow(PendingEvent pending)
     {
-        _ = (pending.IsLetter ? _letters : _changes).Remove(pending.Place);
-        Count(-(EventBytes + (pending.Facts?.Key.Length ?? 0)));
+        _ = (pending.IsLetter ? _letters : _changes).Remove(pending.Position);
+        Count(-(EventBytes + (pending.Metadata?.Key.Length ?? 0)));
     }
 
     private void Count(int bytes)

@@ -6,7 +6,7 @@ namespace RaftCluster.Node.Features.Subscriptions;
 internal interface IPusher
 {
     /// <summary>Why this node would not call a receiver; null when it is allowed.</summary>
-    string? Reject(PushTarget target);
+    string? ValidateTarget(PushTarget target);
 
     /// <summary>Sends the events of one subscription, on the node that leads.</summary>
     /// <param name="deliveries">The subscription.</param>

@@ -18,9 +18,9 @@ internal sealed class LaneRefill(Subscription subscription, SubscriptionServices
     private EventReader? _reader;
 
     bool IEventSink.IsFull =>
-        subscription.Inspect(static ledger => ledger.Window.IsFull || !ledger.Window.Parked.IsRefilling);
+        subscription.WithLedger(static ledger => ledger.Window.IsFull || !ledger.Window.Parked.IsRefilling);
 
-    EventPlace IEventSink.NextNeeded => subscription.Inspect(static ledger => ledger.Window.Parked.Reached);
+    EventPosition IEventSink.NextNeeded => subscription.WithLedger(static ledger => ledger.Window.Parked.Reached);
 
     /// <summary>
     /// Continues the running refill, or starts one for the parked lanes that are empty, and reads a bounded number of
@@ -36,7 +36,7 @@ internal sealed class LaneRefill(Subscription subscription, SubscriptionServices
             // The last refill has ended, and the next one starts at another position.
             _reader?.Dispose();
             _reader = null;
-            if (subscription.Inspect(static ledger => ledger.Window.BeginRefill()) is not { } from)
+            if (subscription.WithLedger(static ledger => ledger.Window.BeginRefill()) is not { } from)
             {
                 return false;
             }
@@ -55,15 +55,15 @@ internal sealed class LaneRefill(Subscription subscription, SubscriptionServices
         _reader = null;
     }
 
-    void IEventSink.Add(EventPlace position, EventFacts facts) =>
-        subscription.Inspect(ledger =>
+    void IEventSink.Add(EventPosition position, EventMetadata facts) =>
+        subscription.WithLedger(ledger =>
         {
             ledger.Window.Refill(position, facts);
             return true;
         });
 
-    void IEventSink.ReadUpTo(EventPlace position) =>
+    void IEventSink.ReadUpTo(EventPosition position) =>
         subscription.Change(ledger => ledger.Window.RefilledUpTo(position));
 
-    private bool IsRefilling() => subscription.Inspect(static ledger => ledger.Window.Parked.IsRefilling);
+    private bool IsRefilling() => subscription.WithLedger(static ledger => ledger.Window.Parked.IsRefilling);
 }

@@ -7,7 +7,7 @@ namespace RaftCluster.Node.Features.Subscriptions;
 internal sealed class Lanes
 {
     private readonly Dictionary<ulong, Lane> _lanes = [];
-    private readonly SortedSet<PendingEvent> _ready = new(Comparer<PendingEvent>.Create(ByPlace));
+    private readonly SortedSet<PendingEvent> _ready = new(Comparer<PendingEvent>.Create(ByPosition));
     private readonly SortedSet<PendingEvent> _delayed = new(Comparer<PendingEvent>.Create(ByDue));
 
     /// <summary>How many events can be handed out now.</summary>
@@ -16,16 +16,16 @@ internal sealed class Lanes
     /// <summary>Puts an event at the end of its lane.</summary>
     public void Add(PendingEvent pending)
     {
-        if (!_lanes.TryGetValue(pending.Facts!.Lane, out var lane))
+        if (!_lanes.TryGetValue(pending.Metadata!.Lane, out var lane))
         {
-            _lanes[pending.Facts.Lane] = lane = new Lane();
+            _lanes[pending.Metadata.Lane] = lane = new Lane();
         }
 
-        Withdraw(lane);
+        UnscheduleHead(lane);
         lane.Events.Enqueue(pending);
         lane.Claimed += pending.Claim != 0 ? 1 : 0;
         lane.Changes += pending.IsLetter ? 0 : 1;
-        Offer(pending.Facts.Lane, lane);
+        ScheduleHead(pending.Metadata.Lane, lane);
     }
 
     /// <summary>
@@ -33,10 +33,10 @@ internal sealed class Lanes
     /// </summary>
     public void Set(PendingEvent pending, long claim, long due, bool isFinished = false)
     {
-        var lane = pending.Facts is { } facts ? _lanes[facts.Lane] : null;
+        var lane = pending.Metadata is { } facts ? _lanes[facts.Lane] : null;
         if (lane is not null)
         {
-            Withdraw(lane);
+            UnscheduleHead(lane);
             lane.Claimed += (claim != 0 ? 1 : 0) - (pending.Claim != 0 ? 1 : 0);
             lane.Changes -= isFinished && !pending.IsLetter ? 1 : 0;
         }
@@ -46,7 +46,7 @@ internal sealed class Lanes
         pending.IsFinished = isFinished;
         if (lane is not null)
         {
-            Offer(pending.Facts!.Lane, lane);
+            ScheduleHead(pending.Metadata!.Lane, lane);
         }
     }
 
@@ -54,14 +54,14 @@ internal sealed class Lanes
     public void MakeLetter(PendingEvent pending)
     {
         pending.IsLetter = true;
-        _lanes[pending.Facts!.Lane].Changes--;
+        _lanes[pending.Metadata!.Lane].Changes--;
     }
 
     /// <summary>The number of a lane's events that are not dead letters.</summary>
     public int ChangesOf(ulong lane) => _lanes.GetValueOrDefault(lane)?.Changes ?? 0;
 
     /// <summary>The first event of an event's lane.</summary>
-    public PendingEvent HeadOf(PendingEvent pending) => _lanes[pending.Facts!.Lane].Events.Peek();
+    public PendingEvent HeadOf(PendingEvent pending) => _lanes[pending.Metadata!.Lane].Events.Peek();
 
     /// <summary>
     /// The lanes with changes behind a failed event, and those with more than <paramref name="longerThan"/> changes.
@@ -96,7 +96,7 @@ internal sealed class Lanes
         return removed;
 
         static bool MustStay(PendingEvent one) =>
-            one.Claim != 0 || one.IsExpired || one.Due == PendingEvent.Never || one.Facts!.Op == EventFacts.Snapshot;
+            one.Claim != 0 || one.IsExpired || one.Due == PendingEvent.Never || one.Metadata!.Op == EventMetadata.Snapshot;
     }
 
     /// <summary>Makes the events ready that are due.</summary>
@@ -113,14 +113,14 @@ internal sealed class Lanes
     /// alone forms a claim by itself.
     /// </summary>
     public List<PendingEvent> ForWorker(int maxCount) =>
-        _ready.Min is { GoesAlone: true } first
+        _ready.Min is { IsSentAlone: true } first
             ? [first]
-            : [.. _ready.TakeWhile(static one => !one.GoesAlone).Take(maxCount)];
+            : [.. _ready.TakeWhile(static one => !one.IsSentAlone).Take(maxCount)];
 
     /// <summary>
     /// Selects the events for one webhook request: one that has failed before, or several that have not.
     /// </summary>
-    public List<PendingEvent> ForRequest(int maxCount)
+    public List<PendingEvent> ForWebhook(int maxCount)
     {
         if (_ready.Min is not { } first)
         {
@@ -129,23 +129,23 @@ internal sealed class Lanes
 
         return !IsUntried(first) || maxCount == 1
             ? [first]
-            : [.. _ready.SelectMany(head => Untried(_lanes[head.Facts!.Lane])).Take(maxCount)];
+            : [.. _ready.SelectMany(head => Untried(_lanes[head.Metadata!.Lane])).Take(maxCount)];
     }
 
     private static IEnumerable<PendingEvent> Untried(Lane lane) =>
         lane.Events.Where(static one => !one.IsFinished).TakeWhile(IsUntried);
 
     private static bool IsUntried(PendingEvent pending) =>
-        pending is { Attempts: 0, GoesAlone: false, Due: not PendingEvent.Never };
+        pending is { Attempts: 0, IsSentAlone: false, Due: not PendingEvent.Never };
 
-    private static int ByPlace(PendingEvent one, PendingEvent other) => one.Place.CompareTo(other.Place);
+    private static int ByPosition(PendingEvent one, PendingEvent other) => one.Position.CompareTo(other.Position);
 
     private static int ByDue(PendingEvent one, PendingEvent other) =>
-        one.Due != other.Due ? one.Due.CompareTo(other.Due) : ByPlace(one, other);
+        one.Due != other.Due ? one.Due.CompareTo(other.Due) : ByPosition(one, other);
 
     // Removes a lane's first event from the ready or delayed set. It must be called before the event changes, because
     // the sets are sorted by its fields.
-    private void Withdraw(Lane lane)
+    private void UnscheduleHead(Lane lane)
     {
         if (lane.Claimed == 0 && lane.Events.TryPeek(out var head))
         {
@@ -155,7 +155,7 @@ internal sealed class Lanes
 
     // Drops a lane's finished events, and puts its first event into the ready or delayed set, unless the lane has a
     // claimed event.
-    private void Offer(ulong number, Lane lane)
+    private void ScheduleHead(ulong number, Lane lane)
     {
         while (lane.Events.TryPeek(out var finished) && finished.IsFinished)
         {

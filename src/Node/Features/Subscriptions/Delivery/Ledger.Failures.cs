@@ -12,7 +12,7 @@ internal sealed partial class Ledger
     /// <summary>Applies the outcome of a push.</summary>
     public void Report(long claim, DeliveryOutcome outcome)
     {
-        var events = HeldBy(claim);
+        var events = EventsOfClaim(claim);
         switch (outcome)
         {
             case DeliveryOutcome.Delivered:
@@ -49,19 +49,19 @@ internal sealed partial class Ledger
     /// subscription would be lost for all keys.
     /// </summary>
     /// <param name="before">The time before which a change is old, in microseconds since 1970 (UTC).</param>
-    public void Expire(long before)
+    public void DeadLetterOldEvents(long before)
     {
-        if (Pause is not null || !Window.IsLoaded)
+        if (PauseReason is not null || !Window.IsLoaded)
         {
             return;
         }
 
-        foreach (var pending in Window.Changes.TakeWhile(one => one.Facts!.Time < before))
+        foreach (var pending in Window.Changes.TakeWhile(one => one.Metadata!.Time < before))
         {
             var head = Window.Lanes.HeadOf(pending);
-            var isDying = pending.IsExpired || (pending.Due == PendingEvent.Never && !_definition.StopsOnFailure);
+            var isBecomingLetter = pending.IsExpired || (pending.Due == PendingEvent.Never && !_definition.StopsOnFailure);
             // Only unclaimed events in a lane whose first event has failed are affected.
-            if (isDying || !head.HasFailed || head.Claim != 0 || pending.Claim != 0)
+            if (isBecomingLetter || !head.HasFailed || head.Claim != 0 || pending.Claim != 0)
             {
                 continue;
             }
@@ -70,7 +70,7 @@ internal sealed partial class Ledger
             pending.Why = Shorten($"the hold ran out: {cause}");
             pending.IsExpired = true;
             QueueDeadLetter(pending);
-            Window.Touch(pending);
+            Window.IncludeInProgress(pending);
             Version++;
             if (!_definition.StopsOnFailure)
             {
@@ -104,7 +104,7 @@ internal sealed partial class Ledger
     private void FailWithPause(PendingEvent pending, string why, TimeSpan pause, bool mayBeLast)
     {
         RecordFailure(pending, why);
-        pending.GoesAlone = true;
+        pending.IsSentAlone = true;
         var schedule = _definition.Retries.Sum(static retry => retry.TotalMilliseconds);
         if (mayBeLast && Now - pending.FirstFailure >= schedule)
         {
@@ -130,9 +130,9 @@ internal sealed partial class Ledger
         }
 #endif
         // A failed batch does not show which event is bad, so each gets an attempt of its own.
-        var isSpent = pending.Attempts > _definition.Retries.Length;
-        pending.GoesAlone = isSpent && !mayBeLast;
-        if (isSpent && mayBeLast)
+        var hasUsedAllAttempts = pending.Attempts > _definition.Retries.Length;
+        pending.IsSentAlone = hasUsedAllAttempts && !mayBeLast;
+        if (hasUsedAllAttempts && mayBeLast)
         {
             StopRetrying(pending);
             return;

@@ -3,11 +3,11 @@ using RaftCluster.StateMachine.Subscriptions;
 namespace RaftCluster.Node.Features.Subscriptions;
 
 /// <summary>A worker's verdict on one claimed event.</summary>
-/// <param name="Place">The event.</param>
+/// <param name="Position">The event.</param>
 /// <param name="IsDone">Whether it is finished. Otherwise its attempt has failed.</param>
 /// <param name="After">The pause before the next attempt; null for that of the schedule.</param>
 /// <param name="Why">Why it failed.</param>
-internal sealed record Verdict(EventPlace Place, bool IsDone, TimeSpan? After = null, string? Why = null)
+internal sealed record WorkerVerdict(EventPosition Position, bool IsDone, TimeSpan? After = null, string? Why = null)
 {
     /// <summary>Whether the worker never started it. It is ready again at once, and no attempt counts.</summary>
     public bool IsReleased { get; init; }
@@ -35,12 +35,12 @@ internal sealed partial class Ledger
     private readonly long _rowsAt;
     private readonly Dictionary<long, ActiveClaim> _claims = [];
     private readonly ReceiverBackoff _backoff = new();
-    private long _lastPush;
+    private long _lastPushClaim;
     private long? _lastTake;
 
     // In the order of their changes, so that a key's dead letters are written in order.
     private readonly SortedSet<PendingEvent> _pendingDeadLetters = new(
-        Comparer<PendingEvent>.Create(static (one, other) => one.Place.CompareTo(other.Place))
+        Comparer<PendingEvent>.Create(static (one, other) => one.Position.CompareTo(other.Position))
     );
 
     /// <summary>
@@ -57,7 +57,7 @@ internal sealed partial class Ledger
         _time = time;
         _cluster = saved.Cluster;
         _rowsAt = saved.RowsAt;
-        Pause = saved.Pause;
+        PauseReason = saved.Pause;
         LastClaim = saved.LastClaim;
         FailingSince = saved.FailingSince;
 #if CHAOS
@@ -83,7 +83,7 @@ internal sealed partial class Ledger
     public long Version { get; private set; }
 
     /// <summary>Why it is paused; null when it is not.</summary>
-    public string? Pause { get; private set; }
+    public string? PauseReason { get; private set; }
 
     public long LastClaim { get; private set; }
 
@@ -100,13 +100,13 @@ internal sealed partial class Ledger
 
     /// <summary>The events that wait to be written as dead letters. Their keys wait with them.</summary>
     public IEnumerable<PendingEvent> PendingDeadLetters =>
-        _pendingDeadLetters.Where(static one => one is { Facts: not null, IsFinished: false });
+        _pendingDeadLetters.Where(static one => one is { Metadata: not null, IsFinished: false });
 
     /// <summary>The dead letters that were delivered by a replay, and whose rows are still to be removed.</summary>
-    public HashSet<EventPlace> RedeliveredLetters { get; } = [];
+    public HashSet<EventPosition> RedeliveredLetters { get; } = [];
 
     /// <summary>Whether events can be handed out now.</summary>
-    public bool HasReady => Pause is null && Window is { IsLoaded: true, Lanes.Ready: > 0 } && _backoff.Until <= Now;
+    public bool HasReady => PauseReason is null && Window is { IsLoaded: true, Lanes.Ready: > 0 } && _backoff.Until <= Now;
 
     private long Now => _time.GetUtcNow().ToUnixTimeMilliseconds();
 
@@ -119,7 +119,7 @@ internal sealed partial class Ledger
             if (claim > 0 && _time.GetElapsedTime(active.Since) >= _definition.ClaimFor)
             {
                 // Count it as an attempt. Otherwise an event that crashes each worker would be delivered for ever.
-                var events = HeldBy(claim);
+                var events = EventsOfClaim(claim);
                 events.ForEach(one => Fail(one, "the claim ran out", TimeSpan.Zero, mayBeLast: events.Count == 1));
                 _ = _claims.Remove(claim);
             }
@@ -127,14 +127,14 @@ internal sealed partial class Ledger
 
         Window.Lanes.Advance(Now);
         var hasWorkers = _lastTake is { } take && _time.GetElapsedTime(take) < _workerTimeout;
-        Window.HasConsumers = Pause is null && (_definition.Push is not null || hasWorkers);
+        Window.HasConsumers = PauseReason is null && (_definition.Push is not null || hasWorkers);
     }
 
     /// <summary>Records a worker's request for events, so that the window may use more of the node's memory.</summary>
     public void RecordWorker()
     {
         _lastTake = _time.GetTimestamp();
-        Window.HasConsumers = Pause is null;
+        Window.HasConsumers = PauseReason is null;
     }
 
     /// <summary>Hands out ready events under a new claim.</summary>
@@ -147,8 +147,8 @@ internal sealed partial class Ledger
         }
 
         var isPush = _definition.Push is not null;
-        var events = isPush ? Window.Lanes.ForRequest(maxCount) : Window.Lanes.ForWorker(maxCount);
-        var claim = isPush ? --_lastPush : ++LastClaim;
+        var events = isPush ? Window.Lanes.ForWebhook(maxCount) : Window.Lanes.ForWorker(maxCount);
+        var claim = isPush ? --_lastPushClaim : ++LastClaim;
         events.ForEach(one => Window.Claim(one, claim));
         _claims[claim] = new ActiveClaim(events) { Since = _time.GetTimestamp() };
         // The claim of a push is not saved, so it needs no new version.
@@ -168,7 +168,7 @@ internal sealed partial class Ledger
             }
         }
 
-        _ = CountOrEnd(claim);
+        _ = CountOpenAndEndIfEmpty(claim);
     }
 
     /// <summary>Gives a claim its full duration from now.</summary>
@@ -180,7 +180,7 @@ internal sealed partial class Ledger
             active.Since = _time.GetTimestamp();
         }
 
-        return CountOrEnd(claim);
+        return CountOpenAndEndIfEmpty(claim);
     }
 
     /// <summary>Applies a worker's verdicts: all of them, or none. A repeated verdict changes nothing.</summary>
@@ -188,17 +188,17 @@ internal sealed partial class Ledger
     /// <param name="verdicts">The verdicts.</param>
     /// <param name="open">How many events the claim still holds.</param>
     /// <returns>An event that the claim does not hold; null when the verdicts were applied.</returns>
-    public EventPlace? Settle(long claim, IReadOnlyList<Verdict> verdicts, out int open)
+    public EventPosition? Settle(long claim, IReadOnlyList<WorkerVerdict> verdicts, out int open)
     {
         open = 0;
         if (verdicts.FirstOrDefault(verdict => !MaySettle(claim, verdict)) is { } foreign)
         {
-            return foreign.Place;
+            return foreign.Position;
         }
 
         foreach (var verdict in verdicts)
         {
-            if (Window.Find(verdict.Place) is not { } pending || pending.Claim != claim)
+            if (Window.Find(verdict.Position) is not { } pending || pending.Claim != claim)
             {
                 continue;
             }
@@ -209,7 +209,7 @@ internal sealed partial class Ledger
                 continue;
             }
 
-            pending.Returned = claim;
+            pending.ReturnedByClaim = claim;
             if (verdict.IsReleased)
             {
                 Window.Lanes.Set(pending, claim: 0, due: 0);
@@ -220,15 +220,15 @@ internal sealed partial class Ledger
             Fail(pending, verdict.Why ?? "a worker gave it back", verdict.After);
         }
 
-        open = CountOrEnd(claim);
+        open = CountOpenAndEndIfEmpty(claim);
         return null;
     }
 
     /// <summary>Hands nothing out from now on. The first reason stays.</summary>
     public void PauseFor(string reason)
     {
-        Version += Pause is null ? 1 : 0;
-        Pause ??= reason;
+        Version += PauseReason is null ? 1 : 0;
+        PauseReason ??= reason;
     }
 
     /// <summary>Ends a pause, and makes every event that waits for a retry ready now.</summary>
@@ -240,13 +240,13 @@ internal sealed partial class Ledger
             Window.Lanes.Set(pending, claim: 0, due: 0);
         }
 
-        Pause = null;
+        PauseReason = null;
         _backoff.Clear();
         Version++;
     }
 
     /// <summary>Queues dead letters for another delivery. Each starts with no failed attempts.</summary>
-    public void Replay(IEnumerable<(EventPlace Place, EventFacts Facts)> letters)
+    public void Replay(IEnumerable<(EventPosition Place, EventMetadata Facts)> letters)
     {
         foreach (var (position, facts) in letters.Where(letter => !RedeliveredLetters.Contains(letter.Place)))
         {
@@ -271,7 +271,7 @@ internal sealed partial class Ledger
             else if (pending.IsFinished)
             {
                 // It was delivered while its letter was written.
-                _ = RedeliveredLetters.Add(pending.Place);
+                _ = RedeliveredLetters.Add(pending.Position);
             }
             else
             {
@@ -293,12 +293,12 @@ internal sealed partial class Ledger
     }
 
     /// <summary>The progress to save.</summary>
-    /// <param name="ending">Events that the same transaction writes as dead letters.</param>
-    public SubscriptionProgress ToProgress(IReadOnlySet<PendingEvent> ending) =>
-        Window.ToProgress(_cluster, ending, keepsEnding: _definition.StopsOnFailure) with
+    /// <param name="becomingLetters">Events that the same transaction writes as dead letters.</param>
+    public SubscriptionProgress ToProgress(IReadOnlySet<PendingEvent> becomingLetters) =>
+        Window.ToProgress(_cluster, becomingLetters, keepsLettersOpen: _definition.StopsOnFailure) with
         {
             RowsAt = _rowsAt,
-            Pause = Pause,
+            Pause = PauseReason,
             LastClaim = LastClaim,
             FailingSince = FailingSince,
         };
@@ -310,17 +310,17 @@ internal sealed partial class Ledger
 
     // A verdict is valid for an event of this claim, and as a duplicate: for an event that this claim already gave
     // back, or that is already finished.
-    private bool MaySettle(long claim, Verdict verdict) =>
-        Window.Find(verdict.Place) is { } pending
-            ? pending.Claim == claim || (pending.Returned == claim && !verdict.IsDone)
-            : Window.HasPassed(verdict.Place);
+    private bool MaySettle(long claim, WorkerVerdict verdict) =>
+        Window.Find(verdict.Position) is { } pending
+            ? pending.Claim == claim || (pending.ReturnedByClaim == claim && !verdict.IsDone)
+            : Window.HasPassed(verdict.Position);
 
-    private List<PendingEvent> HeldBy(long claim) =>
+    private List<PendingEvent> EventsOfClaim(long claim) =>
         _claims.GetValueOrDefault(claim)?.Events.FindAll(one => one.Claim == claim) ?? [];
 
-    private int CountOrEnd(long claim)
+    private int CountOpenAndEndIfEmpty(long claim)
     {
-        var count = HeldBy(claim).Count;
+        var count = EventsOfClaim(claim).Count;
         if (count == 0)
         {
             _ = _claims.Remove(claim);
@@ -335,7 +335,7 @@ internal sealed partial class Ledger
         _ = _pendingDeadLetters.Remove(pending);
         if (pending.IsLetter)
         {
-            _ = RedeliveredLetters.Add(pending.Place);
+            _ = RedeliveredLetters.Add(pending.Position);
         }
 
         FailingSince = 0;

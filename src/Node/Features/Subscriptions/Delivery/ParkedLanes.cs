@@ -11,14 +11,14 @@ namespace RaftCluster.Node.Features.Subscriptions;
 internal sealed class ParkedLanes
 {
     // For each lane, the first position whose events the window does not have.
-    private readonly Dictionary<ulong, EventPlace> _from = [];
+    private readonly Dictionary<ulong, EventPosition> _from = [];
 
     // The lanes that may have run empty.
     private readonly HashSet<ulong> _candidates = [];
 
     // The lanes that receive the second reader's events. They have all their events before _reached.
     private readonly HashSet<ulong> _refilling = [];
-    private EventPlace _reached;
+    private EventPosition _reached;
 
     public int Count => _from.Count;
 
@@ -29,19 +29,19 @@ internal sealed class ParkedLanes
     public bool HasCandidates => _candidates.Count > 0;
 
     /// <summary>The first position that the second reader has not read.</summary>
-    public EventPlace Reached => _reached;
+    public EventPosition Reached => _reached;
 
     // Each parked lane, with the first position whose events the window lacks.
     public IEnumerable<ParkedLane> All =>
         _from.Select(lane => new ParkedLane(
             lane.Key,
-            _refilling.Contains(lane.Key) ? EventPlace.Max(lane.Value, _reached) : lane.Value
+            _refilling.Contains(lane.Key) ? EventPosition.Max(lane.Value, _reached) : lane.Value
         ));
 
     public bool Contains(ulong lane) => _from.ContainsKey(lane);
 
     /// <summary>Records that the window has none of a lane's events from a position on.</summary>
-    public void Park(ulong lane, EventPlace from)
+    public void Park(ulong lane, EventPosition from)
     {
         _from[lane] = from;
         _ = _refilling.Remove(lane);
@@ -51,7 +51,7 @@ internal sealed class ParkedLanes
     /// <summary>
     /// Forgets the lanes that were parked at a position or later, because the window reads all of that again.
     /// </summary>
-    public void DiscardFrom(EventPlace position)
+    public void DiscardFrom(EventPosition position)
     {
         foreach (var lane in _from.Where(lane => lane.Value >= position).ToList())
         {
@@ -70,7 +70,7 @@ internal sealed class ParkedLanes
 
     /// <summary>Begins to refill the lanes that have run empty.</summary>
     /// <returns>Where the second reader begins; null when no lane needs it.</returns>
-    public EventPlace? BeginRefill(Func<ulong, bool> isEmpty)
+    public EventPosition? BeginRefill(Func<ulong, bool> isEmpty)
     {
         _refilling.UnionWith(_candidates.Where(lane => _from.ContainsKey(lane) && isEmpty(lane)));
         _candidates.Clear();
@@ -84,15 +84,15 @@ internal sealed class ParkedLanes
     }
 
     /// <summary>Whether a lane needs this event from the second reader.</summary>
-    public bool Accepts(ulong lane, EventPlace position) => _refilling.Contains(lane) && position >= _from[lane];
+    public bool Accepts(ulong lane, EventPosition position) => _refilling.Contains(lane) && position >= _from[lane];
 
     /// <summary>
     /// Records that the second reader has read everything before a position. When it catches up with the first reader,
     /// its lanes lack nothing and are no longer parked.
     /// </summary>
-    public void Advance(EventPlace position, EventPlace firstReader)
+    public void Advance(EventPosition position, EventPosition firstReader)
     {
-        _reached = EventPlace.Max(_reached, position);
+        _reached = EventPosition.Max(_reached, position);
         if (_reached < firstReader)
         {
             return;

@@ -11,21 +11,21 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// <param name="Key">The row's key.</param>
 /// <param name="Site">The site that wrote it; null unless the table is shared.</param>
 /// <param name="Lane">Events with the same number are delivered in order.</param>
-internal sealed record EventFacts(long Time, string Op, string Table, byte[] Key, string? Site, ulong Lane)
+internal sealed record EventMetadata(long Time, string Op, string Table, byte[] Key, string? Site, ulong Lane)
 {
     /// <summary>The operation of an initial row, which is delivered with its current state.</summary>
     public const string Snapshot = "snapshot";
 }
 
 /// <summary>An unfinished event. The subscription's lock guards it.</summary>
-/// <param name="place">The event's revision and position.</param>
+/// <param name="position">The event's revision and position.</param>
 /// <param name="isLetter">Whether it is a dead letter that is replayed.</param>
-internal sealed class PendingEvent(EventPlace place, bool isLetter)
+internal sealed class PendingEvent(EventPosition position, bool isLetter)
 {
     /// <summary>The <see cref="Due"/> of an event whose last attempt has failed.</summary>
     public const long Never = long.MaxValue;
 
-    public EventPlace Place => place;
+    public EventPosition Position => position;
 
     public bool IsLetter { get; set; } = isLetter;
 
@@ -33,7 +33,7 @@ internal sealed class PendingEvent(EventPlace place, bool isLetter)
     /// The change's metadata. It is null for an event loaded from saved progress, until the leader has read its change
     /// again.
     /// </summary>
-    public EventFacts? Facts { get; set; }
+    public EventMetadata? Metadata { get; set; }
 
     /// <summary>How many attempts have failed.</summary>
     public int Attempts { get; set; }
@@ -45,7 +45,7 @@ internal sealed class PendingEvent(EventPlace place, bool isLetter)
     public long Claim { get; set; }
 
     /// <summary>The last claim whose worker gave it back.</summary>
-    public long Returned { get; set; }
+    public long ReturnedByClaim { get; set; }
 
     /// <summary>Why the last attempt failed, if this leader saw it.</summary>
     public string? Why { get; set; }
@@ -54,7 +54,7 @@ internal sealed class PendingEvent(EventPlace place, bool isLetter)
     public long? FirstFailure { get; set; }
 
     /// <summary>Whether it is sent without others, because it failed together with them.</summary>
-    public bool GoesAlone { get; set; }
+    public bool IsSentAlone { get; set; }
 
     /// <summary>How often the receiver has asked to wait when it got this event.</summary>
     public int Deferrals { get; set; }
@@ -67,5 +67,5 @@ internal sealed class PendingEvent(EventPlace place, bool isLetter)
     /// <summary>Whether an attempt has failed, also one that did not count.</summary>
     public bool HasFailed => Attempts > 0 || Due > 0 || FirstFailure is not null;
 
-    public OpenEvent ToOpen() => new(Place, Attempts, Due, Math.Max(0, Claim), Returned, IsLetter);
+    public OpenEvent ToOpen() => new(Position, Attempts, Due, Math.Max(0, Claim), ReturnedByClaim, IsLetter);
 }

@@ -32,7 +32,7 @@ internal sealed partial class Subscription
         _ = await UnderSaveLockAsync(
             () =>
             {
-                fits = Inspect(ledger =>
+                fits = WithLedger(ledger =>
                     ledger.Window.HasMemoryForLetters(_letters.Count - ledger.Window.Letters.Count)
                 );
                 if (fits.Value)
@@ -40,7 +40,7 @@ internal sealed partial class Subscription
                     using var rows = Store.Read();
                     var letters = DeadLetters
                         .Read(rows, Name)
-                        .Select(static one => (one.Place(), one.Facts()))
+                        .Select(static one => (one.ToPosition(), one.ToMetadata()))
                         .ToList();
                     Change(ledger => ledger.Replay(letters));
                 }
@@ -53,7 +53,7 @@ internal sealed partial class Subscription
     }
 
     /// <summary>Whether an event that the ledger no longer has became a dead letter. Call it under the lock.</summary>
-    public bool IsDead(Ledger ledger, EventPlace position) =>
+    public bool IsDead(Ledger ledger, EventPosition position) =>
         ledger.Window.Find(position) is null
         && !ledger.RedeliveredLetters.Contains(position)
         && FindLetters([position]).Count > 0;
@@ -69,9 +69,9 @@ internal sealed partial class Subscription
             bytes += letter.Bytes;
             lock (_gate)
             {
-                if (_ledger.Window.Find(letter.Place()) is { IsLetter: true })
+                if (_ledger.Window.Find(letter.ToPosition()) is { IsLetter: true })
                 {
-                    _ledger.Window.AddLetter(letter.Place(), letter.Facts());
+                    _ledger.Window.AddLetter(letter.ToPosition(), letter.ToMetadata());
                 }
             }
         }
@@ -93,15 +93,15 @@ internal sealed partial class Subscription
         }
     }
 
-    private List<DeadLetter> FindLetters(List<EventPlace> places)
+    private List<DeadLetter> FindLetters(List<EventPosition> positions)
     {
-        if (places.Count == 0)
+        if (positions.Count == 0)
         {
             return [];
         }
 
         using var rows = Store.Read();
-        return [.. places.Select(position => DeadLetters.Find(rows, Name, position)).OfType<DeadLetter>()];
+        return [.. positions.Select(position => DeadLetters.Find(rows, Name, position)).OfType<DeadLetter>()];
     }
 
     /// <summary>
@@ -115,7 +115,7 @@ internal sealed partial class Subscription
         HashSet<PendingEvent> events = [];
         List<DeadLetter> letters = [];
         List<Operation.Put> pieces = [];
-        var candidates = Inspect(static ledger => ledger.PendingDeadLetters.Take(MaxLettersPerTransaction).ToList());
+        var candidates = WithLedger(static ledger => ledger.PendingDeadLetters.Take(MaxLettersPerTransaction).ToList());
         if (candidates.Count == 0 || _services.IsDiskLow())
         {
             return (events, letters, pieces);
@@ -124,10 +124,10 @@ internal sealed partial class Subscription
         using var rows = Store.Read();
         using var renderer = new EventRenderer(Name, Ids, rows, _services.Tables, memory);
         var isFull = false;
-        foreach (var pending in candidates.TakeWhile(_ => renderer is { Bytes: < BatchBytes, Denied: 0 }))
+        foreach (var pending in candidates.TakeWhile(_ => renderer is { Bytes: < BatchBytes, DeniedBytes: 0 }))
         {
             // An event that already has a letter needs no more space.
-            var stored = DeadLetters.Find(rows, Name, pending.Place);
+            var stored = DeadLetters.Find(rows, Name, pending.Position);
             var isNew = stored is null;
             if (isNew && !isFull)
             {
@@ -139,14 +139,14 @@ internal sealed partial class Subscription
                 continue;
             }
 
-            if (stored is null && !TryCountLetter(rows, pending.Facts!.Table, change.Length))
+            if (stored is null && !TryCountLetter(rows, pending.Metadata!.Table, change.Length))
             {
                 isFull = true;
                 continue;
             }
 
-            var position = pending.Place;
-            var facts = pending.Facts!;
+            var position = pending.Position;
+            var facts = pending.Metadata!;
             var why = pending.Why ?? "its attempts ran out";
             var now = _services.Time.GetUtcNow();
             var bytes = stored?.Bytes ?? change.Length;

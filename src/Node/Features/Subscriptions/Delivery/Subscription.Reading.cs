@@ -18,9 +18,9 @@ internal sealed partial class Subscription : IEventSink
     private bool _waitsForCapacity;
     private bool _isLost;
 
-    bool IEventSink.IsFull => Inspect(static ledger => ledger.Window.IsFull);
+    bool IEventSink.IsFull => WithLedger(static ledger => ledger.Window.IsFull);
 
-    EventPlace IEventSink.NextNeeded => Inspect(static ledger => ledger.Window.NextNeeded);
+    EventPosition IEventSink.NextNeeded => WithLedger(static ledger => ledger.Window.NextNeeded);
 
     /// <summary>Waits until the events of all applied revisions are read, or the window is full.</summary>
     public async ValueTask CatchUpAsync(CancellationToken cancellation)
@@ -33,7 +33,7 @@ internal sealed partial class Subscription : IEventSink
 
         if (Volatile.Read(ref _caughtUp) < revision)
         {
-            _needed.Raise();
+            _readNeeded.Raise();
             using var limit = new TimeLimit(_maxCatchUp, _services.Time, cancellation);
             _ = await WaitUntilAsync(() => _caughtUp >= revision || _ledger.Window.IsFull || _isLost, limit.Token);
         }
@@ -48,7 +48,7 @@ internal sealed partial class Subscription : IEventSink
         return Change(ledger => StatusOf(ledger, rows));
     }
 
-    void IEventSink.Add(EventPlace position, EventFacts facts)
+    void IEventSink.Add(EventPosition position, EventMetadata facts)
     {
         lock (_gate)
         {
@@ -56,13 +56,13 @@ internal sealed partial class Subscription : IEventSink
         }
     }
 
-    void IEventSink.ReadUpTo(EventPlace position) => Change(ledger => ledger.Window.ReadUpTo(position));
+    void IEventSink.ReadUpTo(EventPosition position) => Change(ledger => ledger.Window.ReadUpTo(position));
 
     /// <summary>
     /// Runs a function on the ledger under the lock. Unlike <see cref="Change{T}"/>, it neither handles timeouts nor
     /// wakes waiters.
     /// </summary>
-    public T Inspect<T>(Func<Ledger, T> read)
+    public T WithLedger<T>(Func<Ledger, T> read)
     {
         lock (_gate)
         {
@@ -74,12 +74,12 @@ internal sealed partial class Subscription : IEventSink
     // read to its end, and then sleeps until it is needed.
     private async Task ReadAsync()
     {
-        using var reader = new EventReader(Definition, _start, _services, this, _needed.Raise);
-        using var refill = new LaneRefill(this, _services, _needed.Raise);
+        using var reader = new EventReader(Definition, _start, _services, this, _readNeeded.Raise);
+        using var refill = new LaneRefill(this, _services, _readNeeded.Raise);
         while (true)
         {
             Stopped.ThrowIfCancellationRequested();
-            var needed = _needed.Next;
+            var needed = _readNeeded.Next;
             var awaited = Volatile.Read(ref _awaited);
 
             // The parked lanes (keys whose events were skipped while they were blocked) come first, because their
@@ -101,7 +101,7 @@ internal sealed partial class Subscription : IEventSink
             {
                 if (awaited > _caughtUp || _isLost)
                 {
-                    _offered.Raise();
+                    _eventsReady.Raise();
                 }
 
                 _caughtUp = reader.Next - 1;
@@ -112,7 +112,7 @@ internal sealed partial class Subscription : IEventSink
     }
 
     private bool HasCapacityToRead() =>
-        Inspect(ledger =>
+        WithLedger(ledger =>
         {
             _waitsForCapacity = ledger.Window.IsFull;
             return !_waitsForCapacity;
@@ -125,7 +125,7 @@ internal sealed partial class Subscription : IEventSink
     {
         lock (_gate)
         {
-            _isLost = !EventRenderer.Has(rows, _ledger.Window.Next);
+            _isLost = !EventRenderer.HasRevision(rows, _ledger.Window.Next);
         }
     }
 
@@ -134,11 +134,11 @@ internal sealed partial class Subscription : IEventSink
         var next = ledger.Window.Next;
         var events = ledger.Window.Events;
         var behind = Math.Max(0, rows.Position.Revision - next + 1);
-        var isLost = !EventRenderer.Has(rows, next);
+        var isLost = !EventRenderer.HasRevision(rows, next);
         // The lag in seconds is the age of the oldest unfinished change: from the window if it is there, otherwise from
         // the history.
-        var oldest = ledger.Window.Oldest is { } first && first.Place.Revision == next ? first : null;
-        var since = oldest?.Facts?.Time ?? (behind > 0 && !isLost ? ChangeTimes.Of(rows, next) : null);
+        var oldest = ledger.Window.Oldest is { } first && first.Position.Revision == next ? first : null;
+        var since = oldest?.Metadata?.Time ?? (behind > 0 && !isLost ? ChangeTimes.Of(rows, next) : null);
         var now = _services.Consensus.Clock.GetUtcNow();
         var seconds = since is { } time ? SecondsOf(now - UnixTime.FromMicroseconds(time)) : 0;
         var failing = now - DateTimeOffset.FromUnixTimeMilliseconds(ledger.FailingSince);
@@ -148,8 +148,8 @@ internal sealed partial class Subscription : IEventSink
             Revision = Revision,
             Definition = JsonElement.Parse(_row.Row.Value.Span),
             Owner = Owner.Token,
-            State = ledger.Pause is null ? SubscriptionState.Active : SubscriptionState.Paused,
-            Reason = ledger.Pause,
+            State = ledger.PauseReason is null ? SubscriptionState.Active : SubscriptionState.Paused,
+            Reason = ledger.PauseReason,
             Next = next,
             Lag = new SubscriptionLag(behind, seconds),
             Open = events.Count(),

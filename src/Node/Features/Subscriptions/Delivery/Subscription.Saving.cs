@@ -15,7 +15,7 @@ internal sealed partial class Subscription
     private readonly SemaphoreSlim _saving = new(1, 1);
     private readonly Signal _ticked = new();
 
-    private (EventPlace Reached, long Next) _savedPosition;
+    private (EventPosition Reached, long Next) _savedPosition;
     private long _savedVersion;
     private bool _savesPosition;
     private string? _loggedReason;
@@ -28,7 +28,7 @@ internal sealed partial class Subscription
         if (savesPosition)
         {
             Volatile.Write(ref _savesPosition, true);
-            _needed.Raise();
+            _readNeeded.Raise();
         }
 
         _ticked.Raise();
@@ -40,7 +40,7 @@ internal sealed partial class Subscription
     /// <returns>False when it may not have been saved.</returns>
     public ValueTask<bool> SaveAsync(CancellationToken cancellation, bool savesPosition = false)
     {
-        var version = Inspect(static ledger => ledger.Version);
+        var version = WithLedger(static ledger => ledger.Version);
         return UnderSaveLockAsync(
             async () => (_savedVersion >= version && !savesPosition) || await SaveChangesAsync(cancellation),
             cancellation
@@ -110,10 +110,10 @@ internal sealed partial class Subscription
             // The margin covers a running attempt, and writing the letters.
             var age = retention > Definition.Hold ? retention : Definition.Hold;
             var margin = TimeSpan.FromTicks(Math.Min(age.Ticks / 10, TimeSpan.TicksPerHour));
-            ledger.Expire((_services.Consensus.Clock.GetUtcNow() - age + margin).ToUnixTimeMilliseconds() * 1000);
+            ledger.DeadLetterOldEvents((_services.Consensus.Clock.GetUtcNow() - age + margin).ToUnixTimeMilliseconds() * 1000);
         }
 
-        if (!Definition.IsTotal && _services.Consensus.StateVersion >= EntryFormats.OfSubscriptionInfo)
+        if (!Definition.HasTotalOrder && _services.Consensus.StateVersion >= EntryFormats.OfSubscriptionInfo)
         {
             ledger.Window.ParkBlockedLanes();
         }
@@ -123,7 +123,7 @@ internal sealed partial class Subscription
     {
         using var rows = Store.Read();
         PauseIfInvalid(rows);
-        var (isLost, pause) = Inspect(ledger => (_isLost, ledger.Pause));
+        var (isLost, pause) = WithLedger(ledger => (_isLost, ledger.PauseReason));
         var reason = isLost ? "history was dropped before it was delivered" : pause;
         if (reason is not null && reason != _loggedReason)
         {
@@ -135,7 +135,7 @@ internal sealed partial class Subscription
 
     private void LogIfForgotten()
     {
-        if (!_hasLoggedForgetting && Inspect(static ledger => ledger.Window.HasForgotten))
+        if (!_hasLoggedForgetting && WithLedger(static ledger => ledger.Window.HasDiscardedProgress))
         {
             _hasLoggedForgetting = true;
             LogForgotten(_services.Log, Name);
@@ -150,7 +150,7 @@ internal sealed partial class Subscription
         {
             RecountLettersIfUnsure();
             using var memory = ReserveForLetters();
-            var (dying, letters, pieces) = PrepareLetters(memory);
+            var (becomingLetters, letters, pieces) = PrepareLetters(memory);
             // A change may be too long for one entry, so its pieces are written first. The letter's row comes last, and
             // makes them count.
             while (pieces.Sum(static piece => (long)piece.Value.Length) > 2 * DeadLetters.PieceBytes)
@@ -167,18 +167,18 @@ internal sealed partial class Subscription
                 pieces.RemoveRange(0, part.Count);
             }
 
-            var (version, progress, revived) = Inspect(ledger =>
+            var (version, progress, redelivered) = WithLedger(ledger =>
                 (
                     ledger.Version,
-                    ledger.ToProgress(dying),
+                    ledger.ToProgress(becomingLetters),
                     ledger.RedeliveredLetters.Take(MaxLettersPerTransaction).ToList()
                 )
             );
-            var revivedLetters = FindLetters(revived);
-            _mustRecount |= revived.Count > 0;
+            var redeliveredLetters = FindLetters(redelivered);
+            _mustRecount |= redelivered.Count > 0;
             List<Operation> rows =
             [
-                .. revived.SelectMany(position => DeadLetters.Remove(Name, position)),
+                .. redelivered.SelectMany(position => DeadLetters.Remove(Name, position)),
                 .. pieces,
                 .. letters.Select(letter => DeadLetters.Write(Name, letter)),
             ];
@@ -200,13 +200,13 @@ internal sealed partial class Subscription
             }
 
             // The letters are stored now. Update the counts, and let their keys continue.
-            _letters.Add(-revivedLetters.Count, -revivedLetters.Sum(static letter => (long)letter.Bytes));
+            _letters.Add(-redeliveredLetters.Count, -redeliveredLetters.Sum(static letter => (long)letter.Bytes));
             _mustRecount = false;
             Change(ledger =>
             {
                 _storedLetters = (_letters.Count, _letters.Bytes);
-                ledger.RedeliveredLetters.ExceptWith(revived);
-                ledger.OnDeadLettersWritten(dying);
+                ledger.RedeliveredLetters.ExceptWith(redelivered);
+                ledger.OnDeadLettersWritten(becomingLetters);
                 if (letters.Count > 0)
                 {
                     _ = CheckLetterLimit(ledger);

@@ -64,8 +64,8 @@ internal sealed partial class Subscription : IDeliveries
     private readonly WindowBudget _windowBudget;
 
     // The first signal wakes the callers that wait for events, and the second the task that reads them.
-    private readonly Signal _offered = new();
-    private readonly Signal _needed = new();
+    private readonly Signal _eventsReady = new();
+    private readonly Signal _readNeeded = new();
 
     // Pushes are claimed one at a time, since an event's length is known only when it is rendered.
     private readonly Lock _claiming = new();
@@ -115,7 +115,7 @@ internal sealed partial class Subscription : IDeliveries
         LoadLetters(rows);
         services.LetterQuota.Track(Name, _letters);
         // A replayed letter without metadata is no longer stored, so it is finished.
-        _ledger.Window.Letters.Where(static letter => letter.Facts is null).ToList().ForEach(_ledger.Window.Finish);
+        _ledger.Window.Letters.Where(static letter => letter.Metadata is null).ToList().ForEach(_ledger.Window.Finish);
         PauseIfInvalid(rows);
     }
 
@@ -137,10 +137,10 @@ internal sealed partial class Subscription : IDeliveries
     /// </summary>
     public CancellationToken Stopped => _stopped.Token;
 
-    public bool IsPaused => Inspect(static ledger => ledger.Pause is not null);
+    public bool IsPaused => WithLedger(static ledger => ledger.PauseReason is not null);
 
     /// <summary>Whether history was dropped that it had yet to deliver, as far as it has noticed.</summary>
-    public bool IsLost => Inspect(_ => _isLost);
+    public bool IsLost => WithLedger(_ => _isLost);
 
     private IStateMachine Store => _services.Hub.Store;
 
@@ -149,10 +149,10 @@ internal sealed partial class Subscription : IDeliveries
     /// <summary>Runs the tasks that read events, save progress and send webhooks, until <see cref="End"/>.</summary>
     public Task RunAsync(IPusher? pusher) =>
         Task.WhenAll(
-            GuardAsync(ReadAsync),
-            GuardAsync(SavePeriodicallyAsync),
+            RunSupervisedAsync(ReadAsync),
+            RunSupervisedAsync(SavePeriodicallyAsync),
             pusher is not null && Definition.Push is not null && _secrets is not null
-                ? GuardAsync(() => pusher.PushAsync(this, Stopped))
+                ? RunSupervisedAsync(() => pusher.PushAsync(this, Stopped))
                 : Task.CompletedTask
         );
 
@@ -210,7 +210,7 @@ internal sealed partial class Subscription : IDeliveries
             throw;
         }
 
-        Volatile.Write(ref _deniedBytes, rendered.Count == 0 ? renderer.Denied : 0);
+        Volatile.Write(ref _deniedBytes, rendered.Count == 0 ? renderer.DeniedBytes : 0);
         // Events that did not fit the batch or the memory, or whose history is gone, are given back without counting an
         // attempt.
         if (rendered.Count < events.Count)
@@ -237,12 +237,12 @@ internal sealed partial class Subscription : IDeliveries
             var result = change(_ledger);
             if (_ledger.HasReady)
             {
-                _offered.Raise();
+                _eventsReady.Raise();
             }
 
             if ((_waitsForCapacity || _ledger.Window.MayNeedRefill) && !_ledger.Window.IsFull)
             {
-                _needed.Raise();
+                _readNeeded.Raise();
             }
 
             return result;
@@ -338,7 +338,7 @@ internal sealed partial class Subscription : IDeliveries
                     return !Stopped.IsCancellationRequested;
                 }
 
-                offered = _offered.Next;
+                offered = _eventsReady.Next;
             }
 
             await offered.WaitAsync(cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -355,7 +355,7 @@ internal sealed partial class Subscription : IDeliveries
         }
     }
 
-    private async Task GuardAsync(Func<Task> work)
+    private async Task RunSupervisedAsync(Func<Task> work)
     {
         var isDone = false;
         await BackgroundTasks.RunAsync($"subscription {Name}", OnFailure.Log, RunAsync, Stopped);
@@ -369,7 +369,7 @@ internal sealed partial class Subscription : IDeliveries
 
         lock (_gate)
         {
-            _offered.Raise();
+            _eventsReady.Raise();
         }
 
         async Task RunAsync(CancellationToken stopped)

@@ -62,13 +62,13 @@ internal sealed record SubscriptionDefinition
     public ImmutableArray<string> Changed { get; init; } = [];
 
     /// <summary>Whether all events are delivered one at a time, and not only those of one key.</summary>
-    public bool IsTotal { get; init; }
+    public bool HasTotalOrder { get; init; }
 
     /// <summary>The column whose value orders events in place of the row's key; null for none.</summary>
     public string? By { get; init; }
 
     /// <summary>Whether it includes changes of shared tables that originated at other sites.</summary>
-    public bool IsOfAnySite { get; init; }
+    public bool IncludesOtherSites { get; init; }
 
     /// <summary>For how long it keeps history from being dropped.</summary>
     public TimeSpan Hold { get; init; } = DefaultHold;
@@ -95,14 +95,14 @@ internal sealed record SubscriptionDefinition
     /// A hash of the options that assign events to lanes, the queues that are each delivered in order. When it changes,
     /// saved lane numbers are invalid.
     /// </summary>
-    public ulong LaneRule() => XxHash3.HashToUInt64(Encoding.UTF8.GetBytes(By ?? ""), IsTotal ? 1 : 0);
+    public ulong LaneRule() => XxHash3.HashToUInt64(Encoding.UTF8.GetBytes(By ?? ""), HasTotalOrder ? 1 : 0);
 
     /// <summary>Checks the columns that it names against its table.</summary>
-    public Fault? CheckColumns(TableDefinition table)
+    public ValidationError? CheckColumns(TableDefinition table)
     {
         if (RowFilter.Bind(Where.Select(Core.Tables.Where.Parse)!, table, out _) is { } unfit)
         {
-            return new Fault("where", $"names {unfit.Path}, which {unfit.Detail}");
+            return new ValidationError("where", $"names {unfit.Path}, which {unfit.Detail}");
         }
 
         var named = Changed.Select(static column => (Member: "changed", Column: (string?)column));
@@ -110,7 +110,7 @@ internal sealed record SubscriptionDefinition
         {
             if (column is not null && !table.IsFree && table.IndexOf(column) < 0)
             {
-                return new Fault(member, $"names {column}, which {table.UnknownColumn(column).Detail}");
+                return new ValidationError(member, $"names {column}, which {table.UnknownColumn(column).Detail}");
             }
         }
 
@@ -137,9 +137,9 @@ internal sealed record SubscriptionDefinition
             On = Operations.RemoveAll(operation => !stored.On.Contains(NameOf(operation))),
             Where = [.. stored.Where ?? []],
             Changed = [.. stored.Changed ?? []],
-            IsTotal = stored.Order == "total",
+            HasTotalOrder = stored.Order == "total",
             By = stored.By,
-            IsOfAnySite = stored.Origin == "any",
+            IncludesOtherSites = stored.Origin == "any",
             Hold = TimeOf(stored.Hold),
             ClaimFor = TimeOf(stored.ClaimFor),
             Retries = [.. stored.Retries.Select(TimeOf)],
@@ -166,9 +166,9 @@ internal sealed record SubscriptionDefinition
             [.. On.Select(NameOf)],
             Where.IsEmpty ? null : [.. Where],
             Changed.IsEmpty ? null : [.. Changed],
-            IsTotal ? "total" : "key",
+            HasTotalOrder ? "total" : "key",
             By,
-            IsOfAnySite ? "any" : "own",
+            IncludesOtherSites ? "any" : "own",
             Duration.Format(Hold),
             Duration.Format(ClaimFor),
             [.. Retries.Select(Duration.Format)],

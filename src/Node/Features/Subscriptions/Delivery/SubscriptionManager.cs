@@ -27,7 +27,7 @@ internal sealed class SubscriptionManager(SubscriptionServices services) : IAsyn
 
     // The term in which this node serves them, and the one in which its rows are known to have all earlier progress.
     private long _term;
-    private long _confirmed;
+    private long _confirmedTerm;
 
     /// <summary>Sends the events of subscriptions with a push; null when this node can't.</summary>
     public IPusher? Pusher { get; set; }
@@ -51,7 +51,7 @@ internal sealed class SubscriptionManager(SubscriptionServices services) : IAsyn
     {
         var term = Volatile.Read(ref _term);
         var consensus = services.Consensus;
-        if (term > 0 && (confirms || Volatile.Read(ref _confirmed) != term))
+        if (term > 0 && (confirms || Volatile.Read(ref _confirmedTerm) != term))
         {
             try
             {
@@ -60,7 +60,7 @@ internal sealed class SubscriptionManager(SubscriptionServices services) : IAsyn
                     return false;
                 }
 
-                Volatile.Write(ref _confirmed, term);
+                Volatile.Write(ref _confirmedTerm, term);
             }
             catch (OperationCanceledException)
             {
@@ -80,7 +80,7 @@ internal sealed class SubscriptionManager(SubscriptionServices services) : IAsyn
         lock (_gate)
         {
             found = null;
-            if (_term == 0 || Volatile.Read(ref _confirmed) != _term)
+            if (_term == 0 || Volatile.Read(ref _confirmedTerm) != _term)
             {
                 return false;
             }

@@ -33,20 +33,20 @@ internal sealed record SubscriptionRow(string Name, Row Row)
     public SubscriptionProgress ReadProgress(IRowReader rows) =>
         rows.ProgressOf(Name, ProgressPart.Position) is { } record
             ? SubscriptionProgress.Read(record)
-            : new SubscriptionProgress(Cluster: 0, new EventPlace(Row.Created + 1, 0));
+            : new SubscriptionProgress(Cluster: 0, new EventPosition(Row.Created + 1, 0));
 
     /// <summary>
     /// Whether the history may have events that it has not finished. This works without a running subscription.
     /// </summary>
     public bool HasBacklog(IRowReader rows, SubscriptionProgress progress)
     {
-        if (progress.Next == progress.RowsAt || !EventRenderer.Has(rows, progress.Next))
+        if (progress.Next == progress.RowsAt || !EventRenderer.HasRevision(rows, progress.Next))
         {
             return true;
         }
 
         var filter = new ChangeFilter(Definition.Table, Definition.PrefixBytes(), Definition.On.AsSpan());
-        using var iterator = rows.Changes(new ChangePlace(progress.Next));
+        using var iterator = rows.Changes(new ChangePosition(progress.Next));
         while (iterator.NextTransaction())
         {
             while (iterator.NextChange())

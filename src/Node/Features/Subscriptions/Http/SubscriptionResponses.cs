@@ -72,7 +72,7 @@ internal static class SubscriptionResponses
             }
         );
 
-    public static ValueTask WriteResponseAsync(Call call, ClaimKept claim) =>
+    public static ValueTask WriteResponseAsync(Call call, ClaimUpdated claim) =>
         OkAsync(
             call,
             json =>

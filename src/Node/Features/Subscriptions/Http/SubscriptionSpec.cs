@@ -147,7 +147,7 @@ internal static class SubscriptionSpec
             Required("revision", Long),
             Required("at", Timestamp),
             Required("attempt", Int, "From 1."),
-            Required("op", Words("insert", "update", "delete", EventFacts.Snapshot)),
+            Required("op", Words("insert", "update", "delete", EventMetadata.Snapshot)),
             Required("table", Text),
             Required("key", Text),
             CommonSpec.Key64,

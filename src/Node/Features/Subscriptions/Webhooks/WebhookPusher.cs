@@ -23,7 +23,7 @@ internal sealed class WebhookPusher(
     private static readonly TimeSpan _idleTimeout = TimeSpan.FromSeconds(10);
 
     /// <inheritdoc/>
-    public string? Reject(PushTarget target) => options.WebhookAllow.Validate(target.Url);
+    public string? ValidateTarget(PushTarget target) => options.WebhookAllow.Validate(target.Url);
 
     /// <inheritdoc/>
     public async Task PushAsync(IDeliveries deliveries, CancellationToken stopped)

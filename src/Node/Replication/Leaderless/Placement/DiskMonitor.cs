@@ -12,7 +12,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 internal sealed record DiskReply(ulong Id, int Weight, bool IsLow, string Zone)
 {
     /// <summary>Reads a response.</summary>
-    public static DiskReply Of(CopyAnswer response) =>
+    public static DiskReply Of(ReplicaResponse response) =>
         new(
             BitConverter.ToUInt64(response.Record.Span),
             BitConverter.ToInt32(response.Record.Span[8..]),
@@ -21,8 +21,8 @@ internal sealed record DiskReply(ulong Id, int Weight, bool IsLow, string Zone)
         );
 
     /// <summary>Writes the response.</summary>
-    public CopyAnswer ToResponse() =>
-        CopyAnswer.WithRecord(
+    public ReplicaResponse ToResponse() =>
+        ReplicaResponse.WithRecord(
             (byte[])
                 [
                     .. BitConverter.GetBytes(Id),
@@ -40,7 +40,7 @@ internal sealed record Obstacle(string Node, string Why);
 /// Polls the members for the state of their disks, mostly on the leader, and remembers which respond. Partition
 /// placement is planned from this. Thread-safe.
 /// </summary>
-internal sealed class DiskMonitor(CopyParts services, ReplicaServer server)
+internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer server)
 {
     /// <summary>A member that takes longer to respond is reported as silent.</summary>
     public static readonly TimeSpan ResponseTimeout = TimeSpan.FromSeconds(1);
@@ -56,7 +56,7 @@ internal sealed class DiskMonitor(CopyParts services, ReplicaServer server)
     private readonly Dictionary<string, Member> _members = new(StringComparer.Ordinal);
 
     /// <summary>How many partitions each disk may fetch at a time, and which disks are full.</summary>
-    public MoveLimits Allowances { get; } = new(services.Time);
+    public MoveLimits MoveLimits { get; } = new(services.Time);
 
     /// <summary>Polls each member, unless it was polled a moment ago.</summary>
     /// <param name="isUrgent">Whether to poll recently polled members too.</param>
@@ -151,7 +151,7 @@ internal sealed class DiskMonitor(CopyParts services, ReplicaServer server)
         }
 
         // Older nodes don't know the flag for a full disk, so it is stored only once all are upgraded.
-        var recordsFull = services.Layouts.Rows.StateVersion >= MemberPlace.MinStateVersionForFull;
+        var storesIsFull = services.Layouts.Rows.StateVersion >= MemberPlacement.MinStateVersionForFull;
         foreach (var node in all)
         {
             if (Of(node) is { } reported)
@@ -159,7 +159,7 @@ internal sealed class DiskMonitor(CopyParts services, ReplicaServer server)
                 // A member that was leaving and has another disk was removed and added again.
                 var before = settings.Of(node);
                 before =
-                    before.IsLeaving && before.Disk != reported.Id && before.Disk != 0 ? new MemberPlace() : before;
+                    before.IsLeaving && before.Disk != reported.Id && before.Disk != 0 ? new MemberPlacement() : before;
                 settings = settings.With(
                     node,
                     before with
@@ -167,7 +167,7 @@ internal sealed class DiskMonitor(CopyParts services, ReplicaServer server)
                         Disk = reported.Id,
                         Zone = before.Zone ?? reported.Zone,
                         Weight = before.Weight ?? reported.Weight,
-                        IsFull = recordsFull && Allowances.IsFull(new Disk(node, reported.Id)),
+                        IsFull = storesIsFull && MoveLimits.IsFull(new Disk(node, reported.Id)),
                     }
                 );
             }
@@ -185,7 +185,7 @@ internal sealed class DiskMonitor(CopyParts services, ReplicaServer server)
         ];
 
     private bool AcceptsPartitions(Disk disk) =>
-        Of(disk.Node) is { IsLow: false } && IsResponding(disk) && !Allowances.IsFull(disk);
+        Of(disk.Node) is { IsLow: false } && IsResponding(disk) && !MoveLimits.IsFull(disk);
 
     /// <summary>
     /// Whether absent members must stay in the settings: after a recovery they rejoin, and must keep their zones and
@@ -205,7 +205,7 @@ internal sealed class DiskMonitor(CopyParts services, ReplicaServer server)
         var requests = services
             .Tables.Placed.Select(table => StorageKeys.Partition(table.Created, 0))
             .DefaultIfEmpty()
-            .Select(partition => CopyRequest.ForTable(ReplicaRequestKind.Disk, partition));
+            .Select(partition => ReplicaRequest.ForTable(ReplicaRequestKind.Disk, partition));
         try
         {
             var responses = await server

@@ -11,7 +11,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// a move, or from coordinating a write that an owner missed. Sets of owners are bit masks, with one bit for each index
 /// in the replica set.
 /// </summary>
-internal sealed class HintedRowDelivery(CopyParts services)
+internal sealed class HintedRowDelivery(LeaderlessServices services)
 {
     /// <summary>
     /// While an owner is unreachable, the others get new hinted rows at this interval. In-memory hints are usually
@@ -23,21 +23,21 @@ internal sealed class HintedRowDelivery(CopyParts services)
     /// For each partition that was found empty, its write counter at that time. It is not checked again until that
     /// changes.
     /// </summary>
-    private readonly Dictionary<long, long> _empty = [];
+    private readonly Dictionary<long, long> _emptyAtWriteCount = [];
 
     /// <summary>For each partition, the last delivery that reached only some of the owners.</summary>
-    private readonly Dictionary<long, Attempt> _partial = [];
-    private volatile int _partitions;
+    private readonly Dictionary<long, Attempt> _partialDeliveries = [];
+    private volatile int _remainingPartitions;
 
     /// <summary>How many partitions still had hinted rows after the last pass.</summary>
-    public int RemainingPartitions => _partitions;
+    public int RemainingPartitions => _remainingPartitions;
 
     /// <summary>
-    /// Serves <see cref="ReplicaRequestKind.Strays"/>: returns the last sweep generation in which this replica had rows
+    /// Serves <see cref="ReplicaRequestKind.HintedRows"/>: returns the last sweep generation in which this replica had rows
     /// of a partition. A tombstone sweep and a member's removal wait for such rows.
     /// </summary>
-    public static CopyAnswer Respond(LocalReplica replica, long partition) =>
-        CopyAnswer.WithRecord(
+    public static ReplicaResponse Respond(LocalReplica replica, long partition) =>
+        ReplicaResponse.WithRecord(
             BitConverter.GetBytes(replica.HasRows(partition) ? long.MaxValue : replica.LastRemovalGeneration(partition))
         );
 
@@ -45,21 +45,21 @@ internal sealed class HintedRowDelivery(CopyParts services)
     /// Reads a response of <see cref="Respond"/>: <see cref="long.MaxValue"/> if the replica has rows now, and -1 if it
     /// never had any.
     /// </summary>
-    public static long GenerationOf(CopyAnswer response) => BitConverter.ToInt64(response.Record.Span);
+    public static long GenerationOf(ReplicaResponse response) => BitConverter.ToInt64(response.Record.Span);
 
     /// <summary>Makes one pass over all placed tables. Only one may run at a time.</summary>
     public async Task RunAsync(CancellationToken stop)
     {
         var replica = services.Local.Open();
         var remaining = 0;
-        var disks = new Dictionary<string, Task<CopyAnswer?>>(StringComparer.Ordinal);
+        var disks = new Dictionary<string, Task<ReplicaResponse?>>(StringComparer.Ordinal);
         foreach (var partition in services.Tables.Placed.SelectMany(Partitions.Of))
         {
             var writes = replica.WritesIn(partition);
             var replicaSet = services.ReplicasOf(partition);
             var isOwner = replicaSet.LocalIndex >= 0;
             var isDropped = replicaSet.Nodes.IsEmpty;
-            var isStillEmpty = _empty.GetValueOrDefault(partition, -1) == writes;
+            var isStillEmpty = _emptyAtWriteCount.GetValueOrDefault(partition, -1) == writes;
             if (isOwner || isDropped || isStillEmpty || services.Abandoned.Blocks(StorageKeys.TableOf(partition)))
             {
                 continue;
@@ -67,14 +67,14 @@ internal sealed class HintedRowDelivery(CopyParts services)
 
             if (!replica.HasRows(partition))
             {
-                _empty[partition] = writes;
-                _partial.Remove(partition);
+                _emptyAtWriteCount[partition] = writes;
+                _partialDeliveries.Remove(partition);
                 continue;
             }
 
             var reached = await ProbeOwnersAsync(replicaSet, disks, stop).ConfigureAwait(false);
-            var attempt = new Attempt(replicaSet.Step, reached, writes, At: 0);
-            var reachedAll = attempt.Reached == HolderSet.MaskOfFirst(replicaSet.Nodes.Length);
+            var attempt = new Attempt(replicaSet.Version, reached, writes, At: 0);
+            var reachedAll = attempt.Reached == ReplicaSet.MaskOfFirst(replicaSet.Nodes.Length);
             var isDone = false;
             if (IsDue(partition, attempt))
             {
@@ -85,17 +85,17 @@ internal sealed class HintedRowDelivery(CopyParts services)
             // it.
             if (isDone && !reachedAll)
             {
-                _partial[partition] = attempt with { At = services.Time.GetTimestamp() };
+                _partialDeliveries[partition] = attempt with { At = services.Time.GetTimestamp() };
             }
 
             remaining += isDone && reachedAll ? 0 : 1;
         }
 
-        _partitions = remaining;
-        foreach (var gone in _empty.Keys.Concat(_partial.Keys).Where(IsGone).ToList())
+        _remainingPartitions = remaining;
+        foreach (var gone in _emptyAtWriteCount.Keys.Concat(_partialDeliveries.Keys).Where(IsGone).ToList())
         {
-            _empty.Remove(gone);
-            _partial.Remove(gone);
+            _emptyAtWriteCount.Remove(gone);
+            _partialDeliveries.Remove(gone);
         }
     }
 
@@ -112,7 +112,7 @@ internal sealed class HintedRowDelivery(CopyParts services)
             return false;
         }
 
-        if (!_partial.TryGetValue(partition, out var last) || last.Step != now.Step || last.Reached != now.Reached)
+        if (!_partialDeliveries.TryGetValue(partition, out var last) || last.SetVersion != now.SetVersion || last.Reached != now.Reached)
         {
             return true;
         }
@@ -125,8 +125,8 @@ internal sealed class HintedRowDelivery(CopyParts services)
     /// the probes, so that a pass probes each node once.
     /// </summary>
     private async Task<ulong> ProbeOwnersAsync(
-        HolderSet replicaSet,
-        Dictionary<string, Task<CopyAnswer?>> disks,
+        ReplicaSet replicaSet,
+        Dictionary<string, Task<ReplicaResponse?>> disks,
         CancellationToken stop
     )
     {
@@ -134,7 +134,7 @@ internal sealed class HintedRowDelivery(CopyParts services)
         {
             disks[node] = services.Peers.RequestAsync(
                 node,
-                CopyRequest.ForTable(ReplicaRequestKind.Disk, 0),
+                ReplicaRequest.ForTable(ReplicaRequestKind.Disk, 0),
                 PeerChannel.CopyReads
             );
         }
@@ -144,7 +144,7 @@ internal sealed class HintedRowDelivery(CopyParts services)
         {
             var response = await disks[node].WaitAsync(stop).ConfigureAwait(false);
             reached |=
-                response is { IsDone: true } reply && DiskReply.Of(reply).Id == replicaSet.Disks[at] ? 1ul << at : 0;
+                response is { IsAccepted: true } reply && DiskReply.Of(reply).Id == replicaSet.Disks[at] ? 1ul << at : 0;
         }
 
         return reached;
@@ -158,19 +158,19 @@ internal sealed class HintedRowDelivery(CopyParts services)
     private async Task<bool> DeliverAsync(
         LocalReplica replica,
         long partition,
-        HolderSet replicaSet,
+        ReplicaSet replicaSet,
         ulong reached,
         CancellationToken stop
     )
     {
         Invariant.Holds(replicaSet.LocalIndex < 0, "an owner never delivers its own partition as hinted rows");
         var targets = Enumerable.Range(0, replicaSet.Nodes.Length).Where(at => (reached & (1ul << at)) != 0);
-        var removes = reached == HolderSet.MaskOfFirst(replicaSet.Nodes.Length);
-        var remaining = PlaceRange.Of(partition);
-        while (!remaining.IsEmpty && services.ReplicasOf(partition).Step == replicaSet.Step)
+        var reachesAll = reached == ReplicaSet.MaskOfFirst(replicaSet.Nodes.Length);
+        var remaining = StorageKeyRange.Of(partition);
+        while (!remaining.IsEmpty && services.ReplicasOf(partition).Version == replicaSet.Version)
         {
             var generation = services.Gossip.State.Generation;
-            var page = CopyPage.Read(replica, remaining);
+            var page = ReplicaPage.Read(replica, remaining);
             var delivered = await Task.WhenAll(
                     targets.Select(at => SendRowsAsync(replicaSet, at, page.Rows, generation, stop))
                 )
@@ -180,9 +180,9 @@ internal sealed class HintedRowDelivery(CopyParts services)
                 return false;
             }
 
-            if (removes && page.Rows.Count > 0)
+            if (reachesAll && page.Rows.Count > 0)
             {
-                await RemoveAsync(replica, partition, replicaSet.Step, page.Rows).ConfigureAwait(false);
+                await RemoveAsync(replica, partition, replicaSet.Version, page.Rows).ConfigureAwait(false);
             }
 
             remaining = remaining.After(page.Range);
@@ -197,9 +197,9 @@ internal sealed class HintedRowDelivery(CopyParts services)
     /// has them all.
     /// </summary>
     private async Task<bool> SendRowsAsync(
-        HolderSet replicaSet,
+        ReplicaSet replicaSet,
         int at,
-        IReadOnlyList<KeptRow> rows,
+        IReadOnlyList<StoredReplicaRow> rows,
         long generation,
         CancellationToken stop
     )
@@ -212,7 +212,7 @@ internal sealed class HintedRowDelivery(CopyParts services)
 #endif
         var losses = services.Gossip.State.Losses;
         // First find out which records the owner already has.
-        var reads = rows.Select(row => CopyRequest.Read(row.StorageKey, row.Record));
+        var reads = rows.Select(row => ReplicaRequest.Read(row.StorageKey, row.Record));
         var remote = await services
             .Peers.RequestAllAsync(replicaSet.Nodes[at], reads, stop, keepsRecords: false)
             .ConfigureAwait(false);
@@ -230,7 +230,7 @@ internal sealed class HintedRowDelivery(CopyParts services)
         }
 
         var writes = rows.Where((_, number) => remote[number].Kind != ReplicaResponseKind.Same)
-            .Select(row => CopyRequest.Write(row.StorageKey, row.Record, generation));
+            .Select(row => ReplicaRequest.Write(row.StorageKey, row.Record, generation));
         var stored = await services.Peers.RequestAllAsync(replicaSet.Nodes[at], writes, stop).ConfigureAwait(false);
         services.Metrics.HandoffRepairs.Add(stored?.Length ?? 0);
         return stored is not null && Array.TrueForAll(stored, response => replicaSet.IsFromExpectedDisk(at, response));
@@ -241,7 +241,7 @@ internal sealed class HintedRowDelivery(CopyParts services)
     /// could act as an owner, stamp new versions with a writer id (origin) whose rows it has lost, or tell a sweep that
     /// it had no hinted rows.
     /// </summary>
-    private async Task RemoveAsync(LocalReplica replica, long partition, long step, IReadOnlyList<KeptRow> rows)
+    private async Task RemoveAsync(LocalReplica replica, long partition, long setVersion, IReadOnlyList<StoredReplicaRow> rows)
     {
         var generation = services.Gossip.State.Generation;
         await services.Layouts.PersistAsync(StorageKeys.TableOf(partition)).ConfigureAwait(false);
@@ -250,11 +250,11 @@ internal sealed class HintedRowDelivery(CopyParts services)
         // meanwhile.
         await replica
             .ApplyAsync([
-                .. rows.Select(row => new CopyWrite(
+                .. rows.Select(row => new ReplicaWrite(
                     row.StorageKey,
                     stored =>
                         stored.Span.SequenceEqual(row.Record)
-                        && services.ReplicasOf(partition).Step == step
+                        && services.ReplicasOf(partition).Version == setVersion
                         && services.Gossip.State.Generation == generation
                             ? default
                             : stored
@@ -267,5 +267,5 @@ internal sealed class HintedRowDelivery(CopyParts services)
     /// One delivery of a partition: the version of its replica set, the mask of the owners that were reached, its write
     /// counter, and the timestamp.
     /// </summary>
-    private readonly record struct Attempt(long Step, ulong Reached, long Writes, long At);
+    private readonly record struct Attempt(long SetVersion, ulong Reached, long Writes, long At);
 }

@@ -27,7 +27,7 @@ internal sealed class KeyGaps(Func<long, long> writesIn)
     /// so that a gap is never cached under a later write count.
     /// </summary>
     public IKeyGaps For((byte[] From, byte[] To)[] ranges) =>
-        new Reading(
+        new ReadView(
             this,
             ranges.Select(range => StorageKeys.PartitionOf(range.From)).ToDictionary(partition => partition, writesIn)
         );
@@ -115,7 +115,7 @@ internal sealed class KeyGaps(Func<long, long> writesIn)
     }
 
     /// <summary>The view of one read, with each partition's write count from before that read.</summary>
-    private sealed class Reading(KeyGaps gaps, Dictionary<long, long> writes) : IKeyGaps
+    private sealed class ReadView(KeyGaps gaps, Dictionary<long, long> writes) : IKeyGaps
     {
         public (byte[] From, byte[] To)? Narrow(byte[] first, byte[] beyond, bool descending) =>
             gaps.Narrow(first, beyond, descending);

@@ -12,12 +12,12 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// </summary>
 internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaManager local)
 {
-    private static readonly HolderSet _emptySet = new(0, [], -1, 0) { Disks = [] };
+    private static readonly ReplicaSet _emptySet = new(0, [], -1, 0) { Disks = [] };
 
     private readonly Lock _gate = new();
-    private readonly ConcurrentDictionary<long, CachedLayout> _known = new();
+    private readonly ConcurrentDictionary<long, CachedLayout> _layouts = new();
     private volatile PlacementSettings _settings = PlacementSettings.None;
-    private long _version = -1;
+    private long _rowsVersion = -1;
 
     /// <summary>The placement rows in the state machine.</summary>
     public PlacementRows Rows => rows;
@@ -30,7 +30,7 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
     {
         get
         {
-            FollowLog();
+            RefreshIfLogChanged();
             return _settings;
         }
     }
@@ -39,7 +39,7 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
     public TableLayout? Of(long table) => Find(table)?.Layout;
 
     /// <summary>The replica set of a placed partition; empty when its table is dropped.</summary>
-    public HolderSet ReplicasOf(long partition)
+    public ReplicaSet ReplicasOf(long partition)
     {
         var known = Find(StorageKeys.TableOf(partition));
         var at = StorageKeys.NumberOf(partition);
@@ -54,7 +54,7 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
     /// <summary>
     /// Builds the request that makes another replica store this node's layout and finish its pending writes.
     /// </summary>
-    public CopyRequest FenceRequest(long table) =>
+    public ReplicaRequest FenceRequest(long table) =>
         new(ReplicaRequestKind.Fence, StorageKeys.Of(StorageKeys.Partition(table, 0), []), 0, Find(table)?.Encoded);
 
     /// <summary>
@@ -64,12 +64,12 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
     {
         lock (_gate)
         {
-            if (!_known.ContainsKey(table) && local.Open().LayoutOf(table) is { } stored)
+            if (!_layouts.ContainsKey(table) && local.Open().LayoutOf(table) is { } stored)
             {
-                _known[table] = new CachedLayout(TableLayout.Read(stored), stored) { IsPersisted = true };
+                _layouts[table] = new CachedLayout(TableLayout.Read(stored), stored) { IsPersisted = true };
             }
 
-            var known = _known.GetValueOrDefault(table);
+            var known = _layouts.GetValueOrDefault(table);
             var differs = !encoded.IsEmpty && !encoded.SequenceEqual(known?.Encoded);
             var received = differs ? TableLayout.Read(encoded) : null;
             if (received is not null && received.Version > (known?.Layout.Version ?? 0))
@@ -77,7 +77,7 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
                 // Earlier attempts of a retried write may have read other owners, so what is known of them no longer
                 // counts.
                 local.Attempts.ResetHorizon();
-                _known[table] = new CachedLayout(received, encoded.ToArray());
+                _layouts[table] = new CachedLayout(received, encoded.ToArray());
             }
         }
     }
@@ -95,7 +95,7 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
         {
             await local
                 .Open()
-                .StoreLayoutAsync(table, () => _known.GetValueOrDefault(table, known).Encoded)
+                .StoreLayoutAsync(table, () => _layouts.GetValueOrDefault(table, known).Encoded)
                 .ConfigureAwait(false);
             known.IsPersisted = true;
         }
@@ -106,22 +106,22 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
     {
         lock (_gate)
         {
-            _known.Clear();
-            Volatile.Write(ref _version, -1);
+            _layouts.Clear();
+            Volatile.Write(ref _rowsVersion, -1);
         }
     }
 
     /// <summary>Forgets the layouts of dropped tables.</summary>
     public void Prune(TableRouter tables)
     {
-        foreach (var table in _known.Keys.Where(tables.IsGone))
+        foreach (var table in _layouts.Keys.Where(tables.IsGone))
         {
-            _known.TryRemove(table, out _);
+            _layouts.TryRemove(table, out _);
         }
     }
 
     /// <summary>Adds a layout request for each placed table that a frame's requests refer to.</summary>
-    public void AddLayoutRequests(List<CopyRequest> requests)
+    public void AddLayoutRequests(List<ReplicaRequest> requests)
     {
         HashSet<long>? tables = null;
         var count = requests.Count;
@@ -138,20 +138,20 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
             if (tables.Add(table))
             {
                 var known = (ulong)(Of(table)?.Version ?? 0);
-                requests.Add(CopyRequest.ForTable(ReplicaRequestKind.Layout, partition) with { Known = known });
+                requests.Add(ReplicaRequest.ForTable(ReplicaRequestKind.Layout, partition) with { Argument = known });
             }
         }
     }
 
     /// <summary>Serves a layout request: <c>disk:u64, [the layout, if it is newer]</c>.</summary>
-    public CopyAnswer Respond(in CopyRequest request)
+    public ReplicaResponse Respond(in ReplicaRequest request)
     {
         var known = Find(StorageKeys.TableOf(request.StorageKey));
-        var newer = known?.Layout.Version > (long)request.Known ? known.Encoded : [];
+        var newer = known?.Layout.Version > (long)request.Argument ? known.Encoded : [];
 #if CHAOS
         newer = StateMachine.Mutant.Is(StateMachine.PlacementMutants.IgnoreNewerStep) ? [] : newer;
 #endif
-        return CopyAnswer.WithRecord((byte[])[.. BitConverter.GetBytes(LocalDisk.Id), .. newer]);
+        return ReplicaResponse.WithRecord((byte[])[.. BitConverter.GetBytes(LocalDisk.Id), .. newer]);
     }
 
     /// <summary>
@@ -160,7 +160,7 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
     /// <param name="requests">All requests of the frame.</param>
     /// <param name="responses">Their responses.</param>
     /// <param name="first">The index of the first added request.</param>
-    public void ReceiveLayouts(List<CopyRequest> requests, CopyAnswer[] responses, int first)
+    public void ReceiveLayouts(List<ReplicaRequest> requests, ReplicaResponse[] responses, int first)
     {
         if (first == requests.Count)
         {
@@ -185,8 +185,8 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
 
     private CachedLayout? Find(long table)
     {
-        FollowLog();
-        if (_known.TryGetValue(table, out var known))
+        RefreshIfLogChanged();
+        if (_layouts.TryGetValue(table, out var known))
         {
             return known;
         }
@@ -195,13 +195,13 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
         // Then try the layout on this node's disk.
         ReadLog();
         Learn(table, default);
-        return _known.GetValueOrDefault(table);
+        return _layouts.GetValueOrDefault(table);
     }
 
     /// <summary>Reads the placement rows again if they have changed since the last time.</summary>
-    private void FollowLog()
+    private void RefreshIfLogChanged()
     {
-        if (Volatile.Read(ref _version) != rows.Version)
+        if (Volatile.Read(ref _rowsVersion) != rows.Version)
         {
             ReadLog();
         }
@@ -218,7 +218,7 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
                 Learn(row.Table, row.Value);
             }
 
-            Volatile.Write(ref _version, version);
+            Volatile.Write(ref _rowsVersion, version);
         }
     }
 
@@ -229,7 +229,7 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
         public byte[] Encoded => encoded;
 
         /// <summary>The replica set of each partition, built on first use.</summary>
-        public HolderSet?[] Sets { get; } = new HolderSet?[layout.Partitions.Length];
+        public ReplicaSet?[] Sets { get; } = new ReplicaSet?[layout.Partitions.Length];
 
         public bool IsPersisted { get; set; }
     }

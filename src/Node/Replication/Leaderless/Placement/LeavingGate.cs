@@ -7,7 +7,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// Delays a member's removal, on the leader, until no placed table can lose a row by it. A live member gets the weight
 /// 0, and must hand off all its rows. A dead one may go if half of each partition's owners remain.
 /// </summary>
-internal sealed class LeavingGate(CopyParts services, ReplicaServer server, DiskMonitor disks, Action wakeMaintenance)
+internal sealed class LeavingGate(LeaderlessServices services, ReplicaServer server, DiskMonitor disks, Action wakeMaintenance)
 {
     /// <summary>How long one removal request waits for the member to hand off its rows.</summary>
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(2);
@@ -48,7 +48,7 @@ internal sealed class LeavingGate(CopyParts services, ReplicaServer server, Disk
         {
             // A member that has just died must not be marked as leaving, because then only an operator could abandon
             // it.
-            CopyRequest[] probe = [CopyRequest.ForTable(ReplicaRequestKind.Disk, 0)];
+            ReplicaRequest[] probe = [ReplicaRequest.ForTable(ReplicaRequestKind.Disk, 0)];
             var responses = await server
                 .RequestAsync(node, probe, cancellation, PeerChannel.CopyReads)
                 .ConfigureAwait(false);
@@ -59,7 +59,7 @@ internal sealed class LeavingGate(CopyParts services, ReplicaServer server, Disk
 
             // The weight 0 makes the leader move the member's partitions. Poll until it has no rows left.
             why = $"{node} is about to hand its partitions over, so retry";
-            await services.Layouts.Rows.ChangeAsync(now => MarkLeaving(now, node), cancellation).ConfigureAwait(false);
+            await services.Layouts.Rows.ChangeSettingsAsync(now => MarkLeaving(now, node), cancellation).ConfigureAwait(false);
             wakeMaintenance();
             var started = services.Time.GetTimestamp();
             while (services.Time.GetElapsedTime(started) <= _timeLimit)
@@ -102,7 +102,7 @@ internal sealed class LeavingGate(CopyParts services, ReplicaServer server, Disk
             .Layouts.Of(table.Created)
             ?.Partitions.Count(layout =>
                 new[] { layout.Owners, layout.Next }.Any(set =>
-                    set.Any(disk => disk.Node == node) && 2 * PartitionMover.Present(set, others).Count < set.Length
+                    set.Any(disk => disk.Node == node) && 2 * PartitionMover.ExistingDisks(set, others).Count < set.Length
                 )
             );
         return lost is null or 0
@@ -143,7 +143,7 @@ internal sealed class LeavingGate(CopyParts services, ReplicaServer server, Disk
             // the generation long.MaxValue means that it has some now.
             var requests = Partitions
                 .Of(table)
-                .Select(partition => CopyRequest.ForTable(ReplicaRequestKind.Strays, partition))
+                .Select(partition => ReplicaRequest.ForTable(ReplicaRequestKind.HintedRows, partition))
                 .Prepend(services.Layouts.FenceRequest(table.Created));
             var responses = await server
                 .RequestAsync(node, requests, stop, PeerChannel.CopyReads)

@@ -8,7 +8,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// which compares its replicas now. The other node polls by repeating its request, and gets the result once there is
 /// one.
 /// </summary>
-internal sealed class PartitionJobs(CopyParts services) : IAsyncDisposable
+internal sealed class PartitionJobs(LeaderlessServices services) : IAsyncDisposable
 {
     private const int MaxConcurrentJobs = 4;
     private static readonly TimeSpan _retryDelay = TimeSpan.FromMilliseconds(500);
@@ -26,18 +26,18 @@ internal sealed class PartitionJobs(CopyParts services) : IAsyncDisposable
     /// Distinguishes the job from earlier ones. For a fill, it is the layout version in which the move started.
     /// </param>
     /// <param name="sources">The owners to compare with, as a bit mask over their indexes in the replica set.</param>
-    public static CopyRequest Request(ReplicaRequestKind kind, long partition, long ticket, ulong sources) =>
+    public static ReplicaRequest Request(ReplicaRequestKind kind, long partition, long ticket, ulong sources) =>
         new(kind, StorageKeys.Of(partition, []), (ulong)ticket, BitConverter.GetBytes(sources));
 
     /// <summary>
     /// Reads a response: <c>rows:i64, fetched:i64, sent:i64, one way:u8</c>; null while the job is running.
     /// </summary>
-    public static Compared? ResultOf(CopyAnswer response)
+    public static ComparisonResult? ResultOf(ReplicaResponse response)
     {
         var bytes = response.Record.Span;
         return bytes.IsEmpty
             ? null
-            : new Compared(
+            : new ComparisonResult(
                 BitConverter.ToInt64(bytes),
                 BitConverter.ToInt64(bytes[8..]),
                 BitConverter.ToInt64(bytes[16..]),
@@ -50,18 +50,18 @@ internal sealed class PartitionJobs(CopyParts services) : IAsyncDisposable
     }
 
     /// <summary>Starts a job unless it is running, and returns its result if it has one.</summary>
-    public CopyAnswer Respond(in CopyRequest request)
+    public ReplicaResponse Respond(in ReplicaRequest request)
     {
         var kind = request.Kind;
         var partition = StorageKeys.PartitionOf(request.StorageKey);
-        var ticket = (long)request.Known;
+        var ticket = (long)request.Argument;
         var sources = BitConverter.ToUInt64(request.Record.Span);
         lock (_gate)
         {
             var job = _jobs.GetValueOrDefault((kind, partition));
             if (job?.Ticket == ticket && job is { Work.IsCompleted: true, Result: { } done })
             {
-                return CopyAnswer.WithRecord(
+                return ReplicaResponse.WithRecord(
                     (byte[])
                         [
                             .. BitConverter.GetBytes(done.Rows),
@@ -89,7 +89,7 @@ internal sealed class PartitionJobs(CopyParts services) : IAsyncDisposable
             }
 
             // An empty response means that the job is not finished.
-            return CopyAnswer.WithRecord(default);
+            return ReplicaResponse.WithRecord(default);
         }
     }
 
@@ -109,7 +109,7 @@ internal sealed class PartitionJobs(CopyParts services) : IAsyncDisposable
     }
 
     /// <summary>Runs a job once it has a permit; null if the job has failed, or the node is stopping.</summary>
-    private async Task<Compared?> RunAsync(ReplicaRequestKind kind, long partition, long ticket, ulong sources)
+    private async Task<ComparisonResult?> RunAsync(ReplicaRequestKind kind, long partition, long ticket, ulong sources)
     {
         try
         {
@@ -136,12 +136,12 @@ internal sealed class PartitionJobs(CopyParts services) : IAsyncDisposable
     /// layout (it is fenced). So either it acknowledged a write before that, and this disk fetches the write; or
     /// afterwards, and the write's coordinator learns of the move.
     /// </summary>
-    private async Task<Compared?> FillAsync(long partition, long step, ulong sources)
+    private async Task<ComparisonResult?> FillAsync(long partition, long layoutVersion, ulong sources)
     {
         await services.Layouts.PersistAsync(StorageKeys.TableOf(partition)).ConfigureAwait(false);
         var replicaSet = services.ReplicasOf(partition);
         var result =
-            replicaSet.Step == step && replicaSet.LocalIndex >= 0
+            replicaSet.Version == layoutVersion && replicaSet.LocalIndex >= 0
                 ? await CompareAsync(partition, replicaSet, sources, services.MoveRateLimit).ConfigureAwait(false)
                 : null;
         services.Metrics.Moved.Add(result is null ? 0 : 1);
@@ -151,7 +151,7 @@ internal sealed class PartitionJobs(CopyParts services) : IAsyncDisposable
     /// <summary>
     /// Compares a partition with its other owners until all have the same rows; null if one does not respond.
     /// </summary>
-    private async Task<Compared?> RepairAsync(long partition, ulong sources)
+    private async Task<ComparisonResult?> RepairAsync(long partition, ulong sources)
     {
         var replicaSet = services.ReplicasOf(partition);
         var first = await CompareAsync(partition, replicaSet, sources, rateLimit: null).ConfigureAwait(false);
@@ -174,14 +174,14 @@ internal sealed class PartitionJobs(CopyParts services) : IAsyncDisposable
     /// Sends the layout to each owner in the mask <paramref name="sources"/>, and exchanges the rows that differ with
     /// it; null if one does not respond with the disk that the layout names.
     /// </summary>
-    private async Task<Compared?> CompareAsync(
+    private async Task<ComparisonResult?> CompareAsync(
         long partition,
-        HolderSet replicaSet,
+        ReplicaSet replicaSet,
         ulong sources,
         TokenBucket? rateLimit
     )
     {
-        var total = new Compared(0, 0, 0, IsFinished: true, Completeness.Complete);
+        var total = new ComparisonResult(0, 0, 0, IsFinished: true, Completeness.Complete);
         var stop = _stopping.Token;
         foreach (var (at, node) in replicaSet.Nodes.Index())
         {
@@ -200,7 +200,7 @@ internal sealed class PartitionJobs(CopyParts services) : IAsyncDisposable
             var comparison = new ReplicaComparison(services, node, rateLimit)
             {
                 Disk = fenced.Disk,
-                Step = replicaSet.Step,
+                SetVersion = replicaSet.Version,
             };
             var result = await comparison.RunAsync(partition, stop).ConfigureAwait(false);
             if (!result.IsFinished)
@@ -219,6 +219,6 @@ internal sealed class PartitionJobs(CopyParts services) : IAsyncDisposable
         public Task Work { get; set; } = Task.CompletedTask;
 
         /// <summary>Null unless the work has succeeded.</summary>
-        public Compared? Result { get; set; }
+        public ComparisonResult? Result { get; set; }
     }
 }

@@ -11,40 +11,40 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// </summary>
 internal static class PartitionList
 {
-    private const int SetLength = StorageKeys.MaxPartitions / 8;
+    private const int BitmapLength = StorageKeys.MaxPartitions / 8;
 
     /// <summary>
     /// Builds the request for the partitions with the given numbers. Its payload is <c>descending:u8, a bit for each
     /// partition, the range's end</c>.
     /// </summary>
-    public static CopyRequest Request(PlaceRange range, IEnumerable<int> numbers)
+    public static ReplicaRequest Request(StorageKeyRange range, IEnumerable<int> numbers)
     {
-        var set = new byte[SetLength];
+        var bitmap = new byte[BitmapLength];
         foreach (var number in numbers)
         {
-            set[number / 8] |= (byte)(1 << (number % 8));
+            bitmap[number / 8] |= (byte)(1 << (number % 8));
         }
 
         // The key names a partition, so that the receiver treats the table as placed.
-        var first = Partitions.In(StorageKeys.Partition(StorageKeys.TableOf(range.From), 0), range.From);
-        return new CopyRequest(
+        var first = Partitions.WithPartition(StorageKeys.Partition(StorageKeys.TableOf(range.From), 0), range.From);
+        return new ReplicaRequest(
             ReplicaRequestKind.List,
             first,
             0,
-            (byte[])[range.Descending ? (byte)1 : (byte)0, .. set, .. range.To]
+            (byte[])[range.Descending ? (byte)1 : (byte)0, .. bitmap, .. range.To]
         );
     }
 
     /// <summary>
     /// Serves the request. The response is <c>complete:u8</c>, followed by rows in the format of a backup.
     /// </summary>
-    public static CopyAnswer Respond(LocalReplica replica, in CopyRequest request)
+    public static ReplicaResponse Respond(LocalReplica replica, in ReplicaRequest request)
     {
         var table = StorageKeys.TableOf(request.StorageKey);
         var payload = request.Record.ToArray();
-        var range = new PlaceRange(
-            Partitions.In(table, request.StorageKey),
-            payload[(1 + SetLength)..],
+        var range = new StorageKeyRange(
+            Partitions.WithPartition(table, request.StorageKey),
+            payload[(1 + BitmapLength)..],
             payload[0] == 1
         );
         var ranges = Enumerable
@@ -52,59 +52,59 @@ internal static class PartitionList
             .Where(number => (payload[1 + (number / 8)] & (1 << (number % 8))) != 0)
             .Select(number => In(StorageKeys.Partition(table, number), range))
             .Select(part => (part.From, part.To));
-        var page = new CopyPage(
+        var page = new ReplicaPage(
             range,
-            replica.ReadByKey([.. ranges], CopyPage.MaxRows, CopyPage.MaxBytes, range.Descending)
+            replica.ReadByKey([.. ranges], ReplicaPage.MaxRows, ReplicaPage.MaxBytes, range.Descending)
         );
         var output = new ArrayBufferWriter<byte>();
-        output.Write([page.Rows.Count < CopyPage.MaxRows && page.Bytes < CopyPage.MaxBytes ? (byte)1 : (byte)0]);
+        output.Write([page.Rows.Count < ReplicaPage.MaxRows && page.Bytes < ReplicaPage.MaxBytes ? (byte)1 : (byte)0]);
         foreach (var row in page.Rows)
         {
-            ReplicaDump.Write(output, row with { StorageKey = Partitions.In(table, row.StorageKey) });
+            ReplicaDump.Write(output, row with { StorageKey = Partitions.WithPartition(table, row.StorageKey) });
         }
 
-        return CopyAnswer.WithRecord(output.WrittenMemory);
+        return ReplicaResponse.WithRecord(output.WrittenMemory);
     }
 
     /// <summary>Decodes a response. If it is not complete, the page ends at its last row.</summary>
-    public static CopyPage Read(PlaceRange range, CopyAnswer response)
+    public static ReplicaPage Read(StorageKeyRange range, ReplicaResponse response)
     {
         var isComplete = response.Record.Span[0] == 1;
-        var rows = new List<KeptRow>();
+        var rows = new List<StoredReplicaRow>();
         for (var rest = response.Record.Span[1..]; ReplicaDump.ReadNext(ref rest) is { } row; )
         {
             rows.Add(row);
         }
 
-        return new CopyPage(isComplete ? range : range.UpTo(rows[^1].StorageKey), rows);
+        return new ReplicaPage(isComplete ? range : range.UpTo(rows[^1].StorageKey), rows);
     }
 
     /// <summary>
     /// Serves <see cref="ReplicaRequestKind.Conflicts"/> for all partitions of a table: returns the first keys whose
     /// rows have several versions.
     /// </summary>
-    public static IEnumerable<byte[]> FindOpen(LocalReplica replica, byte[] from, int partitions)
+    public static IEnumerable<byte[]> FindConflicts(LocalReplica replica, byte[] from, int partitions)
     {
         var table = StorageKeys.TableOf(from);
-        var range = PlaceRange.Of(table) with { From = Partitions.In(table, from) };
+        var range = StorageKeyRange.Of(table) with { From = Partitions.WithPartition(table, from) };
         return Enumerable
             .Range(0, partitions)
             .SelectMany(number =>
-                replica.Conflicts.First(replica, In(StorageKeys.Partition(table, number), range), CopyPage.MaxRows)
+                replica.Conflicts.FindFirst(replica, In(StorageKeys.Partition(table, number), range), ReplicaPage.MaxRows)
             )
-            .Select(storageKey => Partitions.In(table, storageKey))
+            .Select(storageKey => Partitions.WithPartition(table, storageKey))
             .Order(StorageKeyComparer.Instance)
-            .Take(CopyPage.MaxRows);
+            .Take(ReplicaPage.MaxRows);
     }
 
     /// <summary>Converts a key range of a table to the same range within one of its partitions.</summary>
-    private static PlaceRange In(long partition, PlaceRange range) =>
+    private static StorageKeyRange In(long partition, StorageKeyRange range) =>
         range with
         {
-            From = Partitions.In(partition, range.From),
+            From = Partitions.WithPartition(partition, range.From),
             To =
                 StorageKeys.TableOf(range.To) == StorageKeys.TableOf(partition)
-                    ? Partitions.In(partition, range.To)
-                    : PlaceRange.Of(partition).To,
+                    ? Partitions.WithPartition(partition, range.To)
+                    : StorageKeyRange.Of(partition).To,
         };
 }

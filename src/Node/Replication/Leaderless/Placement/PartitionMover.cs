@@ -13,7 +13,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// next owners alone. All progress is in the Raft log, so a new leader continues from there.
 /// </summary>
 internal sealed partial class PartitionMover(
-    CopyParts services,
+    LeaderlessServices services,
     ReplicaServer server,
     DiskMonitor disks,
     ILogger logger
@@ -42,7 +42,7 @@ internal sealed partial class PartitionMover(
     /// <summary>Runs until nothing is moving, or this node is no longer the leader.</summary>
     public async Task RunAsync(CancellationToken stop)
     {
-        while (services.Layouts.Rows.IsLeader && await StepAsync(stop).ConfigureAwait(false))
+        while (services.Layouts.Rows.IsLeader && await AdvanceAllAsync(stop).ConfigureAwait(false))
         {
             await Task.Delay(_pause, services.Time, stop).ConfigureAwait(false);
         }
@@ -52,7 +52,7 @@ internal sealed partial class PartitionMover(
     /// Records the members' current disks in the log, and advances the moves of all tables once. Returns whether to
     /// check again soon.
     /// </summary>
-    private async Task<bool> StepAsync(CancellationToken stop)
+    private async Task<bool> AdvanceAllAsync(CancellationToken stop)
     {
         var rows = services.Layouts.Rows;
         var isBusy = false;
@@ -62,7 +62,7 @@ internal sealed partial class PartitionMover(
                 .RefreshAsync()
                 .WaitAsync(_pause, services.Time, stop)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            var proposal = await rows.ChangeAsync(disks.Update, stop).ConfigureAwait(false);
+            var proposal = await rows.ChangeSettingsAsync(disks.Update, stop).ConfigureAwait(false);
             if (proposal is not (null or Proposal.Done))
             {
                 return false;
@@ -119,9 +119,9 @@ internal sealed partial class PartitionMover(
         }
 
         var members = disks.Candidates(settings);
-        var step = known.NextVersion(services.Options.Epoch);
+        var version = known.NextVersion(services.Options.Epoch);
         var layouts = known.Partitions.ToArray();
-        var ended = await FinishMovesAsync(table, layouts, members, step, stop).ConfigureAwait(false);
+        var ended = await FinishMovesAsync(table, layouts, members, version, stop).ConfigureAwait(false);
         // While some moves are running, commit only once per interval, so that many moves share a commit.
         if (
             Array.Exists(layouts, layout => layout.IsMoving)
@@ -132,17 +132,17 @@ internal sealed partial class PartitionMover(
         }
 
         var mayStart = !settings.IsPaused && (ended > 0 || !IsIdle(table, known, members));
-        var begun = mayStart ? StartMoves(table, known, layouts, members, step) : 0;
+        var begun = mayStart ? StartMoves(table, known, layouts, members, version) : 0;
         if (ended + begun == 0)
         {
             return Array.Exists(layouts, layout => layout.IsMoving);
         }
 
         Invariant.Holds(
-            layouts.Zip(known.Partitions).All(pair => pair.First.MayReplace(pair.Second, step)),
+            layouts.Zip(known.Partitions).All(pair => pair.First.MayReplace(pair.Second, version)),
             "a partition gets other holders only at the end of a move to them"
         );
-        var next = known with { Version = step, Partitions = [.. layouts] };
+        var next = known with { Version = version, Partitions = [.. layouts] };
         var isDone = await services.Layouts.Rows.WriteAsync(table, row, next, stop).ConfigureAwait(false);
         if (isDone)
         {
@@ -165,9 +165,9 @@ internal sealed partial class PartitionMover(
     /// </summary>
     private async Task<int> FinishMovesAsync(
         Table table,
-        Layout[] layouts,
+        PartitionLayout[] layouts,
         List<Candidate> members,
-        long step,
+        long version,
         CancellationToken stop
     )
     {
@@ -177,7 +177,7 @@ internal sealed partial class PartitionMover(
         var overflowing = cancelled.SelectMany(at => layouts[at].Next.Except(layouts[at].Owners)).Where(IsLow);
         foreach (var (disk, moves) in overflowing.CountBy(disk => disk))
         {
-            disks.Allowances.ReportOverflow(disk, moves);
+            disks.MoveLimits.ReportOverflow(disk, moves);
         }
 
         // Ask each new owner to fetch its partitions, and learn which it has finished.
@@ -191,8 +191,8 @@ internal sealed partial class PartitionMover(
             )
             .ConfigureAwait(false);
         var filled = moving.Except(cancelled).Except(unfilled.SelectMany(numbers => numbers)).ToList();
-        cancelled.ForEach(at => layouts[at] = new Layout(step, layouts[at].Owners, []));
-        filled.ForEach(at => layouts[at] = new Layout(step, layouts[at].Next, []));
+        cancelled.ForEach(at => layouts[at] = new PartitionLayout(version, layouts[at].Owners, []));
+        filled.ForEach(at => layouts[at] = new PartitionLayout(version, layouts[at].Next, []));
         return cancelled.Count + filled.Count;
     }
 
@@ -202,7 +202,7 @@ internal sealed partial class PartitionMover(
         Table table,
         Disk disk,
         List<int> numbers,
-        Layout[] layouts,
+        PartitionLayout[] layouts,
         List<Candidate> members,
         CancellationToken stop
     )
@@ -216,7 +216,7 @@ internal sealed partial class PartitionMover(
             PartitionJobs.Request(
                 ReplicaRequestKind.Fill,
                 StorageKeys.Partition(table.Created, at),
-                layouts[at].Step,
+                layouts[at].Version,
                 SourcesOf(layouts[at], members)
             )
         );
@@ -246,9 +246,9 @@ internal sealed partial class PartitionMover(
     /// Whether a move must be cancelled or not started: too few of its owners remain, a next owner has left or has no
     /// weight, a new owner's disk is low, or a disk that it needs is silent.
     /// </summary>
-    private bool CannotFinish(Layout layout, List<Candidate> members)
+    private bool CannotFinish(PartitionLayout layout, List<Candidate> members)
     {
-        var sources = Present(layout.Owners, members);
+        var sources = ExistingDisks(layout.Owners, members);
         return sources.Count < layout.MinOverlap
             || layout.Next.Any(disk => !members.Exists(member => member.Disk == disk && member.Weight > 0))
             || layout.Next.Except(layout.Owners).Any(IsLow)
@@ -259,33 +259,33 @@ internal sealed partial class PartitionMover(
     /// Starts moves toward the plan, first for partitions that lack a replica. It changes <paramref name="layouts"/> in
     /// place, and returns how many moves it has started.
     /// </summary>
-    private int StartMoves(Table table, TableLayout known, Layout[] layouts, List<Candidate> members, long step)
+    private int StartMoves(Table table, TableLayout known, PartitionLayout[] layouts, List<Candidate> members, long version)
     {
         var planner = new Planner(members, table.Definition.Leaderless!.N!.Value, table.Name);
         var plan = planner.Plan(layouts.Select(layout => layout.IsMoving ? layout.Next : layout.Owners));
-        var waiting = layouts.SelectMany(layout => layout.Fetchers).CountBy(disk => disk).ToDictionary();
+        var pendingMoves = layouts.SelectMany(layout => layout.Fetchers).CountBy(disk => disk).ToDictionary();
         var misplaced = Enumerable
             .Range(0, layouts.Length)
             .Where(at => !known.Partitions[at].IsMoving && !plan[at].ToHashSet().SetEquals(layouts[at].Owners))
-            .OrderBy(at => Present(layouts[at].Owners, members).Count)
+            .OrderBy(at => ExistingDisks(layouts[at].Owners, members).Count)
             .ToList();
         var begun = 0;
         // A partition waits while the plan has found too few owners for it.
         foreach (var at in misplaced.Where(at => plan[at].Length == planner.Replicas && planner.Replicas > 0))
         {
-            var move = new Layout(step, layouts[at].Owners, plan[at]);
+            var move = new PartitionLayout(version, layouts[at].Owners, plan[at]);
             if (CanStart(move))
             {
                 foreach (var fetcher in move.Fetchers)
                 {
-                    waiting[fetcher] = waiting.GetValueOrDefault(fetcher) + 1;
+                    pendingMoves[fetcher] = pendingMoves.GetValueOrDefault(fetcher) + 1;
                 }
 
                 layouts[at] = move;
                 begun++;
 #if CHAOS
                 layouts[at] = StateMachine.Mutant.Is(StateMachine.PlacementMutants.SwitchWithoutJoint)
-                    ? new(step, plan[at], [])
+                    ? new(version, plan[at], [])
                     : move;
 #endif
             }
@@ -299,30 +299,30 @@ internal sealed partial class PartitionMover(
         return begun;
 
         // All disks that the move needs must respond, and each fetching disk must be below its limit of moves.
-        bool CanStart(Layout candidate) =>
+        bool CanStart(PartitionLayout candidate) =>
             !CannotFinish(candidate, members)
-            && Present(candidate.Owners, members).Concat(candidate.Fetchers).All(disks.IsResponding)
-            && candidate.Fetchers.All(disk => waiting.GetValueOrDefault(disk) < AllowanceOf(disk, candidate));
+            && ExistingDisks(candidate.Owners, members).Concat(candidate.Fetchers).All(disks.IsResponding)
+            && candidate.Fetchers.All(disk => pendingMoves.GetValueOrDefault(disk) < MoveLimitOf(disk, candidate));
     }
 
     /// <summary>
     /// How many moves may be pending for a disk. One that already owns the partition needs no space for it, so its
     /// limit does not apply.
     /// </summary>
-    private int AllowanceOf(Disk disk, Layout move) =>
-        move.Owners.Contains(disk) ? MoveLimits.Maximum : disks.Allowances.Of(disk);
+    private int MoveLimitOf(Disk disk, PartitionLayout move) =>
+        move.Owners.Contains(disk) ? MoveLimits.Maximum : disks.MoveLimits.Of(disk);
 
     /// <summary>Those of the given disks that still belong to a member.</summary>
-    public static List<Disk> Present(ImmutableArray<Disk> disks, List<Candidate> members) =>
+    public static List<Disk> ExistingDisks(ImmutableArray<Disk> disks, List<Candidate> members) =>
         [.. disks.Where(disk => disk.Id != 0 && members.Exists(member => member.Disk == disk))];
 
     /// <summary>
     /// The bit mask of the owners that a new owner reads: all that remain, because a write with <c>w=1</c> may be on
     /// only one.
     /// </summary>
-    private static ulong SourcesOf(Layout layout, List<Candidate> members)
+    private static ulong SourcesOf(PartitionLayout layout, List<Candidate> members)
     {
-        var sources = Present(layout.Owners, members);
+        var sources = ExistingDisks(layout.Owners, members);
 #if CHAOS
         sources =
             StateMachine.Mutant.Is(StateMachine.PlacementMutants.FillFromOne) ? sources[..1]

@@ -31,6 +31,6 @@ internal static class Partitions
     public static byte[] StorageKeyOf(Table table, ReadOnlySpan<byte> key) => StorageKeys.Of(Of(table, key), key);
 
     /// <summary>Returns the storage key that the same row key has in <paramref name="partition"/>.</summary>
-    public static byte[] In(long partition, byte[] storageKey) =>
+    public static byte[] WithPartition(long partition, byte[] storageKey) =>
         StorageKeys.Of(partition, storageKey.AsSpan(StorageKeys.PrefixLength));
 }

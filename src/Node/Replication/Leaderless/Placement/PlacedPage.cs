@@ -17,10 +17,10 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// </param>
 /// <param name="options">How many owners of each partition must respond.</param>
 internal sealed class PlacedPage(
-    CopyParts services,
+    LeaderlessServices services,
     ReplicaServer server,
     Table table,
-    PlaceRange range,
+    StorageKeyRange range,
     RowOptions options
 )
 {
@@ -28,24 +28,24 @@ internal sealed class PlacedPage(
     private static readonly TimeSpan _lateAfter = TimeSpan.FromMilliseconds(250);
 
     private readonly Progress[] _partitions = new Progress[Partitions.CountOf(table)];
-    private readonly List<Asked> _pending = [];
+    private readonly List<PendingRequest> _pending = [];
 
     /// <summary>
     /// The pages of the nodes that have responded. The first is an empty page of the complete range, so that the list
     /// can always be merged.
     /// </summary>
-    public List<CopyPage> Pages { get; } = [new(range, [])];
+    public List<ReplicaPage> Pages { get; } = [new(range, [])];
 
     /// <summary>The error if some partition has too few responses for these options; otherwise null.</summary>
-    public RowOutcome.TooFewCopies? CheckQuorums(RowOptions asked)
+    public RowOutcome.TooFewReplicas? CheckQuorums(RowOptions requested)
     {
-        foreach (var (replicaSet, done) in _partitions.Select(one => (one.ReplicaSet, one.Done)))
+        foreach (var (replicaSet, responded) in _partitions.Select(one => (one.ReplicaSet, one.Responded)))
         {
-            var quorum = asked.QuorumOf(replicaSet, isWrite: false);
-            var isMetSloppily = quorum.IsSloppy && (done & replicaSet.Current) != 0;
-            if (!quorum.IsReachedBy(done) && !isMetSloppily)
+            var quorum = requested.QuorumOf(replicaSet, isWrite: false);
+            var isMetSloppily = quorum.IsSloppy && (responded & replicaSet.Current) != 0;
+            if (!quorum.IsReachedBy(responded) && !isMetSloppily)
             {
-                return new RowOutcome.TooFewCopies(quorum.Count(done), quorum.Needed, replicaSet.Replicas);
+                return new RowOutcome.TooFewReplicas(quorum.Count(responded), quorum.Needed, replicaSet.Replicas);
             }
         }
 
@@ -95,14 +95,14 @@ internal sealed class PlacedPage(
         for (var number = 0; number < _partitions.Length; number++)
         {
             var replicaSet = services.ReplicasOf(StorageKeys.Partition(table.Created, number));
-            if (_partitions[number]?.ReplicaSet.Step != replicaSet.Step)
+            if (_partitions[number]?.ReplicaSet.Version != replicaSet.Version)
             {
                 _partitions[number] = new Progress(number, replicaSet);
             }
 
             var one = _partitions[number];
             var quorum = options.QuorumOf(replicaSet, isWrite: false);
-            isReached &= quorum.IsReachedBy(one.Done);
+            isReached &= quorum.IsReachedBy(one.Responded);
             foreach (
                 var at in services
                     .Peers.OrderByPreference(replicaSet, PeerChannel.CopyReads)
@@ -111,9 +111,9 @@ internal sealed class PlacedPage(
             {
                 // The local index is -1 if this node is no owner. An owner that seems down is tried, but not counted
                 // on.
-                if (at >= 0 && (one.Tried & (1ul << at)) == 0 && !quorum.IsReachedBy(one.Done | one.Expected))
+                if (at >= 0 && (one.Queried & (1ul << at)) == 0 && !quorum.IsReachedBy(one.Responded | one.Expected))
                 {
-                    one.Tried |= 1ul << at;
+                    one.Queried |= 1ul << at;
                     one.Expected |= IsDown(replicaSet.Nodes[at]) ? 0 : 1ul << at;
                     targets.Add((one, at));
                 }
@@ -126,7 +126,7 @@ internal sealed class PlacedPage(
             var response = Task.Run(() =>
                 server.RequestAsync(node.Key, [request], CancellationToken.None, PeerChannel.CopyReads)
             );
-            _pending.Add(new Asked(node.Key, [.. node], response));
+            _pending.Add(new PendingRequest(node.Key, [.. node], response));
         }
 
         return isReached;
@@ -147,12 +147,12 @@ internal sealed class PlacedPage(
     }
 
     /// <summary>Counts a node's response for each partition that it was queried for, and keeps its page.</summary>
-    private void Receive(Asked asked, CopyAnswer[]? responses)
+    private void Receive(PendingRequest requested, ReplicaResponse[]? responses)
     {
-        foreach (var (partition, at) in asked.Partitions)
+        foreach (var (partition, at) in requested.Partitions)
         {
             partition.Expected &= ~(1ul << at);
-            partition.Done |=
+            partition.Responded |=
                 responses is [var response] && partition.ReplicaSet.IsFromExpectedDisk(at, response) ? 1ul << at : 0;
         }
 
@@ -168,26 +168,26 @@ internal sealed class PlacedPage(
     /// <summary>
     /// A request to one node, with the partitions that it covers and the node's index among the owners of each.
     /// </summary>
-    private sealed record Asked(
+    private sealed record PendingRequest(
         string Node,
         List<(Progress Partition, int At)> Partitions,
-        Task<CopyAnswer[]?> Response
+        Task<ReplicaResponse[]?> Response
     );
 
     /// <summary>
     /// The owners of a partition, as bit masks over their indexes in the replica set: those that were queried, are
     /// expected to respond soon, and have responded.
     /// </summary>
-    private sealed class Progress(int number, HolderSet replicaSet)
+    private sealed class Progress(int number, ReplicaSet replicaSet)
     {
         public int Number => number;
 
-        public HolderSet ReplicaSet => replicaSet;
+        public ReplicaSet ReplicaSet => replicaSet;
 
-        public ulong Tried { get; set; }
+        public ulong Queried { get; set; }
 
         public ulong Expected { get; set; }
 
-        public ulong Done { get; set; }
+        public ulong Responded { get; set; }
     }
 }

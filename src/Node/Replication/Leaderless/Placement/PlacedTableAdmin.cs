@@ -9,7 +9,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// the operators' commands in <see cref="ReplicaAdmin"/>. It also finds the disks that still respond, for
 /// <see cref="Placement.AcceptLossAsync"/>.
 /// </summary>
-internal sealed class PlacedTableAdmin(CopyParts services, ReplicaServer server)
+internal sealed class PlacedTableAdmin(LeaderlessServices services, ReplicaServer server)
 {
     /// <summary>While comparisons run, every this many polls check that all owners still respond.</summary>
     private const int PollsPerOwnerCheck = 40;
@@ -23,18 +23,18 @@ internal sealed class PlacedTableAdmin(CopyParts services, ReplicaServer server)
     /// Counts a member's rows of a table, page by page; null if it does not respond. Rows of partitions that it does
     /// not own are counted separately, as hinted rows.
     /// </summary>
-    public async Task<CopyState?> CountAsync(string node, Table table, CancellationToken stop)
+    public async Task<ReplicaStatistics?> CountAsync(string node, Table table, CancellationToken stop)
     {
-        var owned = new CopyState(0, 0, 0, IsComplete: true);
+        var owned = new ReplicaStatistics(0, 0, 0, IsComplete: true);
         var hinted = owned;
-        var remaining = new Queue<PlaceRange>(Partitions.Of(table).Select(PlaceRange.Of));
+        var remaining = new Queue<StorageKeyRange>(Partitions.Of(table).Select(StorageKeyRange.Of));
         while (remaining.Count > 0)
         {
             var ranges = Enumerable
                 .Range(0, Math.Min(PagesAtOnce, remaining.Count))
                 .Select(_ => remaining.Dequeue())
                 .ToList();
-            var requests = ranges.Select(range => new CopyRequest(ReplicaRequestKind.State, range.From, 0, default));
+            var requests = ranges.Select(range => new ReplicaRequest(ReplicaRequestKind.Count, range.From, 0, default));
             if (
                 await server.RequestAsync(node, requests, stop, PeerChannel.CopyReads).ConfigureAwait(false)
                 is not { } responses
@@ -48,19 +48,19 @@ internal sealed class PlacedTableAdmin(CopyParts services, ReplicaServer server)
                 var replicaSet = services.ReplicasOf(StorageKeys.PartitionOf(range.From));
                 // The disk ids that the layout names for this node. They differ from the responding disk's if the node
                 // has lost its disk.
-                var named = replicaSet.Disks.Where((id, at) => replicaSet.Nodes[at] == node && id != 0).ToList();
+                var expectedDisks = replicaSet.Disks.Where((id, at) => replicaSet.Nodes[at] == node && id != 0).ToList();
                 byte[] next;
-                if (named.Contains(response.Disk))
+                if (expectedDisks.Contains(response.Disk))
                 {
-                    owned = owned.With(response, out next);
+                    owned = owned.AddPage(response, out next);
                 }
                 else
                 {
-                    hinted = hinted.With(response, out next);
+                    hinted = hinted.AddPage(response, out next);
                 }
 
                 // The node should have this partition, but on a disk that it no longer has.
-                if (named.Exists(id => id != response.Disk))
+                if (expectedDisks.Exists(id => id != response.Disk))
                 {
                     owned = owned with { IsComplete = false };
                 }
@@ -81,15 +81,15 @@ internal sealed class PlacedTableAdmin(CopyParts services, ReplicaServer server)
 
     /// <summary>Has the first responding owner of each partition compare it with the other responding owners.</summary>
     /// <returns>For each owner, the totals over the partitions that it has compared.</returns>
-    public async Task<(string Node, Compared Result)[]> CompareAsync(Table table, CancellationToken stop)
+    public async Task<(string Node, ComparisonResult Result)[]> CompareAsync(Table table, CancellationToken stop)
     {
         var layout = services.Layouts.Of(table.Created);
         // The ticket tells this command's jobs from those of earlier ones.
-        var ticket = services.Options.Machine.NextId();
+        var ticket = services.Options.Environment.NextId();
         var layouts = layout?.Partitions ?? [];
         var all = layouts.SelectMany(one => one.Owners).Distinct().ToList();
         var responding = await FindRespondingAsync(table, all, stop).ConfigureAwait(false);
-        var work = layouts.Index().ToLookup(one => one.Item.Owners.FirstOrDefault(responding.Contains));
+        var partitionsByDisk = layouts.Index().ToLookup(one => one.Item.Owners.FirstOrDefault(responding.Contains));
         var results = await Task.WhenAll(all.Select(CompareOnAsync)).ConfigureAwait(false);
 
         // A node may have several disks in the layout, so add up their results.
@@ -102,19 +102,19 @@ internal sealed class PlacedTableAdmin(CopyParts services, ReplicaServer server)
         ];
 
         // Runs the jobs of the partitions whose first responding owner is this disk.
-        async Task<(string Node, Compared Result)> CompareOnAsync(Disk disk)
+        async Task<(string Node, ComparisonResult Result)> CompareOnAsync(Disk disk)
         {
             if (!responding.Contains(disk))
             {
                 // The default result counts as unfinished.
-                return (disk.Node, default(Compared));
+                return (disk.Node, default(ComparisonResult));
             }
 
-            var requests = work[disk].Select(one => RepairRequest(one.Index, one.Item)).ToList();
+            var requests = partitionsByDisk[disk].Select(one => RepairRequest(one.Index, one.Item)).ToList();
             return (disk.Node, await PollJobsAsync(table, disk, requests, responding, stop).ConfigureAwait(false));
         }
 
-        CopyRequest RepairRequest(int number, Layout partitionLayout)
+        ReplicaRequest RepairRequest(int number, PartitionLayout partitionLayout)
         {
             // One bit for each responding owner, at its index among the owners.
             var sources = partitionLayout
@@ -132,7 +132,7 @@ internal sealed class PlacedTableAdmin(CopyParts services, ReplicaServer server)
     /// </summary>
     public async Task<HashSet<Disk>> FindRespondingAsync(Table table, IEnumerable<Disk> disks, CancellationToken stop)
     {
-        CopyRequest[] sendLayout = [services.Layouts.FenceRequest(table.Created)];
+        ReplicaRequest[] sendLayout = [services.Layouts.FenceRequest(table.Created)];
         var all = disks.ToList();
         var responses = await Task.WhenAll(
                 all.Select(disk => server.RequestAsync(disk.Node, sendLayout, stop, PeerChannel.CopyReads))
@@ -145,15 +145,15 @@ internal sealed class PlacedTableAdmin(CopyParts services, ReplicaServer server)
     /// Repeats job requests to a disk until each has its result, and adds those up. The total is unfinished if an owner
     /// stops responding.
     /// </summary>
-    private async Task<Compared> PollJobsAsync(
+    private async Task<ComparisonResult> PollJobsAsync(
         Table table,
         Disk disk,
-        List<CopyRequest> remaining,
+        List<ReplicaRequest> remaining,
         HashSet<Disk> responding,
         CancellationToken stop
     )
     {
-        var total = new Compared(0, 0, 0, IsFinished: true, Completeness.Complete);
+        var total = new ComparisonResult(0, 0, 0, IsFinished: true, Completeness.Complete);
         for (var polls = 1; remaining.Count > 0; polls++)
         {
             await Task.Delay(_pause, services.Time, stop).ConfigureAwait(false);
@@ -176,7 +176,7 @@ internal sealed class PlacedTableAdmin(CopyParts services, ReplicaServer server)
             }
 
             var results = Array.ConvertAll(responses, PartitionJobs.ResultOf);
-            total = results.OfType<Compared>().Aggregate(total, (before, one) => before.With(one));
+            total = results.OfType<ComparisonResult>().Aggregate(total, (before, one) => before.With(one));
             remaining = [.. remaining.Where((_, at) => results[at] is null)];
         }
 

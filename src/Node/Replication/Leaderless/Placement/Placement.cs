@@ -11,7 +11,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// and locates partitions, places a new table, sets zones and weights, accepts the loss of disks, and loads backups.
 /// Operations that change the Raft log must run on the leader.
 /// </summary>
-internal sealed class Placement(CopyParts services, DiskMonitor disks, PlacedTableAdmin admin, Quorums quorums)
+internal sealed class Placement(LeaderlessServices services, DiskMonitor disks, PlacedTableAdmin admin, Quorums quorums)
 {
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(50);
 
@@ -83,7 +83,7 @@ internal sealed class Placement(CopyParts services, DiskMonitor disks, PlacedTab
         return (
             all.Count(layout => layout.Owners.Contains(services.Layouts.LocalDisk)),
             all.Count(layout => layout.IsMoving),
-            all.Count(layout => PartitionMover.Present(layout.Owners, members).Count < layout.Owners.Length)
+            all.Count(layout => PartitionMover.ExistingDisks(layout.Owners, members).Count < layout.Owners.Length)
         );
     }
 
@@ -107,7 +107,7 @@ internal sealed class Placement(CopyParts services, DiskMonitor disks, PlacedTab
     /// Finds a row's partition, its owners, and the stand-ins that accept sloppy writes when those are down; null when
     /// its table is dropped.
     /// </summary>
-    public (int Partition, Layout Layout, string[] StandIns)? Locate(Table table, ReadOnlySpan<byte> key)
+    public (int Partition, PartitionLayout Layout, string[] StandIns)? Locate(Table table, ReadOnlySpan<byte> key)
     {
         var partition = Partitions.Of(table, key);
         if (services.Layouts.Of(table.Created)?.Partitions[StorageKeys.NumberOf(partition)] is not { } layout)
@@ -127,26 +127,26 @@ internal sealed class Placement(CopyParts services, DiskMonitor disks, PlacedTab
     public async ValueTask<string?> FindWriterAsync(Table table, byte[] key, CancellationToken cancellation)
     {
         var partition = Partitions.Of(table, key);
-        if (services.ReplicasOf(partition) is not { LocalIndex: < 0, Nodes.IsEmpty: false } holders)
+        if (services.ReplicasOf(partition) is not { LocalIndex: < 0, Nodes.IsEmpty: false } owners)
         {
             return null;
         }
 
         // Send an empty read, and take the first owner that responds.
-        var quorum = new Quorum(holders, Needed: 1, NeededNext: 0, IsSloppy: true);
+        var quorum = new Quorum(owners, Needed: 1, NeededNext: 0, IsSloppy: true);
         var round = new ReadRound(
             quorum,
             services.Peers,
-            CopyRequest.ForTable(ReplicaRequestKind.Read, partition),
+            ReplicaRequest.ForTable(ReplicaRequestKind.Read, partition),
             default
         );
         round.Start(localCounts: false);
-        using (round.EndWith(cancellation))
+        using (round.CompleteOnCancellation(cancellation))
         {
             await round.Task.ConfigureAwait(false);
         }
 
-        return holders.Nodes.Where((_, at) => (round.Succeeded & holders.Current & (1ul << at)) != 0).FirstOrDefault();
+        return owners.Nodes.Where((_, at) => (round.Succeeded & owners.Current & (1ul << at)) != 0).FirstOrDefault();
     }
 
     /// <summary>
@@ -167,13 +167,13 @@ internal sealed class Placement(CopyParts services, DiskMonitor disks, PlacedTab
         var members = disks.Candidates(disks.Update(Settings));
         // Every partition starts without owners.
         var plan = new Planner(members, n, table).Plan(Enumerable.Repeat(ImmutableArray<Disk>.Empty, partitions));
-        if (Array.Exists(plan, holders => holders.Length < n))
+        if (Array.Exists(plan, owners => owners.Length < n))
         {
             plan = new Planner(members.Select(member => member with { AcceptsPartitions = true }), n, table).Plan(plan);
         }
 
         // A member that has never responded has the disk id 0.
-        return Array.TrueForAll(plan, holders => holders.Count(disk => disk.Id != 0) > n / 2)
+        return Array.TrueForAll(plan, owners => owners.Count(disk => disk.Id != 0) > n / 2)
             ? TableLayout.First(services.Options.Epoch, plan)
             : null;
     }
@@ -196,9 +196,9 @@ internal sealed class Placement(CopyParts services, DiskMonitor disks, PlacedTab
     /// <summary>
     /// Gives a member a zone or a weight. Setting a weight also cancels the member's pending removal.
     /// </summary>
-    /// <inheritdoc cref="PlacementRows.ChangeAsync"/>
+    /// <inheritdoc cref="PlacementRows.ChangeSettingsAsync"/>
     public Task<Proposal?> SetAsync(string node, string? zone, int? weight, CancellationToken stop) =>
-        services.Layouts.Rows.ChangeAsync(
+        services.Layouts.Rows.ChangeSettingsAsync(
             settings =>
                 settings.With(
                     node,
@@ -215,15 +215,15 @@ internal sealed class Placement(CopyParts services, DiskMonitor disks, PlacedTab
     /// <summary>
     /// Pauses or resumes the start of new moves. Resuming also ends the wait after a recovery, and retries full disks.
     /// </summary>
-    /// <inheritdoc cref="PlacementRows.ChangeAsync"/>
+    /// <inheritdoc cref="PlacementRows.ChangeSettingsAsync"/>
     public Task<Proposal?> PauseAsync(bool isPaused, CancellationToken stop)
     {
         if (!isPaused)
         {
-            disks.Allowances.Reset();
+            disks.MoveLimits.Reset();
         }
 
-        return services.Layouts.Rows.ChangeAsync(
+        return services.Layouts.Rows.ChangeSettingsAsync(
             settings =>
                 settings with
                 {
@@ -243,14 +243,14 @@ internal sealed class Placement(CopyParts services, DiskMonitor disks, PlacedTab
     {
         services.Gossip.ExpectReturningRows();
         // Find the disks that still respond: the owners, and the other members, which may take over lost partitions.
-        var named = services.Layouts.Of(table.Created)?.Partitions.SelectMany(layout => layout.All).Distinct() ?? [];
-        var responding = await admin.FindRespondingAsync(table, named, stop).ConfigureAwait(false);
+        var layoutDisks = services.Layouts.Of(table.Created)?.Partitions.SelectMany(layout => layout.All).Distinct() ?? [];
+        var responding = await admin.FindRespondingAsync(table, layoutDisks, stop).ConfigureAwait(false);
         await disks.RefreshAsync(isUrgent: true).WaitAsync(stop).ConfigureAwait(false);
         var living = disks.Candidates(disks.Update(Settings)).Where(member => disks.IsResponding(member.Disk)).ToList();
         responding.UnionWith(living.Select(member => member.Disk));
         List<AcceptedLoss> losses = [];
         // Commit the new layout, and then spread the list of abandoned disks through the gossip state.
-        if (living.Count == 0 || !await ChangeAsync(table, AbandonLostDisks, stop).ConfigureAwait(false))
+        if (living.Count == 0 || !await ChangeLayoutAsync(table, AbandonLostDisks, stop).ConfigureAwait(false))
         {
             return false;
         }
@@ -265,7 +265,7 @@ internal sealed class Placement(CopyParts services, DiskMonitor disks, PlacedTab
         return true;
 
         // Builds the new layout, and as a side effect fills the list of losses.
-        TableLayout AbandonLostDisks(TableLayout known, long step)
+        TableLayout AbandonLostDisks(TableLayout known, long version)
         {
             var nodes = known
                 .Partitions.Where(IsLost)
@@ -277,30 +277,30 @@ internal sealed class Placement(CopyParts services, DiskMonitor disks, PlacedTab
             [
                 .. nodes.Select(node =>
                     AcceptedLoss.Of(
-                        services.Options.Machine,
+                        services.Options.Environment,
                         table.Created,
                         node,
                         responding.FirstOrDefault(disk => disk.Node == node).Id,
-                        step
+                        version
                     )
                 ),
             ];
             var partitions = known.Partitions.Select(
-                (layout, at) => IsLost(layout) ? LayoutOfSurvivors(layout, at, step) : layout
+                (layout, at) => IsLost(layout) ? LayoutOfSurvivors(layout, at, version) : layout
             );
             return known with { Partitions = [.. partitions] };
         }
 
-        bool IsLost(Layout layout) => layout.Owners.Count(responding.Contains) <= layout.Owners.Length / 2;
+        bool IsLost(PartitionLayout layout) => layout.Owners.Count(responding.Contains) <= layout.Owners.Length / 2;
 
-        Layout LayoutOfSurvivors(Layout layout, int number, long step)
+        PartitionLayout LayoutOfSurvivors(PartitionLayout layout, int number, long version)
         {
             ImmutableArray<Disk> survivors = [.. layout.Owners.Where(responding.Contains)];
             // Prefer a member that accepts partitions. The rank spreads the partitions over the members.
             var replacement = living.MaxBy(member =>
                 (member.AcceptsPartitions && member.Weight > 0, Planner.Rank(number, member.Disk.Node))
             );
-            return new Layout(step, survivors.IsEmpty ? [replacement.Disk] : survivors, []);
+            return new PartitionLayout(version, survivors.IsEmpty ? [replacement.Disk] : survivors, []);
         }
     }
 
@@ -311,7 +311,7 @@ internal sealed class Placement(CopyParts services, DiskMonitor disks, PlacedTab
     /// <param name="rows">
     /// Some of the backup's rows. Its first row has the table 0, and holds the backup's time.
     /// </param>
-    public string? RejectBackup(IReadOnlyList<KeptRow> rows)
+    public string? RejectBackup(IReadOnlyList<StoredReplicaRow> rows)
     {
         var awaited = services
             .Tables.Placed.Select(table => services.Layouts.Of(table.Created)?.AwaitedBackup ?? 0)
@@ -332,7 +332,7 @@ internal sealed class Placement(CopyParts services, DiskMonitor disks, PlacedTab
     /// ends the wait of its table.
     /// </summary>
     /// <returns>How many rows were stored by a majority of their owners; null if any was not.</returns>
-    public async Task<int?> LoadAsync(IReadOnlyList<KeptRow> rows, CancellationToken stop)
+    public async Task<int?> LoadAsync(IReadOnlyList<StoredReplicaRow> rows, CancellationToken stop)
     {
         var tables = services
             .Tables.Placed.Where(table => services.Layouts.Of(table.Created) is { IsLoading: true })
@@ -348,7 +348,7 @@ internal sealed class Placement(CopyParts services, DiskMonitor disks, PlacedTab
                             table,
                             row.StorageKey.AsSpan(StorageKeys.PrefixLength)
                         );
-                        var write = CopyRequest.Write(storageKey, row.Record, services.Gossip.State.Generation);
+                        var write = ReplicaRequest.Write(storageKey, row.Record, services.Gossip.State.Generation);
                         var replica = await services.Local.OpenAsync(table.Created).ConfigureAwait(false);
                         return await quorums
                             .WriteAsync(replica, write, default, read: null, stop)
@@ -361,7 +361,7 @@ internal sealed class Placement(CopyParts services, DiskMonitor disks, PlacedTab
         {
             if (isDone)
             {
-                isDone = await ChangeAsync(table, (known, _) => known with { AwaitedBackup = 0 }, stop)
+                isDone = await ChangeLayoutAsync(table, (known, _) => known with { AwaitedBackup = 0 }, stop)
                     .ConfigureAwait(false);
             }
         }
@@ -374,7 +374,7 @@ internal sealed class Placement(CopyParts services, DiskMonitor disks, PlacedTab
     /// current layout and the next version. Returns false if this node is no longer the leader, or the table is
     /// dropped.
     /// </summary>
-    private async Task<bool> ChangeAsync(
+    private async Task<bool> ChangeLayoutAsync(
         Table table,
         Func<TableLayout, long, TableLayout> change,
         CancellationToken stop
@@ -386,9 +386,9 @@ internal sealed class Placement(CopyParts services, DiskMonitor disks, PlacedTab
             services.Layouts.Learn(table.Created, row.Value);
             table = services.Tables.Placed.FirstOrDefault(one => one.Created == table.Created) ?? table;
             var known = services.Layouts.Of(table.Created)!;
-            var step = known.NextVersion(services.Options.Epoch);
+            var version = known.NextVersion(services.Options.Epoch);
             if (
-                await rows.WriteAsync(table, row, change(known, step) with { Version = step }, stop)
+                await rows.WriteAsync(table, row, change(known, version) with { Version = version }, stop)
                     .ConfigureAwait(false)
             )
             {

@@ -96,7 +96,7 @@ internal sealed record PlacementReport(
             );
         }
 
-        var lost = all.Count(one => PartitionMover.Present(one.Owners, members).Count < one.MinOverlap);
+        var lost = all.Count(one => PartitionMover.ExistingDisks(one.Owners, members).Count < one.MinOverlap);
         if (lost > 0)
         {
             warnings.Add(
@@ -113,10 +113,10 @@ internal sealed record PlacementReport(
         }
 
         // The disk id 0 means that the member has never responded.
-        var unmet = members.Find(member => member is { Disk.Id: 0, Weight: > 0 }).Disk.Node;
-        if (waiting > 0 && unmet is not null)
+        var silentNode = members.Find(member => member is { Disk.Id: 0, Weight: > 0 }).Disk.Node;
+        if (waiting > 0 && silentNode is not null)
         {
-            warnings.Add($"{unmet} has not responded to the leader yet, so its share waits");
+            warnings.Add($"{silentNode} has not responded to the leader yet, so its share waits");
         }
 
         warnings.AddRange(
@@ -130,7 +130,7 @@ internal sealed record PlacementReport(
         warnings.AddRange(WarnOfZones(planner, plan, members));
         return new PlacementReport(table, layout, [.. shares], waiting, settings.IsPaused || awaitsResume, warnings)
         {
-            Degraded = all.Count(one => PartitionMover.Present(one.Owners, members).Count < one.Owners.Length),
+            Degraded = all.Count(one => PartitionMover.ExistingDisks(one.Owners, members).Count < one.Owners.Length),
         };
     }
 
@@ -159,11 +159,11 @@ internal sealed record PlacementReport(
         )
         {
             var owned = plan.Count(owners => owners.Contains(member.Disk));
-            var fair = (double)plan.Length * planner.Replicas * member.Weight / weights;
-            if (owned > (1.2 * fair) + 2)
+            var fairShare = (double)plan.Length * planner.Replicas * member.Weight / weights;
+            if (owned > (1.2 * fairShare) + 2)
             {
                 yield return $"the zones can't be balanced: {member.Disk.Node} holds {owned} partitions where "
-                    + $"its weight calls for {Math.Round(fair)}, since its zone {member.Zone} has too little weight";
+                    + $"its weight calls for {Math.Round(fairShare)}, since its zone {member.Zone} has too little weight";
             }
         }
     }

@@ -14,7 +14,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// Its relative share of the partitions. Null until the member or an operator specifies it.
 /// </param>
 /// <param name="IsLeaving">Whether its weight was set to 0 because it is being removed.</param>
-internal sealed record MemberPlace(ulong Disk = 0, string? Zone = null, int? Weight = null, bool IsLeaving = false)
+internal sealed record MemberPlacement(ulong Disk = 0, string? Zone = null, int? Weight = null, bool IsLeaving = false)
 {
     /// <summary>The weight of a member that specifies none.</summary>
     public const int DefaultWeight = 100;
@@ -36,23 +36,23 @@ internal sealed record MemberPlace(ulong Disk = 0, string? Zone = null, int? Wei
 /// The epoch in which an operator last resumed them. Each recovery or restore starts a new epoch.
 /// </param>
 internal sealed record PlacementSettings(
-    ImmutableSortedDictionary<string, MemberPlace> Members,
+    ImmutableSortedDictionary<string, MemberPlacement> Members,
     bool IsPaused = false,
     int ResumedIn = 0
 )
 {
     /// <summary>The settings of a cluster that has stored none.</summary>
     public static PlacementSettings None { get; } =
-        new(ImmutableSortedDictionary.Create<string, MemberPlace>(StringComparer.Ordinal));
+        new(ImmutableSortedDictionary.Create<string, MemberPlacement>(StringComparer.Ordinal));
 
     /// <summary>The revision of their row; 0 when there is none.</summary>
     public long Revision { get; init; }
 
     /// <summary>A member's settings.</summary>
-    public MemberPlace Of(string node) => Members.GetValueOrDefault(node) ?? new MemberPlace();
+    public MemberPlacement Of(string node) => Members.GetValueOrDefault(node) ?? new MemberPlacement();
 
     /// <summary>Returns a copy with new settings for a member.</summary>
-    public PlacementSettings With(string node, MemberPlace placement) =>
+    public PlacementSettings With(string node, MemberPlacement placement) =>
         this with
         {
             Members = Members.SetItem(node, placement),
@@ -62,7 +62,7 @@ internal sealed record PlacementSettings(
     /// Returns a copy in which members without a recorded disk get the one that the layouts name. A new table's layout
     /// may name disks that the leader has not recorded here yet.
     /// </summary>
-    public PlacementSettings WithDisksOf(IEnumerable<Layout> layouts) =>
+    public PlacementSettings WithDisksOf(IEnumerable<PartitionLayout> layouts) =>
         layouts
             .SelectMany(layout => layout.Owners)
             .Distinct()
@@ -77,7 +77,7 @@ internal sealed record PlacementSettings(
 
     /// <summary>A member as the planner sees it.</summary>
     public Candidate CandidateOf(string node) =>
-        new(new Disk(node, Of(node).Disk), Of(node).Zone ?? node, Of(node).Weight ?? MemberPlace.DefaultWeight);
+        new(new Disk(node, Of(node).Disk), Of(node).Zone ?? node, Of(node).Weight ?? MemberPlacement.DefaultWeight);
 
     /// <summary>Encodes the settings as JSON. The weight -1 means none.</summary>
     public byte[] Encode() =>
@@ -122,7 +122,7 @@ internal sealed record PlacementSettings(
         };
     }
 
-    private static MemberPlace ReadMember(JsonElement json) =>
+    private static MemberPlacement ReadMember(JsonElement json) =>
         new(
             ulong.Parse(json.GetProperty("disk").GetString()!, NumberStyles.HexNumber, CultureInfo.InvariantCulture),
             json.GetProperty("zone").GetString(),

@@ -140,7 +140,7 @@ internal sealed class Planner
             .ToList();
         foreach (var giver in members.OrderByDescending(member => Load(member)))
         {
-            foreach (var receiver in receivers.Where(receiver => IsBetter(receiver, giver)))
+            foreach (var receiver in receivers.Where(receiver => ImprovesBalance(receiver, giver)))
             {
                 var partition = _partitionsOfMember[giver]
                     .Where(one => Fits(receiver, one, without: giver))
@@ -163,7 +163,7 @@ internal sealed class Planner
     /// Whether moving a replica improves the balance. In a table with fewer replicas than members, rank breaks ties, so
     /// that a new member gets its share of such tables.
     /// </summary>
-    private bool IsBetter(int receiver, int giver) =>
+    private bool ImprovesBalance(int receiver, int giver) =>
         Load(receiver, 1) < Load(giver)
         || (
             IsSparse

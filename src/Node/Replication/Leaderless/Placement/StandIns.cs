@@ -7,7 +7,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// Implements sloppy quorums for placed tables. While owners of a partition are unreachable, other members (stand-ins)
 /// store its rows and serve them. <see cref="HintedRowDelivery"/> later delivers those rows to the owners.
 /// </summary>
-internal sealed class StandIns(CopyParts services)
+internal sealed class StandIns(LeaderlessServices services)
 {
     /// <summary>After this long, another stand-in is tried, or the request continues with what it has.</summary>
     private static readonly TimeSpan _lateAfter = TimeSpan.FromMilliseconds(150);
@@ -15,7 +15,7 @@ internal sealed class StandIns(CopyParts services)
     /// <summary>
     /// A partition's stand-ins, in order of preference: the members with a weight that do not own it.
     /// </summary>
-    public IEnumerable<string> Of(long partition, HolderSet replicaSet)
+    public IEnumerable<string> Of(long partition, ReplicaSet replicaSet)
     {
         var settings = services.Layouts.Settings;
         return services
@@ -35,7 +35,7 @@ internal sealed class StandIns(CopyParts services)
     /// </returns>
     public async Task<List<ReadOnlyMemory<byte>>> FindAsync(
         byte[] storageKey,
-        HolderSet replicaSet,
+        ReplicaSet replicaSet,
         bool canContinue,
         CancellationToken cancellation
     )
@@ -44,7 +44,7 @@ internal sealed class StandIns(CopyParts services)
             .Where(node => node != services.Options.Node && !IsDown(node))
             .Take(replicaSet.Replicas)
             .Select(node =>
-                services.Peers.RequestAsync(node, CopyRequest.Read(storageKey, default), PeerChannel.CopyReads)
+                services.Peers.RequestAsync(node, ReplicaRequest.Read(storageKey, default), PeerChannel.CopyReads)
             )
             .ToList();
         Task all = Task.WhenAll(pending);
@@ -55,7 +55,7 @@ internal sealed class StandIns(CopyParts services)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             var isFinished = all.IsCompleted || cancellation.IsCancellationRequested;
             var found = pending
-                .Where(response => response is { IsCompletedSuccessfully: true, Result.IsDone: true })
+                .Where(response => response is { IsCompletedSuccessfully: true, Result.IsAccepted: true })
                 .Select(response => response.Result!.Value.Record)
                 .Append(services.Local.Open().Find(storageKey))
                 .Where(record => !record.IsEmpty)
@@ -75,8 +75,8 @@ internal sealed class StandIns(CopyParts services)
     /// <param name="cancellation">Cancels the wait, but not the writes.</param>
     /// <returns>How many have it on their disks.</returns>
     public async Task<int> WriteAsync(
-        CopyRequest write,
-        HolderSet replicaSet,
+        ReplicaRequest write,
+        ReplicaSet replicaSet,
         int targetCount,
         int requiredCount,
         CancellationToken cancellation
@@ -121,19 +121,19 @@ internal sealed class StandIns(CopyParts services)
         );
 
     /// <summary>Writes a row to one stand-in, which may be this node, and returns whether it is on that disk.</summary>
-    private async Task<bool> WriteAsync(string node, CopyRequest write)
+    private async Task<bool> WriteAsync(string node, ReplicaRequest write)
     {
         if (node != services.Options.Node)
         {
             return await services.Peers.RequestAsync(node, write, PeerChannel.CopyWrites).ConfigureAwait(false)
-                is { IsDone: true };
+                is { IsAccepted: true };
         }
 
         var merge = services.PrepareMerge(write);
         var stored = new TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously);
         services
             .Local.Open()
-            .Write(merge.Write, isWritten => stored.SetResult(isWritten && merge.Response.IsDone), write.Length);
+            .Write(merge.Write, isWritten => stored.SetResult(isWritten && merge.Response.IsAccepted), write.Length);
         return await stored.Task.ConfigureAwait(false);
     }
 }

@@ -11,7 +11,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// Rises with each change. Its upper bits are the cluster's epoch, which a recovery raises, and its lower bits a count.
 /// </param>
 /// <param name="Partitions">The layouts, by the partitions' numbers.</param>
-internal sealed record TableLayout(long Version, ImmutableArray<Layout> Partitions)
+internal sealed record TableLayout(long Version, ImmutableArray<PartitionLayout> Partitions)
 {
     private const byte Format = 1;
     private const int CountBits = 40;
@@ -33,7 +33,7 @@ internal sealed record TableLayout(long Version, ImmutableArray<Layout> Partitio
 
     /// <summary>Builds the first layout of an epoch from the owners of each partition.</summary>
     public static TableLayout First(int epoch, IEnumerable<ImmutableArray<Disk>> owners) =>
-        new(FirstOf(epoch), [.. owners.Select(disks => new Layout(FirstOf(epoch), disks, []))]);
+        new(FirstVersionOf(epoch), [.. owners.Select(disks => new PartitionLayout(FirstVersionOf(epoch), disks, []))]);
 
     /// <summary>Reads only the version from an encoded layout.</summary>
     public static long VersionOf(ReadOnlySpan<byte> encoded) => BitConverter.ToInt64(encoded[1..]);
@@ -41,7 +41,7 @@ internal sealed record TableLayout(long Version, ImmutableArray<Layout> Partitio
     /// <summary>
     /// The next version. It is above all versions of earlier epochs, including those that a recovery has lost.
     /// </summary>
-    public long NextVersion(int epoch) => Math.Max(Version + 1, FirstOf(epoch));
+    public long NextVersion(int epoch) => Math.Max(Version + 1, FirstVersionOf(epoch));
 
     /// <summary>
     /// Encodes the layout, as docs/internals/formats/copies.md describes. Each disk is written once, and the partitions
@@ -66,7 +66,7 @@ internal sealed record TableLayout(long Version, ImmutableArray<Layout> Partitio
         writer.Write7BitEncodedInt(Partitions.Length);
         foreach (var layout in Partitions)
         {
-            writer.Write7BitEncodedInt64(Version - layout.Step);
+            writer.Write7BitEncodedInt64(Version - layout.Version);
             Write(layout.Owners);
             Write(layout.Next);
         }
@@ -100,23 +100,23 @@ internal sealed record TableLayout(long Version, ImmutableArray<Layout> Partitio
         }
     }
 
-    private static long FirstOf(int epoch) => ((long)epoch << CountBits) + 1;
+    private static long FirstVersionOf(int epoch) => ((long)epoch << CountBits) + 1;
 
     private static TableLayout Read(BinaryReader reader)
     {
         var version = reader.ReadInt64();
         var awaited = reader.Read7BitEncodedInt64();
-        var disks = Many(reader.Read7BitEncodedInt(), () => new Disk(reader.ReadString(), reader.ReadUInt64()));
-        var partitions = Many(
+        var disks = ReadArray(reader.Read7BitEncodedInt(), () => new Disk(reader.ReadString(), reader.ReadUInt64()));
+        var partitions = ReadArray(
             reader.Read7BitEncodedInt(),
-            () => new Layout(version - reader.Read7BitEncodedInt64(), Set(), Set())
+            () => new PartitionLayout(version - reader.Read7BitEncodedInt64(), ReadDisks(), ReadDisks())
         );
         return new TableLayout(version, partitions) { AwaitedBackup = awaited };
 
-        ImmutableArray<Disk> Set() =>
-            Many(reader.ReadByte(), () => disks.AsEnumerable().ElementAt(reader.Read7BitEncodedInt()));
+        ImmutableArray<Disk> ReadDisks() =>
+            ReadArray(reader.ReadByte(), () => disks.AsEnumerable().ElementAt(reader.Read7BitEncodedInt()));
 
-        static ImmutableArray<T> Many<T>(int count, Func<T> read) =>
+        static ImmutableArray<T> ReadArray<T>(int count, Func<T> read) =>
             [.. Enumerable.Range(0, count).Select(_ => read())];
     }
 }

@@ -22,7 +22,7 @@ internal static class ExpiryMove
         if (row.Merged is { } merged)
         {
             return ReplicaRecord.Encode(
-                RowVersions.Of(MergedRowExpiry.MapHeads(MergedRowExpiry.At(merged, now), Move))
+                RowVersions.Of(MergedRowExpiry.MapHeads(MergedRowExpiry.At(merged, now), WithNewExpiry))
             );
         }
 
@@ -30,7 +30,7 @@ internal static class ExpiryMove
             Tombstones.IsLive(version, now)
                 ? version with
                 {
-                    Content = Move(version.Stamp, CopyValue.Read(version.Content)).Encode(),
+                    Content = WithNewExpiry(version.Stamp, ReplicaValue.Read(version.Content)).Encode(),
                 }
                 : version
         );
@@ -39,7 +39,7 @@ internal static class ExpiryMove
             : ReplicaRecord.Encode(RowVersions.Of(row.Seen, moved));
 
         // The time of the change decides between concurrent changes of the same version's expiry.
-        CopyValue Move(Stamp stamp, CopyValue content) =>
+        ReplicaValue WithNewExpiry(Stamp stamp, ReplicaValue content) =>
             content.WithExpiry(ttlMs == 0 ? null : now + (1000 * ttlMs), stamp.Time) with
             {
                 ExpiryChangedAt = clock.Next(Math.Max(content.ExpiryChangedAt, stamp.Time)),

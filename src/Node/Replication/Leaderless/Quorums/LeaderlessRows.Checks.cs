@@ -21,7 +21,7 @@ internal sealed partial class LeaderlessRows
     /// Rejects a retry that could undo a later write, and reports whether such a write is known to have replaced the
     /// row.
     /// </summary>
-    private RowOutcome.NotRepeated RejectRetry(TableDefinition table, Repetition retry, RowVersions row) =>
+    private RowOutcome.RetryRejected RejectRetry(TableDefinition table, RetryInfo retry, RowVersions row) =>
         new(table.Conflicts == ConflictRule.Newest && retry.IsOvertaken(row, services.Clock.Now));
 
     /// <summary>
@@ -38,7 +38,7 @@ internal sealed partial class LeaderlessRows
         // The client has stopped waiting, and may have retried on another node.
         if (write.Request.Abandoned.IsCancellationRequested)
         {
-            return new RowOutcome.NotRepeated();
+            return new RowOutcome.RetryRejected();
         }
 
         if (MayUndo(write.Request, row, records.Merged.Span))
@@ -81,14 +81,14 @@ internal sealed partial class LeaderlessRows
     /// Whether a retry could undo a write that followed its first attempt. It can't if the row already has the
     /// requested state.
     /// </summary>
-    private bool MayUndo(WantedWrite requested, RowVersions row, ReadOnlySpan<byte> record)
+    private bool MayUndo(RequestedWrite requested, RowVersions row, ReadOnlySpan<byte> record)
     {
         if (requested.Retry?.MayBeOvertaken(row, record, services.Clock, services.Gossip.State.TimestampFloor) != true)
         {
             return false;
         }
 
-        var live = ShownRow.Live(row, services.Clock.Now);
+        var live = RowView.Live(row, services.Clock.Now);
         if (requested.Value is { } value)
         {
             var hasValueAlready = live is [var only] && only.Value.Span.SequenceEqual(value.Span);
@@ -100,7 +100,7 @@ internal sealed partial class LeaderlessRows
     }
 
     /// <summary>Whether this node is a voter that the leader is about to make a learner.</summary>
-    private bool IsLosingVote(CopyHolders members) => members.LocalIndex >= 0 && transition.IsPending(members);
+    private bool IsLosingVote(ReplicaNodes members) => members.LocalIndex >= 0 && transition.IsPending(members);
 
     /// <summary>
     /// Whether a row has only deletes, and no abandoned disk can bring back a version that a new tombstone would cover.
@@ -109,16 +109,16 @@ internal sealed partial class LeaderlessRows
         row.Versions.All(static one => one.IsDelete)
         && !(table.Definition.Conflicts == ConflictRule.Newest && services.Gossip.State.MayRowsReturn);
 
-    private static RowOutcome.TooFewCopies? TooFew(QuorumRecords records) =>
+    private static RowOutcome.TooFewReplicas? TooFew(QuorumRecords records) =>
         records.IsEnough ? null : TooFew(records.Responded, records.Quorum);
 
     /// <summary>
     /// The error if too few replicas responded in a write's read phase; otherwise null. A write reads from at most a
     /// majority, but the error reports as many replicas as its w requires.
     /// </summary>
-    private static RowOutcome.TooFewCopies? TooFewToWrite(QuorumRecords records, RowOptions options) =>
+    private static RowOutcome.TooFewReplicas? TooFewToWrite(QuorumRecords records, RowOptions options) =>
         records.IsEnough ? null : TooFew(records.Responded, options.QuorumOf(records.Quorum.ReplicaSet, isWrite: true));
 
-    private static RowOutcome.TooFewCopies TooFew(int responded, Quorum quorum) =>
+    private static RowOutcome.TooFewReplicas TooFew(int responded, Quorum quorum) =>
         new(responded, quorum.Needed, quorum.ReplicaSet.Replicas);
 }

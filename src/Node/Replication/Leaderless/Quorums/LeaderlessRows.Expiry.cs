@@ -21,14 +21,14 @@ internal sealed partial class LeaderlessRows
         byte[] key,
         long ttlMs,
         RowOptions options,
-        Repetition? retry,
+        RetryInfo? retry,
         CancellationToken cancellation
     )
     {
         var arrivedAt = services.Time.GetTimestamp();
         var storageKey = Partitions.StorageKeyOf(table, key);
         var replica = await services.OpenAsync(table, cancellation).ConfigureAwait(false);
-        var invalid = services.Check(table, options);
+        var invalid = services.CheckRequest(table, options);
         if (invalid is null && services.Options.IsDiskLow())
         {
             invalid = new RowOutcome.DiskLow();
@@ -36,13 +36,13 @@ internal sealed partial class LeaderlessRows
 
         if (invalid is not null)
         {
-            return services.Metrics.Count(invalid);
+            return services.Metrics.CountOutcome(invalid);
         }
 
         options = options.WithDefaultsOf(table);
         // If this is a retry, make the replicas reject its earlier attempts, and learn what those have done.
         retry = await _retries
-            .RunAsync(table.Name, storageKey, retry, options, arrivedAt, cancellation)
+            .AnnounceIfRetryAsync(table.Name, storageKey, retry, options, arrivedAt, cancellation)
             .ConfigureAwait(false);
         using var reservation = new RecordReservation(
             services.Memory,
@@ -53,23 +53,23 @@ internal sealed partial class LeaderlessRows
             .ConfigureAwait(false);
         if (records is null)
         {
-            return services.Metrics.Count(new RowOutcome.Busy());
+            return services.Metrics.CountOutcome(new RowOutcome.Busy());
         }
 
-        var row = services.Metrics.Read(records.Merged);
+        var row = services.Metrics.DecodeOrCountUnreadable(records.Merged);
         var now = services.Clock.Now;
         var rejection = services.RejectIfDropped(table) ?? RejectSuperseded(records, options);
         rejection ??= TooFewToWrite(records, options);
         if (rejection is not null)
         {
-            return services.Metrics.Count(rejection);
+            return services.Metrics.CountOutcome(rejection);
         }
 
-        if (row is null || ShownRow.Live(row, now).Count == 0)
+        if (row is null || RowView.Live(row, now).Count == 0)
         {
             // There is no row to change. Finish like a read, so that no later read can find an older version.
             var missing = row is null ? (RowOutcome)new RowOutcome.Unreadable() : new RowOutcome.Absent();
-            return services.Metrics.Count(
+            return services.Metrics.CountOutcome(
                 await ReadRepairAsync(replica, storageKey, records, cancellation).ConfigureAwait(false) ?? missing
             );
         }
@@ -80,7 +80,7 @@ internal sealed partial class LeaderlessRows
             == true
         )
         {
-            return services.Metrics.Count(RejectRetry(table.Definition, retry, row));
+            return services.Metrics.CountOutcome(RejectRetry(table.Definition, retry, row));
         }
 
         var record = ExpiryMove.BuildRecord(table.Definition.Conflicts, row, ttlMs, services.Clock, now);
@@ -93,8 +93,8 @@ internal sealed partial class LeaderlessRows
                 cancellation
             )
             .ConfigureAwait(false);
-        var moved = ShownRow.Live(ReplicaRecord.Read(record), now)[0];
-        return services.Metrics.Count(
+        var moved = RowView.Live(ReplicaRecord.Read(record), now)[0];
+        return services.Metrics.CountOutcome(
             unconfirmed ?? new RowOutcome.Written(moved, replicas, isEnough, Context: null) { IsExpiryChange = true }
         );
     }

@@ -11,10 +11,10 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// a quorum. A read queries a quorum, and if the replicas differ, writes the newest version back to a majority before
 /// it responds. So with majority quorums each row is linearizable, whatever the clocks say.
 /// </summary>
-internal sealed partial class LeaderlessRows(CopyParts services, Quorums quorums, VoteTransition transition)
+internal sealed partial class LeaderlessRows(LeaderlessServices services, Quorums quorums, VoteTransition transition)
 {
     // A random id of this process, which OriginOf mixes into the origin after a possible rollback.
-    private readonly ulong _processId = (ulong)services.Options.Machine.NextId();
+    private readonly ulong _processId = (ulong)services.Options.Environment.NextId();
     private readonly RetryAnnouncer _retries = new(services);
 
     /// <summary>The maximum number of concurrent versions that writes may give a row.</summary>
@@ -31,9 +31,9 @@ internal sealed partial class LeaderlessRows(CopyParts services, Quorums quorums
         var storageKey = Partitions.StorageKeyOf(table, key);
         var replica = await services.OpenAsync(table, cancellation).ConfigureAwait(false);
         var all = services.Gossip.Membership;
-        if (services.Check(table, options) is { } invalid)
+        if (services.CheckRequest(table, options) is { } invalid)
         {
-            return services.Metrics.Count(invalid);
+            return services.Metrics.CountOutcome(invalid);
         }
 
         // The table's defaults apply to what the request leaves open. A voter that is losing its vote may be the last
@@ -53,10 +53,10 @@ internal sealed partial class LeaderlessRows(CopyParts services, Quorums quorums
             .ConfigureAwait(false);
         if (records is null)
         {
-            return services.Metrics.Count(new RowOutcome.Busy());
+            return services.Metrics.CountOutcome(new RowOutcome.Busy());
         }
 
-        return services.Metrics.Count(
+        return services.Metrics.CountOutcome(
             services.RejectIfDropped(table)
                 ?? TooFew(records)
                 ?? await ReadRepairAsync(replica, storageKey, records, cancellation).ConfigureAwait(false)
@@ -76,7 +76,7 @@ internal sealed partial class LeaderlessRows(CopyParts services, Quorums quorums
     public async ValueTask<RowOutcome> WriteAsync(
         Table table,
         byte[] key,
-        WantedWrite requested,
+        RequestedWrite requested,
         RowOptions options,
         CancellationToken cancellation
     )
@@ -86,10 +86,10 @@ internal sealed partial class LeaderlessRows(CopyParts services, Quorums quorums
         var replica = await services.OpenAsync(table, cancellation).ConfigureAwait(false);
         var write = PrepareWrite(table.Definition, requested, storageKey);
         var hasInvalidContext = requested.Context is not null && write.Replaced is null;
-        var invalid = hasInvalidContext ? new RowOutcome.WrongContext() : services.Check(table, options);
+        var invalid = hasInvalidContext ? new RowOutcome.WrongContext() : services.CheckRequest(table, options);
         if (invalid is not null)
         {
-            return services.Metrics.Count(invalid);
+            return services.Metrics.CountOutcome(invalid);
         }
 
         options = options.WithDefaultsOf(table);
@@ -97,7 +97,7 @@ internal sealed partial class LeaderlessRows(CopyParts services, Quorums quorums
         {
             // Make the replicas reject the earlier attempts of this write, and learn what those have done.
             var known = await _retries
-                .RunAsync(table.Name, storageKey, retry, options, arrivedAt, cancellation)
+                .AnnounceIfRetryAsync(table.Name, storageKey, retry, options, arrivedAt, cancellation)
                 .ConfigureAwait(false);
             write = write with { Request = requested with { Retry = known } };
         }
@@ -107,7 +107,7 @@ internal sealed partial class LeaderlessRows(CopyParts services, Quorums quorums
         {
             StartedAt = services.Clock.Now,
         };
-        var addedLength = table.Definition.Conflicts == ConflictRule.Merge ? requested.MergedLength : 0;
+        var addedLength = table.Definition.Conflicts == ConflictRule.Merge ? requested.EstimatedMergedLength : 0;
         using var reservation = new RecordReservation(
             services.Memory,
             table.Definition.Conflicts,
@@ -118,11 +118,11 @@ internal sealed partial class LeaderlessRows(CopyParts services, Quorums quorums
             .ConfigureAwait(false);
         if (records is null)
         {
-            return services.Metrics.Count(new RowOutcome.Busy());
+            return services.Metrics.CountOutcome(new RowOutcome.Busy());
         }
 
-        var readable = services.Metrics.Read(records.Merged);
-        var row = readable ?? RowVersions.None;
+        var decoded = services.Metrics.DecodeOrCountUnreadable(records.Merged);
+        var row = decoded ?? RowVersions.None;
         if (IsBehindContext(row, write.Read) && records.IsEnough)
         {
             // The client has seen writes that this quorum lacks. Another replica may have them.
@@ -132,23 +132,23 @@ internal sealed partial class LeaderlessRows(CopyParts services, Quorums quorums
                 ?? row;
         }
 
-        var live = ShownRow.Live(row, services.Clock.Now).Count;
+        var live = RowView.Live(row, services.Clock.Now).Count;
         var rejection =
             services.RejectIfDropped(table)
             ?? RejectSuperseded(records, options)
-            ?? (write.MayBeBlind(records.Quorum) ? null : TooFewToWrite(records, options))
+            ?? (write.MaySkipReadQuorum(records.Quorum) ? null : TooFewToWrite(records, options))
             ?? CheckWrite(write, row, records, live);
         if (rejection is not null)
         {
-            return services.Metrics.Count(rejection);
+            return services.Metrics.CountOutcome(rejection);
         }
 
-        if (readable is null && requested.Steps is not null)
+        if (decoded is null && requested.Steps is not null)
         {
             // The stored record is unreadable, and steps (changes of single columns) need it. Starting from defaults
             // instead would silently reset its sums.
             var tooFew = await ReadRepairAsync(replica, storageKey, records, cancellation).ConfigureAwait(false);
-            return services.Metrics.Count(tooFew ?? new RowOutcome.Unreadable());
+            return services.Metrics.CountOutcome(tooFew ?? new RowOutcome.Unreadable());
         }
 
         write = write with
@@ -156,14 +156,14 @@ internal sealed partial class LeaderlessRows(CopyParts services, Quorums quorums
             HasMajority = Math.Min(records.Responded, records.Quorum.Needed) >= records.Quorum.ReplicaSet.Majority,
             IsStandIn = records.Quorum.ReplicaSet is { IsPlaced: true, LocalIndex: < 0 },
         };
-        var isAbsent = requested.IsDelete && live == 0 && readable is not null && records.IsEnough;
+        var isAbsent = requested.IsDelete && live == 0 && decoded is not null && records.IsEnough;
         var isPlainDelete = requested.Context is null && options.W is null;
         if (isAbsent && isPlainDelete && write.HasMajority && NeedsNoTombstone(table, row))
         {
             // The row is already deleted, so finish like a read: no later read may find it. A new tombstone is needed
             // instead if a replica that was not read or a lost disk may have the row, or if it has only expired by this
             // clock, which may be fast.
-            return services.Metrics.Count(
+            return services.Metrics.CountOutcome(
                 await ReadRepairAsync(replica, storageKey, records, cancellation).ConfigureAwait(false)
                     ?? new RowOutcome.Absent()
             );
@@ -177,7 +177,7 @@ internal sealed partial class LeaderlessRows(CopyParts services, Quorums quorums
                 : await AddVersionAsync(replica, storageKey, records, row, write, options).ConfigureAwait(false);
         if (stamped.Rejection is not null)
         {
-            return services.Metrics.Count(stamped.Rejection);
+            return services.Metrics.CountOutcome(stamped.Rejection);
         }
 
         // Phase 2: write the new record to a quorum.
@@ -193,21 +193,21 @@ internal sealed partial class LeaderlessRows(CopyParts services, Quorums quorums
         _retries.WarnIfSuperseded(table.Name, options.Attempt);
         if (unconfirmed is not null || isAbsent)
         {
-            return services.Metrics.Count(unconfirmed ?? new RowOutcome.Absent());
+            return services.Metrics.CountOutcome(unconfirmed ?? new RowOutcome.Absent());
         }
 
         var context = stamped.SoleVersionContext is { } all ? ContextToken.Write(all, storageKey) : null;
-        return services.Metrics.Count(
+        return services.Metrics.CountOutcome(
             requested.IsDelete
                 ? new RowOutcome.Removed(stamped.Version!.Stamp.Time, replicas, isEnough, stamped.OtherVersions)
                 : new RowOutcome.Written(ToResult(stamped), replicas, isEnough, context) { Sums = stamped.Sums }
         );
     }
 
-    private static ShownRow ToResult(in Stamped stamped) =>
+    private static RowView ToResult(in StampedWrite stamped) =>
         stamped.OtherVersions == 0
-            ? ShownRow.Of(stamped.Version!)
-            : ShownRow.Of(stamped.Version!) with
+            ? RowView.Of(stamped.Version!)
+            : RowView.Of(stamped.Version!) with
             {
                 Conflicts = stamped.OtherVersions,
             };
@@ -216,7 +216,7 @@ internal sealed partial class LeaderlessRows(CopyParts services, Quorums quorums
     /// Decodes the client's context (the token for the versions that it has read). An invalid one leaves
     /// <see cref="VersionedWrite.Replaced"/> null.
     /// </summary>
-    private VersionedWrite PrepareWrite(TableDefinition table, WantedWrite requested, byte[] storageKey)
+    private VersionedWrite PrepareWrite(TableDefinition table, RequestedWrite requested, byte[] storageKey)
     {
         var write = new VersionedWrite(table, requested, services.Clock, RecordReservation.MaxItems(services.Memory));
         if (requested.Context is not { } context)
@@ -283,7 +283,7 @@ internal sealed partial class LeaderlessRows(CopyParts services, Quorums quorums
 
     /// <summary>Writes a row's new record to the replicas.</summary>
     /// <returns>The error if too few stored it; how many stored it; and whether that is the full quorum.</returns>
-    private async ValueTask<(RowOutcome? Unconfirmed, CopyCount Replicas, bool IsEnough)> WriteQuorumAsync(
+    private async ValueTask<(RowOutcome? Unconfirmed, ReplicaCount Replicas, bool IsEnough)> WriteQuorumAsync(
         Table table,
         byte[] storageKey,
         ReadOnlyMemory<byte> record,
@@ -293,7 +293,7 @@ internal sealed partial class LeaderlessRows(CopyParts services, Quorums quorums
     )
     {
         var replica = services.Local.Open();
-        var request = CopyRequest.Write(storageKey, record, records.Generation);
+        var request = ReplicaRequest.Write(storageKey, record, records.Generation);
         var result = await quorums
             .WriteAsync(replica, request, options, read: null, cancellation)
             .ConfigureAwait(false);
@@ -306,16 +306,16 @@ internal sealed partial class LeaderlessRows(CopyParts services, Quorums quorums
         )
         {
             var acknowledged = await WriteToSecondReplicaAsync(replica, request, cancellation).ConfigureAwait(false);
-            result = new Spread(quorum, acknowledged, acknowledged >= quorum.Needed);
+            result = new QuorumWriteResult(quorum, acknowledged, acknowledged >= quorum.Needed);
         }
 
         if (result.Acknowledged < quorum.ReplicaSet.Majority && services.Tables.IsDropped(table.Created))
         {
             // The drop may be older than this write, and the replicas that accepted it may only be lagging.
-            result = new Spread(quorum, 0, IsReached: false);
+            result = new QuorumWriteResult(quorum, 0, IsReached: false);
         }
 
-        var replicas = new CopyCount(
+        var replicas = new ReplicaCount(
             Math.Min(result.Acknowledged + result.StandIns, quorum.ReplicaSet.Replicas),
             quorum.ReplicaSet.Replicas
         )
@@ -335,7 +335,7 @@ internal sealed partial class LeaderlessRows(CopyParts services, Quorums quorums
     /// locally before sending it. A stamp promises that its origin has all of its own earlier writes of the row. For
     /// the same reason, a learner keeps the rows that it writes.
     /// </summary>
-    private async ValueTask<Stamped> AddVersionAsync(
+    private async ValueTask<StampedWrite> AddVersionAsync(
         LocalReplica replica,
         byte[] storageKey,
         QuorumRecords records,
@@ -345,17 +345,17 @@ internal sealed partial class LeaderlessRows(CopyParts services, Quorums quorums
     )
     {
         // This error remains if the records are outdated by the time that the writer thread runs the change.
-        var stamped = new Stamped(TooFew(0, options.QuorumOf(records.Quorum.ReplicaSet, isWrite: true)));
+        var stamped = new StampedWrite(TooFew(0, options.QuorumOf(records.Quorum.ReplicaSet, isWrite: true)));
         var received = write.Read is null || known.Merged is null ? records.Merged : ReplicaRecord.Encode(known);
         await replica
             .WriteAsync([
-                new CopyWrite(
+                new ReplicaWrite(
                     storageKey,
                     stored =>
                     {
                         if (RejectSuperseded(records, options) is { } superseded)
                         {
-                            stamped = new Stamped(superseded);
+                            stamped = new StampedWrite(superseded);
                         }
                         else if (!services.Gossip.IsOutdated(records.Generation))
                         {
@@ -392,7 +392,7 @@ internal sealed partial class LeaderlessRows(CopyParts services, Quorums quorums
     /// </summary>
     private async ValueTask<int> WriteToSecondReplicaAsync(
         LocalReplica replica,
-        CopyRequest request,
+        ReplicaRequest request,
         CancellationToken cancellation
     )
     {
@@ -433,7 +433,7 @@ internal sealed partial class LeaderlessRows(CopyParts services, Quorums quorums
 
 #endif
         var mustWait = records.Quorum.Needed >= records.Quorum.ReplicaSet.Majority && !records.HasStandInRecord;
-        var write = CopyRequest.Write(storageKey, records.Merged, records.Generation);
+        var write = ReplicaRequest.Write(storageKey, records.Merged, records.Generation);
         var options = new RowOptions(Sloppy: records.Quorum.IsSloppy);
         // A cancelled token ends only the wait, so the repair then continues in the background.
         var result = await quorums
@@ -461,13 +461,13 @@ internal sealed partial class LeaderlessRows(CopyParts services, Quorums quorums
     /// </summary>
     private RowOutcome ToResult(Table table, byte[] storageKey, ReadOnlyMemory<byte> record)
     {
-        if (services.Metrics.Read(record) is not { } row)
+        if (services.Metrics.DecodeOrCountUnreadable(record) is not { } row)
         {
             return new RowOutcome.Unreadable();
         }
 
         var now = services.Clock.Now;
-        var live = ShownRow.Live(row, now);
+        var live = RowView.Live(row, now);
         var latest = Tombstones.Latest(row.Seen);
         if (table.Definition.Conflicts == ConflictRule.Merge)
         {

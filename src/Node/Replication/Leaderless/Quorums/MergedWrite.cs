@@ -17,14 +17,14 @@ namespace RaftCluster.Node.Replication.Leaderless;
 internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, Stamp stamp)
 {
     /// <summary>Builds the row's new record, or a rejection.</summary>
-    public Stamped Build()
+    public StampedWrite Build()
     {
         var requested = write.Request;
         var forms = write.Table.Forms;
         var row = MergedRowExpiry.At(known.Merged ?? MergedRow.None, write.Clock.Now);
         if (MayRepeatEarlierAttempt(row))
         {
-            return new Stamped(new RowOutcome.NotRepeated());
+            return new StampedWrite(new RowOutcome.RetryRejected());
         }
 
         if (requested.IsDelete)
@@ -34,8 +34,8 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
             var remaining = row.Remove(
                 stamp,
                 write.Read?.Seen,
-                new CopyValue(0, 1, 0, default).Encode(),
-                requested.MayBranch
+                new ReplicaValue(0, 1, 0, default).Encode(),
+                requested.MayUseBranches
             );
             return Encode(remaining, new RowVersion(stamp, IsDelete: true, default)) with
             {
@@ -46,7 +46,7 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
         // A put or steps: check the request, and apply it to the columns.
         if (Check(row) is { } rejection)
         {
-            return new Stamped(rejection);
+            return new StampedWrite(rejection);
         }
 
         var edit = new MergedEdit(row, stamp, forms) { AssignsSums = AssignsSums };
@@ -62,14 +62,14 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
         var sums = requested.Steps?.Select(step => ApplyStep(edit, step)).ToList();
         if (edit.HasOverflowed)
         {
-            return new Stamped(new RowOutcome.SumTooLong());
+            return new StampedWrite(new RowOutcome.SumTooLong());
         }
 
         // Build the new head, and check the limits. A row that already exceeds one may still be written, if it does not
         // grow.
         var before = row.Exists ? MergedRowExpiry.VersionOf(row) : null;
-        var head = write.HeadAfter(before, stamp);
-        if (before is not null && requested is { Steps: not null, TtlMs: null, MayBranch: true })
+        var head = write.BuildHead(before, stamp);
+        if (before is not null && requested is { Steps: not null, TtlMs: null, MayUseBranches: true })
         {
             // The patch only inherits the expiry, so a concurrent change of the expiry must still win.
             head = head with
@@ -78,15 +78,15 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
             };
         }
 
-        var written = edit.End(head.Encode(), requested.MayBranch);
+        var written = edit.End(head.Encode(), requested.MayUseBranches);
         if (written.ItemCount > Math.Max(write.MaxItems, row.Exists ? row.ItemCount : 0))
         {
-            return new Stamped(new RowOutcome.TooManyItems(write.MaxItems));
+            return new StampedWrite(new RowOutcome.TooManyItems(write.MaxItems));
         }
 
         var version = MergedRowExpiry.VersionOf(written);
         return LengthOf(version) > Math.Max(requested.MaxValueLength, before is null ? 0 : LengthOf(before))
-            ? new Stamped(new RowOutcome.TooLarge())
+            ? new StampedWrite(new RowOutcome.TooLarge())
             : Encode(written, version) with
             {
                 Sums = sums,
@@ -103,7 +103,7 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
 
     private bool IsPossiblyRetriedPut => write.Request is { Retry.Kind: RetryKind.Maybe, Value: not null };
 
-    private static int LengthOf(RowVersion version) => CopyValue.Read(version.Content).Value.Length;
+    private static int LengthOf(RowVersion version) => ReplicaValue.Read(version.Content).Value.Length;
 
     /// <summary>Applies a step, and returns the resulting sum; empty for a step that adds to no sum.</summary>
     private static ReadOnlyMemory<byte> ApplyStep(MergedEdit edit, RowStep step)
@@ -146,7 +146,7 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
         var addsToSums = !AssignsSums || requested.Steps?.Any(static step => step.Kind == StepKind.Add) == true;
         if (requested.Retry is { MayBeRetry: true } && hasSums && addsToSums)
         {
-            return new RowOutcome.NotRepeated();
+            return new RowOutcome.RetryRejected();
         }
 
         if (!row.Exists && requested is { Steps: not null, Defaults: null })
@@ -161,7 +161,7 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
             return new RowOutcome.TooManyItems(write.MaxItems);
         }
 
-        return write.Read?.Fits(row, write.Table.Forms) == false ? new RowOutcome.StaleContext() : null;
+        return write.Read?.IsUsableFor(row, write.Table.Forms) == false ? new RowOutcome.StaleContext() : null;
     }
 
     /// <summary>Whether the request names more than <paramref name="max"/> set elements and map members.</summary>
@@ -180,8 +180,8 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
         return items > max;
     }
 
-    private Stamped Encode(MergedRow row, RowVersion version) =>
+    private StampedWrite Encode(MergedRow row, RowVersion version) =>
         ReplicaRecord.EncodeWithinLimits(RowVersions.Of(row), known, version.IsDelete) is { } record
-            ? new Stamped(null, version, record)
-            : new Stamped(new RowOutcome.TooLarge());
+            ? new StampedWrite(null, version, record)
+            : new StampedWrite(new RowOutcome.TooLarge());
 }

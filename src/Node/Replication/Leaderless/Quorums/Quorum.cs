@@ -4,13 +4,13 @@ namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
 /// How many of a partition's replicas one request must reach. While the partition moves, it needs a quorum among both
-/// the current and the next owners. Sets of replicas are bit masks, as in <see cref="HolderSet"/>.
+/// the current and the next owners. Sets of replicas are bit masks, as in <see cref="ReplicaSet"/>.
 /// </summary>
 /// <param name="ReplicaSet">The partition's replica set.</param>
 /// <param name="Needed">How many of the current owners must respond.</param>
 /// <param name="NeededNext">How many of the next owners must respond, while the partition moves.</param>
 /// <param name="IsSloppy">Whether one is enough when the others seem down.</param>
-internal readonly record struct Quorum(HolderSet ReplicaSet, int Needed, int NeededNext, bool IsSloppy)
+internal readonly record struct Quorum(ReplicaSet ReplicaSet, int Needed, int NeededNext, bool IsSloppy)
 {
     /// <summary>This quorum, lowered to no more than a majority of each set.</summary>
     public Quorum AtMostMajority =>

@@ -16,7 +16,7 @@ internal abstract class QuorumRound(Quorum quorum, int awaited = -1)
         IReplicaWaiter
 {
     // One bit for each replica: a cluster has at most 64 members.
-    private ulong _ended;
+    private ulong _finished;
     private ulong _down;
     private ulong _succeeded;
 
@@ -24,13 +24,13 @@ internal abstract class QuorumRound(Quorum quorum, int awaited = -1)
     public ulong Succeeded => Volatile.Read(ref _succeeded);
 
     /// <summary>The replicas that have failed, or that seem down to a sloppy request.</summary>
-    public ulong Unreachable => (Volatile.Read(ref _ended) | Volatile.Read(ref _down)) & ~Succeeded;
+    public ulong Unreachable => (Volatile.Read(ref _finished) | Volatile.Read(ref _down)) & ~Succeeded;
 
     /// <summary>The quorum that is required.</summary>
     protected Quorum Quorum => quorum;
 
     /// <inheritdoc/>
-    public abstract void OnResponse(int replicaIndex, CopyAnswer? response);
+    public abstract void OnResponse(int replicaIndex, ReplicaResponse? response);
 
     /// <inheritdoc/>
     public virtual void OnDelay(int replicaIndex, bool isDown)
@@ -43,7 +43,7 @@ internal abstract class QuorumRound(Quorum quorum, int awaited = -1)
     }
 
     /// <summary>Makes a token's cancellation complete this round's task early. The requests continue.</summary>
-    public CancellationTokenRegistration EndWith(CancellationToken cancellation) =>
+    public CancellationTokenRegistration CompleteOnCancellation(CancellationToken cancellation) =>
         Task.IsCompleted
             ? default
             : cancellation.UnsafeRegister(static round => ((QuorumRound)round!).TrySetResult(), this);
@@ -59,7 +59,7 @@ internal abstract class QuorumRound(Quorum quorum, int awaited = -1)
             succeeded = BitOperations.PopCount(succeededBefore) + 1;
         }
 
-        var endedBefore = Interlocked.Or(ref _ended, 1ul << replicaIndex);
+        var endedBefore = Interlocked.Or(ref _finished, 1ul << replicaIndex);
         Invariant.Holds((endedBefore & (1ul << replicaIndex)) == 0, "a replica counts once in a quorum");
         CompleteIfFinished();
         return succeeded;
@@ -71,7 +71,7 @@ internal abstract class QuorumRound(Quorum quorum, int awaited = -1)
     /// </summary>
     private void CompleteIfFinished()
     {
-        var ended = Volatile.Read(ref _ended);
+        var ended = Volatile.Read(ref _finished);
         var succeeded = Succeeded;
         // A sloppy request needs one success before it stops waiting for replicas that seem down, unless the table is
         // placed and so has stand-ins.

@@ -10,7 +10,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <param name="Acknowledged">How many owners have stored it.</param>
 /// <param name="IsReached">Whether those are the quorum.</param>
 /// <param name="StandIns">How many stand-ins have stored it.</param>
-internal readonly record struct Spread(Quorum Quorum, int Acknowledged, bool IsReached, int StandIns = 0)
+internal readonly record struct QuorumWriteResult(Quorum Quorum, int Acknowledged, bool IsReached, int StandIns = 0)
 {
     /// <summary>
     /// Whether the write can be acknowledged: it has its quorum, or it is sloppy and at least one disk has it.
@@ -24,7 +24,7 @@ internal readonly record struct Spread(Quorum Quorum, int Acknowledged, bool IsR
 /// request to a placed table turns to <see cref="StandIns"/> when owners are unreachable. A write leaves a hint for
 /// each replica that misses it, and is reported to <see cref="IsolatedWrites"/> if it reaches no majority.
 /// </summary>
-internal sealed class Quorums(CopyParts services, HintedHandoff handOff)
+internal sealed class Quorums(LeaderlessServices services, HintedHandoff handOff)
 {
     private readonly StandIns _standIns = new(services);
 
@@ -66,7 +66,7 @@ internal sealed class Quorums(CopyParts services, HintedHandoff handOff)
             // Record that this attempt of a write has read the row. That fails if its client has already retried the
             // write.
             var isSuperseded =
-                options.Attempt is { } attempt && !services.Local.Attempts.TryRead(attempt, localRecord.Span);
+                options.Attempt is { } attempt && !services.Local.Attempts.TryRecordRead(attempt, localRecord.Span);
             ReadOnlyMemory<byte>?[] records;
             if (localCounts && quorum.IsReachedBy(1ul << replicaSet.LocalIndex))
             {
@@ -76,10 +76,10 @@ internal sealed class Quorums(CopyParts services, HintedHandoff handOff)
             }
             else
             {
-                var read = CopyRequest.Read(storageKey, localRecord) with { Record = options.Attempt?.Encode() };
+                var read = ReplicaRequest.Read(storageKey, localRecord) with { Record = options.Attempt?.Encode() };
                 var round = new ReadRound(quorum, services.Peers, read, localRecord, reservation);
                 round.Start(localCounts);
-                using (round.EndWith(cancellation))
+                using (round.CompleteOnCancellation(cancellation))
                 {
                     await round.Task.ConfigureAwait(false);
                 }
@@ -91,7 +91,7 @@ internal sealed class Quorums(CopyParts services, HintedHandoff handOff)
             var collected = new QuorumRecords(quorum, generation, records) { IsSuperseded = isSuperseded };
             // Start over if the owners changed meanwhile, or if a tombstone that covers these records may have been
             // forgotten.
-            if (services.ReplicasOf(partition).Step == replicaSet.Step && !services.Gossip.IsOutdated(generation))
+            if (services.ReplicasOf(partition).Version == replicaSet.Version && !services.Gossip.IsOutdated(generation))
             {
                 var needsStandIns = quorum.IsSloppy && replicaSet.IsPlaced && collected.Responded < quorum.Needed;
                 if (!needsStandIns || reservation.IsTooSmall || isSuperseded)
@@ -111,9 +111,9 @@ internal sealed class Quorums(CopyParts services, HintedHandoff handOff)
     /// <param name="options">How many must have it on their disks.</param>
     /// <param name="read">The read that is being repaired; null for a new version.</param>
     /// <param name="cancellation">Cancels the wait, but not the writes.</param>
-    public async ValueTask<Spread> WriteAsync(
+    public async ValueTask<QuorumWriteResult> WriteAsync(
         LocalReplica replica,
-        CopyRequest write,
+        ReplicaRequest write,
         RowOptions options,
         QuorumRecords? read,
         CancellationToken cancellation
@@ -129,35 +129,35 @@ internal sealed class Quorums(CopyParts services, HintedHandoff handOff)
             if (drained.IsCanceled)
             {
                 // In the disk's queue, the record would outlive the request and its memory reservation.
-                return new Spread(options.QuorumOf(services.ReplicasOf(partition), isWrite: true), 0, IsReached: false);
+                return new QuorumWriteResult(options.QuorumOf(services.ReplicasOf(partition), isWrite: true), 0, IsReached: false);
             }
         }
 
         while (true)
         {
             var quorum = options.QuorumOf(services.ReplicasOf(partition), isWrite: true);
-            var round = new WriteRound(quorum, write, services, handOff, isMeasured: read is null);
+            var round = new WriteRound(quorum, write, services, handOff, isNewWrite: read is null);
 
             // The read's records are by replica index, so they apply only while the owners are the same.
-            var sameOwnersRead = read?.Quorum.ReplicaSet.Step == quorum.ReplicaSet.Step ? read : null;
-            Start(round, quorum, replica, write, sameOwnersRead);
-            using (round.EndWith(cancellation))
+            var sameOwnersRead = read?.Quorum.ReplicaSet.Version == quorum.ReplicaSet.Version ? read : null;
+            SendToReplicas(round, quorum, replica, write, sameOwnersRead);
+            using (round.CompleteOnCancellation(cancellation))
             {
                 await round.Task.ConfigureAwait(false);
             }
 
             // Responses count only for the owners under which they were requested. Repeating the write is safe, because
             // merging is idempotent.
-            var done = round.Succeeded;
+            var succeeded = round.Succeeded;
             var unreachable = round.Unreachable & quorum.ReplicaSet.Current;
-            if (services.ReplicasOf(partition).Step != quorum.ReplicaSet.Step)
+            if (services.ReplicasOf(partition).Version != quorum.ReplicaSet.Version)
             {
                 continue;
             }
 
             // During a move, one disk may count as none toward the quorum. A sloppy write still counts it.
-            var acknowledged = Math.Max(quorum.Count(done), quorum.IsSloppy && done != 0 ? 1 : 0);
-            var result = new Spread(quorum, acknowledged, quorum.IsReachedBy(done));
+            var acknowledged = Math.Max(quorum.Count(succeeded), quorum.IsSloppy && succeeded != 0 ? 1 : 0);
+            var result = new QuorumWriteResult(quorum, acknowledged, quorum.IsReachedBy(succeeded));
 #if CHAOS
             if (
                 quorum.ReplicaSet.IsPlaced
@@ -168,7 +168,7 @@ internal sealed class Quorums(CopyParts services, HintedHandoff handOff)
                 acknowledged += await _standIns
                     .WriteAsync(write, quorum.ReplicaSet, 0, quorum.Needed - acknowledged, cancellation)
                     .ConfigureAwait(false);
-                return new Spread(quorum, acknowledged, acknowledged >= quorum.Needed);
+                return new QuorumWriteResult(quorum, acknowledged, acknowledged >= quorum.Needed);
             }
 #endif
 
@@ -222,7 +222,7 @@ internal sealed class Quorums(CopyParts services, HintedHandoff handOff)
     /// <summary>
     /// Sends a write to each replica. One that <paramref name="read"/> found up to date counts as acknowledged instead.
     /// </summary>
-    private void Start(WriteRound round, Quorum quorum, LocalReplica replica, CopyRequest write, QuorumRecords? read)
+    private void SendToReplicas(WriteRound round, Quorum quorum, LocalReplica replica, ReplicaRequest write, QuorumRecords? read)
     {
         var replicaSet = quorum.ReplicaSet;
         // Write locally first: a hint, or a node that is refilling its disk, must find the record here.
@@ -235,7 +235,7 @@ internal sealed class Quorums(CopyParts services, HintedHandoff handOff)
             var merge = services.PrepareMerge(write);
             replica.Write(
                 merge.Write,
-                isWritten => round.OnResponse(replicaSet.LocalIndex, isWritten && merge.Response.IsDone),
+                isWritten => round.OnResponse(replicaSet.LocalIndex, isWritten && merge.Response.IsAccepted),
                 write.Length
             );
         }
@@ -243,7 +243,7 @@ internal sealed class Quorums(CopyParts services, HintedHandoff handOff)
         // Only as many writes as the quorum needs are sent at once; all of them while the partition moves. The others
         // may wait briefly, to share a frame.
         var neededFromOthers = quorum.Needed - (replicaSet.LocalIndex < 0 ? 0 : 1);
-        var urgent = replicaSet.IsMoving ? replicaSet.Nodes.Length : neededFromOthers;
+        var urgentLeft = replicaSet.IsMoving ? replicaSet.Nodes.Length : neededFromOthers;
         foreach (var at in services.Peers.OrderByPreference(replicaSet, PeerChannel.CopyWrites))
         {
             if (read?.IsUpToDate(at) == true)
@@ -254,7 +254,7 @@ internal sealed class Quorums(CopyParts services, HintedHandoff handOff)
             {
                 services
                     .Peers.QueueTo(replicaSet.Nodes[at], PeerChannel.CopyWrites)
-                    .Ask(write, round, at, isUrgent: urgent-- > 0);
+                    .Submit(write, round, at, isUrgent: urgentLeft-- > 0);
                 // The read phase may already have waited for this node.
                 round.OnDelay(
                     at,
@@ -267,24 +267,24 @@ internal sealed class Quorums(CopyParts services, HintedHandoff handOff)
 
     /// <summary>
     /// Collects the acknowledgements of one write, and leaves a hint for each replica that fails. With w=1 it waits for
-    /// the local disk, so that r=1 on this node returns the write. <paramref name="isMeasured"/> is false for a read
+    /// the local disk, so that r=1 on this node returns the write. <paramref name="isNewWrite"/> is false for a read
     /// repair, which is neither timed nor tracked as an isolated write.
     /// </summary>
     private sealed class WriteRound(
         Quorum quorum,
-        CopyRequest write,
-        CopyParts services,
+        ReplicaRequest write,
+        LeaderlessServices services,
         HintedHandoff handOff,
-        bool isMeasured
+        bool isNewWrite
     ) : QuorumRound(quorum, quorum.Needed == 1 ? quorum.ReplicaSet.LocalIndex : -1)
     {
-        private readonly long _time = services.Clock.Now;
-        private long _firstAt;
+        private readonly long _startedAt = services.Clock.Now;
+        private long _firstAcknowledgedAt;
         private int _failed;
 
-        public override void OnResponse(int replicaIndex, CopyAnswer? response)
+        public override void OnResponse(int replicaIndex, ReplicaResponse? response)
         {
-            if (response is { IsDone: true } acknowledgement)
+            if (response is { IsAccepted: true } acknowledgement)
             {
                 OnResponse(replicaIndex, Quorum.ReplicaSet.IsFromExpectedDisk(replicaIndex, acknowledgement));
                 return;
@@ -306,24 +306,24 @@ internal sealed class Quorums(CopyParts services, HintedHandoff handOff)
         {
             if (isDone)
             {
-                Interlocked.CompareExchange(ref _firstAt, services.Time.GetTimestamp(), 0);
+                Interlocked.CompareExchange(ref _firstAcknowledgedAt, services.Time.GetTimestamp(), 0);
             }
 
-            if (!isDone && isMeasured)
+            if (!isDone && isNewWrite)
             {
                 RecordFailure();
             }
 
-            var done = Count(replica, isDone);
-            if (done == Quorum.ReplicaSet.Majority)
+            var succeeded = Count(replica, isDone);
+            if (succeeded == Quorum.ReplicaSet.Majority)
             {
                 // A majority still has the table, so this node's earlier writes without a majority preceded any drop.
-                services.Isolated.Confirm(StorageKeys.TableOf(write.StorageKey), _time);
+                services.Isolated.ConfirmTableExisted(StorageKeys.TableOf(write.StorageKey), _startedAt);
             }
 
-            if (done == Quorum.ReplicaSet.Nodes.Length && isMeasured)
+            if (succeeded == Quorum.ReplicaSet.Nodes.Length && isNewWrite)
             {
-                services.Metrics.OnWriteReplicated?.Invoke(services.Time.GetElapsedTime(_firstAt));
+                services.Metrics.OnWriteReplicated?.Invoke(services.Time.GetElapsedTime(_firstAcknowledgedAt));
             }
         }
 
@@ -339,7 +339,7 @@ internal sealed class Quorums(CopyParts services, HintedHandoff handOff)
             if (!needsMajority && Interlocked.Increment(ref _failed) == failuresThatPreventMajority)
             {
                 var stamp = Tombstones.Latest(ReplicaRecord.TryRead(write.Record)?.Seen ?? VersionVector.Empty);
-                services.Isolated.Add(StorageKeys.TableOf(write.StorageKey), Math.Min(stamp, _time));
+                services.Isolated.Track(StorageKeys.TableOf(write.StorageKey), Math.Min(stamp, _startedAt));
             }
         }
     }

@@ -16,7 +16,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 internal sealed class ReadRound(
     Quorum quorum,
     ReplicaPeers peers,
-    CopyRequest request,
+    ReplicaRequest request,
     ReadOnlyMemory<byte> localRecord,
     RecordReservation? reservation = null
 ) : QuorumRound(quorum)
@@ -63,10 +63,10 @@ internal sealed class ReadRound(
     }
 
     /// <inheritdoc/>
-    public override void OnResponse(int replicaIndex, CopyAnswer? response)
+    public override void OnResponse(int replicaIndex, ReplicaResponse? response)
     {
         if (
-            response is { IsDone: true } received
+            response is { IsAccepted: true } received
             && Quorum.Trusts(received.Completeness)
             && Quorum.ReplicaSet.IsFromExpectedDisk(replicaIndex, received)
         )
@@ -119,7 +119,7 @@ internal sealed class ReadRound(
             }
 
             var index = _order[next - 1];
-            peers.QueueTo(Quorum.ReplicaSet.Nodes[index], PeerChannel.CopyReads).Ask(request, this, index);
+            peers.QueueTo(Quorum.ReplicaSet.Nodes[index], PeerChannel.CopyReads).Submit(request, this, index);
         }
     }
 }

@@ -28,12 +28,12 @@ internal sealed class RecordReservation(MemoryBudget pool, ConflictRule rule, lo
     /// The memory that a write needs for one set element or map member, in the worst case that concurrent writes have
     /// each left their own branch of the row.
     /// </summary>
-    private const int PerItem = 2 << 10;
+    private const int BytesPerItem = 2 << 10;
 
     private readonly Lock _gate = new();
     private Reservation? _memory;
-    private long _required = length;
-    private long _covered;
+    private long _requiredLength = length;
+    private long _coveredLength;
     private bool _isAcquired;
 
     /// <summary>
@@ -46,7 +46,7 @@ internal sealed class RecordReservation(MemoryBudget pool, ConflictRule rule, lo
         {
             lock (_gate)
             {
-                return _required > _covered;
+                return _requiredLength > _coveredLength;
             }
         }
     }
@@ -55,7 +55,7 @@ internal sealed class RecordReservation(MemoryBudget pool, ConflictRule rule, lo
     /// The maximum number of set elements and map members that a write may give a row, so that one request fits the
     /// budget.
     /// </summary>
-    public static int MaxItems(MemoryBudget pool) => (int)(pool.Maximum / PerItem);
+    public static int MaxItems(MemoryBudget pool) => (int)(pool.Maximum / BytesPerItem);
 
     /// <summary>
     /// Waits for memory for the largest record seen so far. It holds none meanwhile, or two requests could deadlock.
@@ -64,7 +64,7 @@ internal sealed class RecordReservation(MemoryBudget pool, ConflictRule rule, lo
     public async ValueTask<bool> AcquireAsync(CancellationToken cancellation)
     {
         Dispose();
-        var required = Volatile.Read(ref _required);
+        var required = Volatile.Read(ref _requiredLength);
         Reservation? memory;
         try
         {
@@ -81,7 +81,7 @@ internal sealed class RecordReservation(MemoryBudget pool, ConflictRule rule, lo
         lock (_gate)
         {
             _memory = memory;
-            _covered = required;
+            _coveredLength = required;
             _isAcquired = true;
             return true;
         }
@@ -96,12 +96,12 @@ internal sealed class RecordReservation(MemoryBudget pool, ConflictRule rule, lo
         lock (_gate)
         {
             // It covers several records, so replicas that differ a little need no more.
-            if (recordLength <= Math.Max(SmallRecordBytes, 2 * _covered))
+            if (recordLength <= Math.Max(SmallRecordBytes, 2 * _coveredLength))
             {
                 return true;
             }
 
-            _required = Math.Max(_required, recordLength);
+            _requiredLength = Math.Max(_requiredLength, recordLength);
             if (!_isAcquired || pool.HasWaiters)
             {
                 return false;
@@ -113,7 +113,7 @@ internal sealed class RecordReservation(MemoryBudget pool, ConflictRule rule, lo
                 return false;
             }
 
-            _covered = recordLength;
+            _coveredLength = recordLength;
             return true;
         }
     }
@@ -124,7 +124,7 @@ internal sealed class RecordReservation(MemoryBudget pool, ConflictRule rule, lo
         lock (_gate)
         {
             _memory?.Dispose();
-            _covered = 0;
+            _coveredLength = 0;
             _isAcquired = false;
         }
     }

@@ -73,8 +73,8 @@ internal sealed class ReplicaClock(TimeProvider time, TimeSpan skew)
     /// </summary>
     /// <param name="expiry">When it expires.</param>
     /// <param name="localStamp">Its time, if this node stamped it; otherwise 0.</param>
-    /// <param name="isConfirmed">Whether this node reaches a majority, whose clock it then follows.</param>
-    public bool IsCertainlyExpired(long expiry, long localStamp, bool isConfirmed)
+    /// <param name="hasMajority">Whether this node reaches a majority, whose clock it then follows.</param>
+    public bool IsCertainlyExpired(long expiry, long localStamp, bool hasMajority)
     {
         // This process stamped the version, so its expiry is by this very clock.
         if (localStamp >= Volatile.Read(ref _first))
@@ -82,6 +82,6 @@ internal sealed class ReplicaClock(TimeProvider time, TimeSpan skew)
             return expiry <= Now;
         }
 
-        return isConfirmed && expiry <= Now - _skew;
+        return hasMajority && expiry <= Now - _skew;
     }
 }

@@ -12,7 +12,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 internal interface IReplicaWaiter
 {
     /// <summary>Receives a replica's response; null when none will come.</summary>
-    void OnResponse(int replicaIndex, CopyAnswer? response);
+    void OnResponse(int replicaIndex, ReplicaResponse? response);
 
     /// <summary>Reports that a replica is slow, or seems down. Its response may still come.</summary>
     void OnDelay(int replicaIndex, bool isDown);
@@ -99,7 +99,7 @@ internal sealed class ReplicaQueue
         _memory = memory.Open(owner: $"{node}/{channel}");
         // The timers outlive the request that came first, and must not keep its trace.
         using var detached = ExecutionContext.SuppressFlow();
-        _sendTimer = time.CreateTimer(_ => Start(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+        _sendTimer = time.CreateTimer(_ => OnSendTimer(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
         _lateTimer = time.CreateTimer(_ => ReportDelay(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
     }
 
@@ -116,7 +116,7 @@ internal sealed class ReplicaQueue
     /// <param name="isUrgent">
     /// Whether a caller is waiting for this response. Otherwise the request may be delayed.
     /// </param>
-    public void Ask(in CopyRequest request, IReplicaWaiter waiter, int replicaIndex, bool isUrgent = true)
+    public void Submit(in ReplicaRequest request, IReplicaWaiter waiter, int replicaIndex, bool isUrgent = true)
     {
         List<Pending>? batch = null;
         bool hasCapacity;
@@ -162,7 +162,7 @@ internal sealed class ReplicaQueue
     }
 
     /// <summary>Sends the requests whose delay has ended.</summary>
-    private void Start()
+    private void OnSendTimer()
     {
         List<Pending>? batch;
         lock (_gate)
@@ -236,13 +236,13 @@ internal sealed class ReplicaQueue
         MemoryReturn.AfterRecord(responses?.Sum(static response => (long)response.Record.Length) ?? 0);
         for (var at = 0; at < batch.Count; at++)
         {
-            if (responses is not null && responses[at].IsRejected(ReplicaRejection.TableGone))
+            if (responses is not null && responses[at].IsRejected(ReplicaRejection.TableDropped))
             {
                 _tables.RecordDropped(StorageKeys.TableOf(batch[at].Request.StorageKey));
             }
 
             // A request whose response did not fit into the frame is queued again, so its waiter keeps waiting.
-            if (responses is null || !responses[at].IsRejected(ReplicaRejection.TooMuch))
+            if (responses is null || !responses[at].IsRejected(ReplicaRejection.FrameFull))
             {
                 batch[at].Waiter.OnResponse(batch[at].ReplicaIndex, responses?[at]);
             }
@@ -253,9 +253,9 @@ internal sealed class ReplicaQueue
     /// Sends a frame once, and returns the responses; null if that fails. The timeout is <paramref name="seconds"/>,
     /// plus one for each MiB.
     /// </summary>
-    private async ValueTask<CopyAnswer[]?> TrySendAsync(List<Pending> batch, int seconds)
+    private async ValueTask<ReplicaResponse[]?> TrySendAsync(List<Pending> batch, int seconds)
     {
-        CopyAnswer[]? responses = null;
+        ReplicaResponse[]? responses = null;
         try
         {
             if (_nodes.LinkTo(_node) is { } link)
@@ -294,7 +294,7 @@ internal sealed class ReplicaQueue
     /// Ends the frame in flight, and returns the next one if it is due. Requests that must fail with this frame are
     /// added to <paramref name="batch"/>.
     /// </summary>
-    private List<Pending>? Finish(List<Pending> batch, CopyAnswer[]? responses)
+    private List<Pending>? Finish(List<Pending> batch, ReplicaResponse[]? responses)
     {
         lock (_gate)
         {
@@ -303,7 +303,7 @@ internal sealed class ReplicaQueue
             _isLate = false;
             for (var at = 0; responses is not null && at < batch.Count; at++)
             {
-                if (responses[at].IsRejected(ReplicaRejection.TooMuch))
+                if (responses[at].IsRejected(ReplicaRejection.FrameFull))
                 {
                     Enqueue(batch[at]);
                     _isDue = true;
@@ -343,5 +343,5 @@ internal sealed class ReplicaQueue
         }
     }
 
-    private readonly record struct Pending(CopyRequest Request, IReplicaWaiter Waiter, int ReplicaIndex);
+    private readonly record struct Pending(ReplicaRequest Request, IReplicaWaiter Waiter, int ReplicaIndex);
 }

@@ -10,7 +10,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// minute, whenever a delayed attempt could still replace a later write.
 /// </summary>
 /// <seealso cref="AttemptLog"/>
-internal sealed class RetryAnnouncer(CopyParts services)
+internal sealed class RetryAnnouncer(LeaderlessServices services)
 {
     private static readonly TimeSpan _betweenWarnings = TimeSpan.FromMinutes(1);
 
@@ -25,10 +25,10 @@ internal sealed class RetryAnnouncer(CopyParts services)
     /// <param name="arrivedAt">The timestamp at which the retry reached this node.</param>
     /// <param name="cancellation">Cancels the wait.</param>
     /// <returns>The client's information, with what a majority of the replicas adds to it.</returns>
-    public async ValueTask<Repetition?> RunAsync(
+    public async ValueTask<RetryInfo?> AnnounceIfRetryAsync(
         string table,
         byte[] storageKey,
-        Repetition? retry,
+        RetryInfo? retry,
         RowOptions options,
         long arrivedAt,
         CancellationToken cancellation
@@ -41,7 +41,7 @@ internal sealed class RetryAnnouncer(CopyParts services)
 
         var known = await AnnounceAsync(table, storageKey, retry, options, arrivedAt, cancellation)
             .ConfigureAwait(false);
-        if (DependsOnAge(known) && IsDue(ref _warnedOfAgeAt))
+        if (DependsOnAge(known) && TryStartWarning(ref _warnedOfAgeAt))
         {
             LossWarnings.JudgedByAge(services.Logger, table);
         }
@@ -62,17 +62,17 @@ internal sealed class RetryAnnouncer(CopyParts services)
     /// Sends the announcement to the row's replicas. Returns the retry with what they know if a majority has responded,
     /// and otherwise unchanged.
     /// </summary>
-    private async ValueTask<Repetition> AnnounceAsync(
+    private async ValueTask<RetryInfo> AnnounceAsync(
         string table,
         byte[] storageKey,
-        Repetition retry,
+        RetryInfo retry,
         RowOptions options,
         long arrivedAt,
         CancellationToken cancellation
     )
     {
         // Older nodes neither know this request nor identify their attempts.
-        if (services.Layouts.Rows.StateVersion < EntryFormats.OfAnnouncedRepeats)
+        if (services.Layouts.Rows.StateVersion < EntryFormats.OfAnnouncedRetries)
         {
             Warn(table, "retries are ordered only after 'raftctl upgrade finish'");
             return retry;
@@ -95,7 +95,7 @@ internal sealed class RetryAnnouncer(CopyParts services)
         var waited = (long)services.Time.GetElapsedTime(arrivedAt).TotalMilliseconds;
         var age = Math.Min(attempt.AgeMs, long.MaxValue - waited) + waited;
         byte[] payload = [.. attempt.Encode(), .. BitConverter.GetBytes(age)];
-        var request = new CopyRequest(ReplicaRequestKind.Repeat, storageKey, 0, payload);
+        var request = new ReplicaRequest(ReplicaRequestKind.AnnounceRetry, storageKey, 0, payload);
 
         // With small quorums, the node that gets an earlier attempt may contact no other, so all owners are notified.
         var isMajority = !quorum.IsSloppy && quorum.Needed >= replicaSet.Majority;
@@ -109,7 +109,7 @@ internal sealed class RetryAnnouncer(CopyParts services)
 
         var round = new ReadRound(quorum, services.Peers, request, services.Local.Attempts.Announce(payload));
         round.Start(localCounts: true);
-        using (round.EndWith(cancellation))
+        using (round.CompleteOnCancellation(cancellation))
         {
             await round.Task.ConfigureAwait(false);
         }
@@ -123,14 +123,14 @@ internal sealed class RetryAnnouncer(CopyParts services)
             retry.HasSameKey
             && isMajority
             && quorum.IsReachedBy(responded)
-            && services.ReplicasOf(partition).Step == replicaSet.Step;
+            && services.ReplicasOf(partition).Version == replicaSet.Version;
         return overlaps ? ApplyTraces(retry, [.. responses.OfType<ReadOnlyMemory<byte>>()]) : retry;
     }
 
-    private async Task NotifyAsync(string table, string node, CopyRequest request, bool isNeeded)
+    private async Task NotifyAsync(string table, string node, ReplicaRequest request, bool isNeeded)
     {
         var response = await services.Peers.RequestAsync(node, request, PeerChannel.CopyReads).ConfigureAwait(false);
-        if (isNeeded && response is not { IsDone: true })
+        if (isNeeded && response is not { IsAccepted: true })
         {
             Warn(table, $"{node} can't be notified of the retry, and the write needs no majority");
         }
@@ -138,7 +138,7 @@ internal sealed class RetryAnnouncer(CopyParts services)
 
     private void Warn(string table, string reason)
     {
-        if (IsDue(ref _warnedAt))
+        if (TryStartWarning(ref _warnedAt))
         {
             LossWarnings.LateAttempt(services.Logger, table, reason);
         }
@@ -147,7 +147,7 @@ internal sealed class RetryAnnouncer(CopyParts services)
     /// <summary>
     /// Whether a warning may be logged now, because the last one is old enough. If so, it records the time.
     /// </summary>
-    private bool IsDue(ref long warnedAt)
+    private bool TryStartWarning(ref long warnedAt)
     {
         var last = Volatile.Read(ref warnedAt);
         return (last == 0 || services.Time.GetElapsedTime(last) >= _betweenWarnings)
@@ -159,7 +159,7 @@ internal sealed class RetryAnnouncer(CopyParts services)
     /// That is so in two cases: no replica remembers an attempt, which may only have been forgotten; or no attempt is
     /// known to have found the row, which may have had a tombstone since.
     /// </summary>
-    private static bool DependsOnAge(Repetition known) =>
+    private static bool DependsOnAge(RetryInfo known) =>
         known.Kind == RetryKind.First
         || (known is { AgeMs: not null, Revision: null } && known.StatesBefore.DefaultIfEmpty().Contains(0));
 
@@ -167,12 +167,12 @@ internal sealed class RetryAnnouncer(CopyParts services)
     /// Adds what the replicas know of earlier attempts. Each response is <c>trace:u8, state:i64</c>, from
     /// <see cref="AttemptLog.Announce"/>.
     /// </summary>
-    private static Repetition ApplyTraces(Repetition retry, List<ReadOnlyMemory<byte>> responses)
+    private static RetryInfo ApplyTraces(RetryInfo retry, List<ReadOnlyMemory<byte>> responses)
     {
         if (responses.TrueForAll(response => response.Span[0] == (byte)AttemptTrace.None))
         {
             // No earlier attempt has reached its quorum, and none can any more.
-            return new Repetition(RetryKind.First);
+            return new RetryInfo(RetryKind.First);
         }
 
         long[] states =

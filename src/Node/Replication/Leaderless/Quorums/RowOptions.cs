@@ -22,14 +22,14 @@ internal readonly record struct RowOptions(int? W = null, int? R = null, bool? S
     public WriteAttempt? Attempt { get; init; }
 
     /// <summary>Rejects numbers that don't fit a table with this many replicas; null if they fit.</summary>
-    public RowOutcome? Check(int replicas)
+    public RowOutcome? CheckAgainst(int replicas)
     {
         if (N is not (null or All) && N != replicas)
         {
-            return new RowOutcome.OtherCopies(replicas);
+            return new RowOutcome.WrongReplicaCount(replicas);
         }
 
-        return W > replicas || R > replicas ? new RowOutcome.BeyondCopies(W > replicas ? "w" : "r", replicas) : null;
+        return W > replicas || R > replicas ? new RowOutcome.QuorumTooLarge(W > replicas ? "w" : "r", replicas) : null;
     }
 
     /// <summary>Returns a copy with the table's defaults filled in.</summary>
@@ -49,7 +49,7 @@ internal readonly record struct RowOptions(int? W = null, int? R = null, bool? S
     /// Computes the quorum within a replica set. In a cluster that has shrunk below a table's number, that means all
     /// replicas.
     /// </summary>
-    public Quorum QuorumOf(HolderSet replicaSet, bool isWrite)
+    public Quorum QuorumOf(ReplicaSet replicaSet, bool isWrite)
     {
         var requested = isWrite ? W : R;
         var next = replicaSet.Next == 0 ? 0 : Resolve(requested, BitOperations.PopCount(replicaSet.Next));

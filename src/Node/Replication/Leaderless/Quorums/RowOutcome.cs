@@ -3,7 +3,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <summary>How many replicas have stored a write.</summary>
 /// <param name="Acknowledged">How many have stored it.</param>
 /// <param name="Total">How many there are.</param>
-internal readonly record struct CopyCount(int Acknowledged, int Total)
+internal readonly record struct ReplicaCount(int Acknowledged, int Total)
 {
     /// <summary>How many of those that have stored it are stand-ins.</summary>
     public int StandIns { get; init; }
@@ -22,7 +22,7 @@ internal abstract record RowOutcome
     /// <param name="Row">The row, or the newest of its versions.</param>
     /// <param name="Versions">All versions, the newest first.</param>
     /// <param name="Context">The token that a write sends back to replace them.</param>
-    public sealed record Found(ShownRow Row, IReadOnlyList<ShownRow> Versions, string Context) : RowOutcome;
+    public sealed record Found(RowView Row, IReadOnlyList<RowView> Versions, string Context) : RowOutcome;
 
     /// <summary>Other requests held the memory for large records for too long. Nothing was done.</summary>
     public sealed record Busy : RowOutcome;
@@ -47,9 +47,9 @@ internal abstract record RowOutcome
     /// <param name="Context">
     /// The context that replaces it; null when other versions are open, or the table keeps none.
     /// </param>
-    public sealed record Written(ShownRow Row, CopyCount Replicas, bool IsEnough, string? Context) : RowOutcome
+    public sealed record Written(RowView Row, ReplicaCount Replicas, bool IsEnough, string? Context) : RowOutcome
     {
-        /// <inheritdoc cref="Stamped.Sums"/>
+        /// <inheritdoc cref="StampedWrite.Sums"/>
         public IReadOnlyList<ReadOnlyMemory<byte>>? Sums { get; init; }
 
         /// <summary>Whether only its expiry was changed.</summary>
@@ -63,13 +63,13 @@ internal abstract record RowOutcome
     /// <param name="RemainingVersions">
     /// How many versions remain, because the writer's context does not cover them.
     /// </param>
-    public sealed record Removed(long Time, CopyCount Replicas, bool IsEnough, int RemainingVersions = 0) : RowOutcome;
+    public sealed record Removed(long Time, ReplicaCount Replicas, bool IsEnough, int RemainingVersions = 0) : RowOutcome;
 
     /// <summary>Too few replicas are reachable. Nothing was done.</summary>
     /// <param name="Responded">How many responded.</param>
     /// <param name="Needed">How many are needed.</param>
     /// <param name="Total">How many there are.</param>
-    public sealed record TooFewCopies(int Responded, int Needed, int Total) : RowOutcome;
+    public sealed record TooFewReplicas(int Responded, int Needed, int Total) : RowOutcome;
 
     /// <summary>The write is on too few disks so far. It may reach the others later, or never.</summary>
     /// <param name="Acknowledged">How many have stored it.</param>
@@ -101,7 +101,7 @@ internal abstract record RowOutcome
     /// <param name="IsOvertaken">
     /// Whether another write since the first attempt is known to have replaced the row.
     /// </param>
-    public sealed record NotRepeated(bool IsOvertaken = false) : RowOutcome;
+    public sealed record RetryRejected(bool IsOvertaken = false) : RowOutcome;
 
     /// <summary>The client has sent a later attempt of this write. This one did nothing.</summary>
     public sealed record Superseded : RowOutcome;
@@ -110,16 +110,16 @@ internal abstract record RowOutcome
     /// The table has continued without this node's disk (<c>--accept-loss</c>), and the node has yet to set its rows
     /// aside. Nothing was done.
     /// </summary>
-    public sealed record GivenUp : RowOutcome;
+    public sealed record DiskAbandoned : RowOutcome;
 
     /// <summary>The request needs more replicas than there are. Nothing was done.</summary>
     /// <param name="Option">The option that is too high.</param>
     /// <param name="Total">How many there are.</param>
-    public sealed record BeyondCopies(string Option, int Total) : RowOutcome;
+    public sealed record QuorumTooLarge(string Option, int Total) : RowOutcome;
 
     /// <summary>The request expects another number of replicas than there are. Nothing was done.</summary>
     /// <param name="Total">How many there are.</param>
-    public sealed record OtherCopies(int Total) : RowOutcome;
+    public sealed record WrongReplicaCount(int Total) : RowOutcome;
 
     /// <summary>A sum would have too many digits. Nothing was done.</summary>
     public sealed record SumTooLong : RowOutcome;

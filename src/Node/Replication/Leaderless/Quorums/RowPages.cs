@@ -9,7 +9,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <summary>One page of a table's rows.</summary>
 /// <param name="Rows">The live rows, in the requested order.</param>
 /// <param name="Rest">The remaining key range; null when there is none.</param>
-internal sealed record RowPage(IReadOnlyList<(byte[] Key, ShownRow Row)> Rows, KeyRange? Rest)
+internal sealed record RowPage(IReadOnlyList<(byte[] Key, RowView Row)> Rows, KeyRange? Rest)
 {
     /// <summary>
     /// The work spent on deleted, expired and unreadable rows, which the page leaves out: one for each row, plus one
@@ -23,7 +23,7 @@ internal sealed record RowPage(IReadOnlyList<(byte[] Key, ShownRow Row)> Rows, K
 /// and has the rest of the quorum compare it with theirs, so only rows that differ are transferred.
 /// <see cref="PlacedPage"/> reads placed tables. The pages are no snapshot of one moment.
 /// </summary>
-internal sealed class RowPages(CopyParts services, ReplicaServer server)
+internal sealed class RowPages(LeaderlessServices services, ReplicaServer server)
 {
     /// <summary>After this long, one more replica is queried.</summary>
     private static readonly TimeSpan _lateAfter = TimeSpan.FromMilliseconds(50);
@@ -43,13 +43,13 @@ internal sealed class RowPages(CopyParts services, ReplicaServer server)
         CancellationToken cancellation
     )
     {
-        var range = new PlaceRange(
+        var range = new StorageKeyRange(
             StorageKeys.Of(table.Created, keys.Start.Span),
-            keys.End.IsEmpty ? PlaceRange.Of(table.Created).To : StorageKeys.Of(table.Created, keys.End.Span),
+            keys.End.IsEmpty ? StorageKeyRange.Of(table.Created).To : StorageKeys.Of(table.Created, keys.End.Span),
             descending
         );
         var replica = await services.OpenAsync(table, cancellation).ConfigureAwait(false);
-        var length = Partitions.ArePlaced(table) ? CopyPage.MaxBytes : CopyPage.LengthOf(replica, range);
+        var length = Partitions.ArePlaced(table) ? ReplicaPage.MaxBytes : ReplicaPage.LengthOf(replica, range);
         using var reservation = new RecordReservation(services.Memory, table.Definition.Conflicts, length);
         // If a replica's page is larger than the reservation, wait for more memory and read again.
         while (await reservation.AcquireAsync(cancellation).ConfigureAwait(false))
@@ -69,12 +69,12 @@ internal sealed class RowPages(CopyParts services, ReplicaServer server)
     /// Merges the pages of several replicas. Each may end at another key, so the result covers only the range that all
     /// of them cover.
     /// </summary>
-    public static CopyPage Merge(List<CopyPage> pages)
+    public static ReplicaPage Merge(List<ReplicaPage> pages)
     {
         var covered = pages[0].Range.Descending
             ? pages.MaxBy(page => page.Range.From, StorageKeyComparer.Instance)!.Range
             : pages.MinBy(page => page.Range.To, StorageKeyComparer.Instance)!.Range;
-        var merged = new SortedDictionary<byte[], KeptRow>(StorageKeyComparer.Instance);
+        var merged = new SortedDictionary<byte[], StoredReplicaRow>(StorageKeyComparer.Instance);
         foreach (var row in pages.SelectMany(page => page.Rows).Where(row => covered.Contains(row.StorageKey)))
         {
             merged[row.StorageKey] = merged.TryGetValue(row.StorageKey, out var other)
@@ -85,23 +85,23 @@ internal sealed class RowPages(CopyParts services, ReplicaServer server)
                 : row;
         }
 
-        return new CopyPage(covered, [.. covered.Descending ? merged.Values.Reverse() : merged.Values]);
+        return new ReplicaPage(covered, [.. covered.Descending ? merged.Values.Reverse() : merged.Values]);
     }
 
     /// <summary>Reads the first page of a range from a quorum.</summary>
     /// <returns>
     /// A page for each replica that counts, without the records that equal the local ones; or the error.
     /// </returns>
-    public async ValueTask<(List<CopyPage>? Pages, RowOutcome? Refusal)> ReadFromQuorumAsync(
+    public async ValueTask<(List<ReplicaPage>? Pages, RowOutcome? Refusal)> ReadFromQuorumAsync(
         Table table,
-        PlaceRange range,
+        StorageKeyRange range,
         RowOptions options,
         RecordReservation? reservation,
         CancellationToken cancellation
     )
     {
         var replica = await services.OpenAsync(table, cancellation).ConfigureAwait(false);
-        if (services.Check(table, options) is { } invalid)
+        if (services.CheckRequest(table, options) is { } invalid)
         {
             return (null, invalid);
         }
@@ -121,7 +121,7 @@ internal sealed class RowPages(CopyParts services, ReplicaServer server)
 
             var quorum = options.WithDefaultsOf(table).QuorumOf(replicaSet, isWrite: false);
             var localCounts = replicaSet.LocalIndex >= 0 && quorum.Trusts(replica.Tables.CompletenessOf(table.Created));
-            var localPage = localCounts ? CopyPage.Read(replica, range) : new CopyPage(range, []);
+            var localPage = localCounts ? ReplicaPage.Read(replica, range) : new ReplicaPage(range, []);
             var pages = await GatherAsync(quorum, localPage, localCounts ? [localPage] : [], reservation, cancellation)
                 .ConfigureAwait(false);
             if (services.RejectIfDropped(table) is { } dropped)
@@ -129,11 +129,11 @@ internal sealed class RowPages(CopyParts services, ReplicaServer server)
                 return (null, dropped);
             }
 
-            if (services.ReplicasOf(table.Created).Step == replicaSet.Step)
+            if (services.ReplicasOf(table.Created).Version == replicaSet.Version)
             {
                 return quorum.IsMetBy(pages.Count)
                     ? (pages, null)
-                    : (null, new RowOutcome.TooFewCopies(pages.Count, quorum.Needed, replicaSet.Nodes.Length));
+                    : (null, new RowOutcome.TooFewReplicas(pages.Count, quorum.Needed, replicaSet.Nodes.Length));
             }
         }
     }
@@ -142,10 +142,10 @@ internal sealed class RowPages(CopyParts services, ReplicaServer server)
     /// Adds the pages of other replicas to <paramref name="pages"/> until the quorum is reached. It queries one more
     /// replica after each response or short delay. Returns no pages if the memory reservation is too small.
     /// </summary>
-    private async Task<List<CopyPage>> GatherAsync(
+    private async Task<List<ReplicaPage>> GatherAsync(
         Quorum quorum,
-        CopyPage localPage,
-        List<CopyPage> pages,
+        ReplicaPage localPage,
+        List<ReplicaPage> pages,
         RecordReservation? reservation,
         CancellationToken cancellation
     )
@@ -155,7 +155,7 @@ internal sealed class RowPages(CopyParts services, ReplicaServer server)
                 .Peers.OrderByPreference(quorum.ReplicaSet, PeerChannel.CopyReads)
                 .Select(at => quorum.ReplicaSet.Nodes[at])
         );
-        var pending = new List<(string Node, Task<CopyPage?> Page)>();
+        var pending = new List<(string Node, Task<ReplicaPage?> Page)>();
         while (pages.Count < quorum.Needed && !cancellation.IsCancellationRequested)
         {
             if (others.TryDequeue(out var node))
@@ -195,12 +195,12 @@ internal sealed class RowPages(CopyParts services, ReplicaServer server)
     /// Fetches another replica's records that differ from a local page, as far as one response covers it; null if it
     /// does not respond, or does not count for this quorum.
     /// </summary>
-    private async Task<CopyPage?> FetchAsync(Quorum quorum, string node, CopyPage localPage)
+    private async Task<ReplicaPage?> FetchAsync(Quorum quorum, string node, ReplicaPage localPage)
     {
         var reply = await services
             .Peers.RequestAsync(node, localPage.ToCompareRequest(), PeerChannel.CopyReads)
             .ConfigureAwait(false);
-        if (reply is not { IsDone: true } response || !quorum.Trusts(response.Completeness))
+        if (reply is not { IsAccepted: true } response || !quorum.Trusts(response.Completeness))
         {
             return null;
         }
@@ -209,7 +209,7 @@ internal sealed class RowPages(CopyParts services, ReplicaServer server)
         var records = await services
             .Peers.RequestAllAsync(
                 node,
-                differing.Select(storageKey => CopyRequest.Read(storageKey, default)),
+                differing.Select(storageKey => ReplicaRequest.Read(storageKey, default)),
                 CancellationToken.None,
                 PeerChannel.CopyReads
             )
@@ -218,24 +218,24 @@ internal sealed class RowPages(CopyParts services, ReplicaServer server)
             ? null
             : covered with
             {
-                Rows = [.. differing.Select((storageKey, at) => new KeptRow(storageKey, records[at].Record.ToArray()))],
+                Rows = [.. differing.Select((storageKey, at) => new StoredReplicaRow(storageKey, records[at].Record.ToArray()))],
             };
     }
 
     /// <summary>Decodes the live rows of a merged page, and computes the key range that remains after it.</summary>
-    private RowPage ToRowPage(KeyRange keys, PlaceRange range, CopyPage page)
+    private RowPage ToRowPage(KeyRange keys, StorageKeyRange range, ReplicaPage page)
     {
-        var live = new List<(byte[], ShownRow)>(page.Rows.Count);
+        var live = new List<(byte[], RowView)>(page.Rows.Count);
         var skipped = 0L;
         var now = services.Clock.Now;
         foreach (var (storageKey, record) in page.Rows)
         {
-            if (services.Metrics.Read(record) is { } read && ShownRow.Live(read, now) is [var row, ..])
+            if (services.Metrics.DecodeOrCountUnreadable(record) is { } read && RowView.Live(read, now) is [var row, ..])
             {
                 // The page outlives its memory reservation, so it must not retain the other versions of a large record.
-                var isLong = record.Length - row.Value.Length > RecordReservation.SmallRecordBytes;
+                var hasLargeRemainder = record.Length - row.Value.Length > RecordReservation.SmallRecordBytes;
                 live.Add(
-                    (storageKey[StorageKeys.PrefixLength..], isLong ? row with { Value = row.Value.ToArray() } : row)
+                    (storageKey[StorageKeys.PrefixLength..], hasLargeRemainder ? row with { Value = row.Value.ToArray() } : row)
                 );
             }
             else

@@ -14,7 +14,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <param name="SoleVersionContext">
 /// The context that replaces this version, if no other version is open; otherwise null.
 /// </param>
-internal readonly record struct Stamped(
+internal readonly record struct StampedWrite(
     RowOutcome? Rejection,
     RowVersion? Version = null,
     ReadOnlyMemory<byte> Record = default,
@@ -42,7 +42,7 @@ internal readonly record struct Stamped(
 /// </param>
 internal readonly record struct VersionedWrite(
     TableDefinition Table,
-    WantedWrite Request,
+    RequestedWrite Request,
     ReplicaClock Clock,
     int MaxItems
 )
@@ -77,7 +77,7 @@ internal readonly record struct VersionedWrite(
     /// Whether the write may go to stand-ins although no owner responded in the read phase. A write that depends on the
     /// stored row may not: a patch, and a delete that removes only what it has seen.
     /// </summary>
-    public bool MayBeBlind(Quorum quorum) =>
+    public bool MaySkipReadQuorum(Quorum quorum) =>
         quorum is { IsSloppy: true, ReplicaSet.IsPlaced: true }
         && (
             Request.Value is not null
@@ -111,7 +111,7 @@ internal readonly record struct VersionedWrite(
     /// Builds the row's only version, with a time after the row's and after <paramref name="floor"/>, the latest time
     /// of a forgotten tombstone.
     /// </summary>
-    public Stamped Replace(RowVersions row, ulong origin, long floor)
+    public StampedWrite Replace(RowVersions row, ulong origin, long floor)
     {
         // A retry uses the time of its first attempt, so that it loses to a later write that this node has not seen.
         var latest = Math.Max(floor, Tombstones.Latest(row.Seen));
@@ -129,22 +129,22 @@ internal readonly record struct VersionedWrite(
 #if CHAOS
         time = StateMachine.Mutant.Is(StateMachine.Mutant.StampWithoutAsking) ? StateMachine.Mutant.LocalClock() : time;
 #endif
-        var version = VersionAt(row, Stamp.At(time, origin));
-        return new Stamped(null, version, ReplicaRecord.Encode(version));
+        var version = BuildVersion(row, Stamp.At(time, origin));
+        return new StampedWrite(null, version, ReplicaRecord.Encode(version));
     }
 
     /// <summary>
     /// Adds a version next to the concurrent ones, or merges it into the columns. Its time is after everything that the
     /// row and the client have seen, and after <paramref name="floor"/>.
     /// </summary>
-    public Stamped Add(RowVersions row, ulong origin, long floor)
+    public StampedWrite Add(RowVersions row, ulong origin, long floor)
     {
         // A row remembers only so many origins. Stand-ins leave half of them to its owners.
         var max = IsStandIn ? ReplicaRecord.MaxOrigins / 2 : ReplicaRecord.MaxOrigins;
         var isFull = !Request.IsDelete && row.Seen.Origins.Length >= max;
         if (isFull && !row.Seen.Has(Stamp.At(1, origin)))
         {
-            return new Stamped(new RowOutcome.TooManyWriters(max));
+            return new StampedWrite(new RowOutcome.TooManyWriters(max));
         }
 
         var stamp = Stamp.At(
@@ -156,8 +156,8 @@ internal readonly record struct VersionedWrite(
             var now = Clock.Now;
             var exists = row.Versions.Any(version => Tombstones.IsLive(version, now));
             return MayRepeatEarlierAttempt(exists, hasChanged: Replaced?.Covers(row.Seen) == false)
-                ? new Stamped(new RowOutcome.NotRepeated())
-                : AddConcurrent(row, VersionAt(row, stamp));
+                ? new StampedWrite(new RowOutcome.RetryRejected())
+                : AddConcurrent(row, BuildVersion(row, stamp));
         }
 
         try
@@ -168,30 +168,30 @@ internal readonly record struct VersionedWrite(
             when (damaged is JsonException or InvalidOperationException or IndexOutOfRangeException)
         {
             // Don't throw: this runs on the thread that writes all rows of the replica.
-            return new Stamped(new RowOutcome.Unreadable());
+            return new StampedWrite(new RowOutcome.Unreadable());
         }
     }
 
     /// <summary>Builds the new version's metadata: creation time, write count and expiry.</summary>
     /// <param name="before">The row's current version; null for none.</param>
     /// <param name="stamp">The write's stamp.</param>
-    public CopyValue HeadAfter(RowVersion? before, in Stamp stamp)
+    public ReplicaValue BuildHead(RowVersion? before, in Stamp stamp)
     {
         var ttl = Clock.TtlFrom(stamp.Time, Request.TtlMs ?? Table.Leaderless!.TtlMs);
         if (before is null)
         {
-            return new CopyValue(stamp.Time, 1, ttl, default);
+            return new ReplicaValue(stamp.Time, 1, ttl, default);
         }
 
-        var previous = ShownRow.Of(before);
-        var head = new CopyValue(previous.Created, unchecked((uint)previous.Version + 1), ttl, default);
+        var previous = RowView.Of(before);
+        var head = new ReplicaValue(previous.Created, unchecked((uint)previous.Version + 1), ttl, default);
         // Steps that specify no TTL keep the row's expiry.
         return Request is { Steps: not null, TtlMs: null } ? head.WithExpiry(previous.Expires, stamp.Time) : head;
     }
 
-    private static long ExpiryOf(RowVersion version) => ShownRow.Of(version).Expires ?? long.MaxValue;
+    private static long ExpiryOf(RowVersion version) => RowView.Of(version).Expires ?? long.MaxValue;
 
-    private RowVersion VersionAt(RowVersions row, in Stamp stamp)
+    private RowVersion BuildVersion(RowVersions row, in Stamp stamp)
     {
         if (Request.Value is not { } value)
         {
@@ -199,67 +199,67 @@ internal readonly record struct VersionedWrite(
         }
 
         var before = row.Newest is { } newest && Tombstones.IsLive(newest, Clock.Now) ? newest : null;
-        return new RowVersion(stamp, IsDelete: false, (HeadAfter(before, stamp) with { Value = value }).Encode());
+        return new RowVersion(stamp, IsDelete: false, (BuildHead(before, stamp) with { Value = value }).Encode());
     }
 
     /// <summary>
     /// Adds a version to the concurrent ones. Those that have expired or have the same value are dropped too: clients
     /// never see them, so they would pile up with each heartbeat write.
     /// </summary>
-    private Stamped AddConcurrent(RowVersions row, RowVersion version)
+    private StampedWrite AddConcurrent(RowVersions row, RowVersion version)
     {
         // A delete without a context replaces every version that was read.
         var replaced = Replaced ?? (version.IsDelete ? row.Seen : VersionVector.Empty);
         var now = Clock.Now;
-        var kept = new List<RowVersion>();
+        var remaining = new List<RowVersion>();
         foreach (var other in row.Versions.Where(other => !other.IsDelete && !replaced.Has(other.Stamp)))
         {
-            var hasSameValue = Request.Value is { } value && ShownRow.Of(other).Value.Span.SequenceEqual(value.Span);
+            var hasSameValue = Request.Value is { } value && RowView.Of(other).Value.Span.SequenceEqual(value.Span);
             if (!hasSameValue)
             {
                 var localStamp = other.Stamp.Origin == version.Stamp.Origin ? other.Stamp.Time : 0;
                 if (!Clock.IsCertainlyExpired(ExpiryOf(other), localStamp, HasMajority))
                 {
-                    kept.Add(other);
+                    remaining.Add(other);
                 }
             }
             else if (ExpiryOf(other) > ExpiryOf(version))
             {
                 // The other writer's value must last as long as its TTL promised.
-                var content = CopyValue
+                var content = ReplicaValue
                     .Read(version.Content)
-                    .WithExpiry(ShownRow.Of(other).Expires, version.Stamp.Time);
+                    .WithExpiry(RowView.Of(other).Expires, version.Stamp.Time);
                 version = version with { Content = content.Encode() };
             }
         }
 
         // If the row exceeds a limit, try again without the versions that have expired by this node's clock.
-        var stamped = Encode(row, kept, replaced, version, now);
+        var stamped = Encode(row, remaining, replaced, version, now);
         return stamped.Rejection is null
             ? stamped
-            : Encode(row, kept.FindAll(other => Tombstones.IsLive(other, now)), replaced, version, now);
+            : Encode(row, remaining.FindAll(other => Tombstones.IsLive(other, now)), replaced, version, now);
     }
 
     /// <summary>
     /// Encodes the row with the new version and the remaining ones, or rejects it if it has too many versions or bytes.
     /// </summary>
-    private static Stamped Encode(
+    private static StampedWrite Encode(
         RowVersions row,
-        List<RowVersion> kept,
+        List<RowVersion> remaining,
         VersionVector replaced,
         RowVersion version,
         long now
     )
     {
-        var written = RowVersions.Of(row.Seen, kept).Write(replaced, version.IsDelete ? null : version);
+        var written = RowVersions.Of(row.Seen, remaining).Write(replaced, version.IsDelete ? null : version);
         if (written.Versions.Length > Math.Max(LeaderlessRows.MaxVersions, row.Versions.Length))
         {
-            return new Stamped(new RowOutcome.TooManyVersions(LeaderlessRows.MaxVersions));
+            return new StampedWrite(new RowOutcome.TooManyVersions(LeaderlessRows.MaxVersions));
         }
 
-        var others = ShownRow.Live(RowVersions.Of(row.Seen, kept), now).Count;
+        var others = RowView.Live(RowVersions.Of(row.Seen, remaining), now).Count;
         return ReplicaRecord.EncodeWithinLimits(written, row, version.IsDelete) is { } record
-            ? new Stamped(null, version, record, others == 0 ? written.Seen : null) { OtherVersions = others }
-            : new Stamped(new RowOutcome.TooLarge());
+            ? new StampedWrite(null, version, record, others == 0 ? written.Seen : null) { OtherVersions = others }
+            : new StampedWrite(new RowOutcome.TooLarge());
     }
 }

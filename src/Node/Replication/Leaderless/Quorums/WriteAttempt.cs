@@ -17,7 +17,7 @@ internal readonly record struct WriteAttempt(ulong WriteId, long AgeMs)
     /// Identifies a request's attempt. Returns null if it can't be ordered among the others: the request has no
     /// idempotency key, or is a retry without an age.
     /// </summary>
-    public static WriteAttempt? Of(long table, byte[] key, string? idempotencyKey, Repetition? retry)
+    public static WriteAttempt? Of(long table, byte[] key, string? idempotencyKey, RetryInfo? retry)
     {
         if (idempotencyKey is null || retry is { MayBeRetry: true, AgeMs: null })
         {

@@ -40,7 +40,7 @@ internal sealed class AbandonedRows(
     /// Returns the tables that have abandoned another node's disk, although the gossip state
     /// <paramref name="received"/> from that node does not show it yet. That node's requests for them must be rejected.
     /// </summary>
-    public long[] UnknownTo(string node, CopyFacts received)
+    public long[] TablesUnknownTo(string node, GossipState received)
     {
         if (gossip.State.Losses.IsEmpty)
         {
@@ -135,7 +135,7 @@ internal sealed class AbandonedRows(
         local.Lost.Save(
             replica,
             table.Created,
-            lost.Select(PlaceRange.Of),
+            lost.Select(StorageKeyRange.Of),
             $"{table.Name} has continued without this node's disk (--accept-loss), so rows of that disk may have been "
                 + "deleted or replaced since"
         );
@@ -144,11 +144,11 @@ internal sealed class AbandonedRows(
             // Record the removal first, which gives the partition a new writer id (origin). A stamp promises that the
             // disk has all earlier writes of its origin, which stops being true.
             await replica.RecordRemovalAsync(partition, gossip.State.Generation).ConfigureAwait(false);
-            foreach (var page in CopyPage.ReadAll(replica, PlaceRange.Of(partition)))
+            foreach (var page in ReplicaPage.ReadAll(replica, StorageKeyRange.Of(partition)))
             {
                 stop.ThrowIfCancellationRequested();
                 await replica
-                    .ApplyAsync([.. page.Rows.Select(row => new CopyWrite(row.StorageKey, static _ => default))])
+                    .ApplyAsync([.. page.Rows.Select(row => new ReplicaWrite(row.StorageKey, static _ => default))])
                     .ConfigureAwait(false);
             }
         }

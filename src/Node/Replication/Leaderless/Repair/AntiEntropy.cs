@@ -10,12 +10,12 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// overflow, and periodically. The comparisons that finished under the current members also determine this replica's
 /// <see cref="Completeness"/>.
 /// </summary>
-internal sealed partial class AntiEntropy(CopyParts services, ILogger logger)
+internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger logger)
 {
     /// <summary>How long to wait before sending rows again to a replica that rejected them.</summary>
     private static readonly TimeSpan _retryDelay = TimeSpan.FromSeconds(10);
 
-    private readonly ConcurrentDictionary<(string Node, long Partition), Pass> _finished = new();
+    private readonly ConcurrentDictionary<(string Node, long Partition), FinishedComparison> _finished = new();
     private readonly ConcurrentDictionary<string, long> _requestedAt = new(StringComparer.Ordinal);
     private readonly ConcurrentDictionary<string, long> _firstQueriedAt = new(StringComparer.Ordinal);
 
@@ -36,7 +36,7 @@ internal sealed partial class AntiEntropy(CopyParts services, ILogger logger)
     /// Whether this replica has compared itself with a majority under the current members, and so has every write that
     /// was acknowledged before they changed.
     /// </summary>
-    public bool IsCaughtUp(CopyHolders members)
+    public bool IsCaughtUp(ReplicaNodes members)
     {
         // A voter is itself part of the majority.
         var othersNeeded = members.Majority - (members.LocalIndex < 0 ? 0 : 1);
@@ -45,14 +45,14 @@ internal sealed partial class AntiEntropy(CopyParts services, ILogger logger)
             && CountCompared(members, table.Created, WasWithUsableReplica) >= othersNeeded
         );
 
-        static bool WasWithUsableReplica(Pass finished) => finished.Result.Completeness != Completeness.Incomplete;
+        static bool WasWithUsableReplica(FinishedComparison finished) => finished.Result.Completeness != Completeness.Incomplete;
     }
 
     /// <summary>
     /// Whether a majority of the other voters have everything that this replica had at the timestamp
     /// <paramref name="since"/>.
     /// </summary>
-    public bool HasDelivered(CopyHolders members, long since) =>
+    public bool HasDelivered(ReplicaNodes members, long since) =>
         services.Tables.FullyReplicated.All(table =>
             CountCompared(members, table.Created, finished => finished.StartedAt >= since && !finished.Result.IsOneWay)
             > (members.Nodes.Length - 1) / 2
@@ -99,22 +99,22 @@ internal sealed partial class AntiEntropy(CopyParts services, ILogger logger)
     }
 
     /// <summary>Compares a partition with a node now, and records the comparison if it finishes.</summary>
-    public async Task<Compared> CompareAsync(string node, long partition, bool isRateLimited, CancellationToken stop)
+    public async Task<ComparisonResult> CompareAsync(string node, long partition, bool isRateLimited, CancellationToken stop)
     {
         var startedAt = services.Time.GetTimestamp();
-        var step = services.ReplicasOf(partition).Step;
+        var setVersion = services.ReplicasOf(partition).Version;
         var disk = services.Local.Open().Origin;
         var time = services.Clock.Now;
         var comparison = new ReplicaComparison(services, node, isRateLimited ? services.CompareRateLimit : null)
         {
-            Step = StorageKeys.IsPlaced(partition) ? step : null,
+            SetVersion = StorageKeys.IsPlaced(partition) ? setVersion : null,
         };
         var result = await comparison.RunAsync(partition, stop).ConfigureAwait(false);
         if (result.IsFinished)
         {
-            _finished[(node, partition)] = new Pass(startedAt, services.Time.GetTimestamp(), step, disk, result);
+            _finished[(node, partition)] = new FinishedComparison(startedAt, services.Time.GetTimestamp(), setVersion, disk, result);
             // The other node still had the table, so this node's earlier writes without a majority preceded any drop.
-            services.Isolated.Confirm(StorageKeys.TableOf(partition), time);
+            services.Isolated.ConfirmTableExisted(StorageKeys.TableOf(partition), time);
             if (result.Fetched + result.Sent > 0)
             {
                 Log.Repaired(logger, node, result.Rows, result.Fetched, result.Sent);
@@ -189,20 +189,20 @@ internal sealed partial class AntiEntropy(CopyParts services, ILogger logger)
         }
 
         var members = services.Gossip.Membership;
-        var complete = CountCompared(members, table, finished => finished.Result.Completeness == Completeness.Complete);
+        var completeReplicas = CountCompared(members, table, finished => finished.Result.Completeness == Completeness.Complete);
         if (members.LocalIndex < 0)
         {
             // Learners receive no writes, so they are at best newcomers.
-            var isFilled = completeness != Completeness.Incomplete || complete >= members.Majority;
+            var isFilled = completeness != Completeness.Incomplete || completeReplicas >= members.Majority;
             return isFilled ? Completeness.Newcomer : completeness;
         }
 
         return completeness switch
         {
             // Together with this replica, those are a majority.
-            Completeness.Newcomer when complete >= members.Majority - 1 => Completeness.Complete,
+            Completeness.Newcomer when completeReplicas >= members.Majority - 1 => Completeness.Complete,
             // Every write that this replica acknowledged was on a majority, so one of this many others has it.
-            Completeness.Incomplete when complete > members.Nodes.Length - members.Majority => Completeness.Complete,
+            Completeness.Incomplete when completeReplicas > members.Nodes.Length - members.Majority => Completeness.Complete,
             _ => completeness,
         };
     }
@@ -216,7 +216,7 @@ internal sealed partial class AntiEntropy(CopyParts services, ILogger logger)
         }
 
         // The owners or this node's disk have changed since.
-        if (last.Step != services.ReplicasOf(partition).Step || last.Disk != services.Local.Open().Origin)
+        if (last.SetVersion != services.ReplicasOf(partition).Version || last.Disk != services.Local.Open().Origin)
         {
             return true;
         }
@@ -243,7 +243,7 @@ internal sealed partial class AntiEntropy(CopyParts services, ILogger logger)
 
         // The other replica was not complete. If it has been filled since, it may have rows that this one lacks.
         var responses = await services
-            .Peers.RequestAllAsync(node, [CopyRequest.ForTable(ReplicaRequestKind.Ping, partition)], stop)
+            .Peers.RequestAllAsync(node, [ReplicaRequest.ForTable(ReplicaRequestKind.Ping, partition)], stop)
             .ConfigureAwait(false);
         return responses is [var response] && response.Completeness > last.Result.Completeness;
     }
@@ -252,10 +252,10 @@ internal sealed partial class AntiEntropy(CopyParts services, ILogger logger)
     /// Counts the other voters with which this disk has compared a table under the current members, with a result that
     /// satisfies <paramref name="counts"/>.
     /// </summary>
-    private int CountCompared(CopyHolders members, long table, Func<Pass, bool> counts) =>
+    private int CountCompared(ReplicaNodes members, long table, Func<FinishedComparison, bool> counts) =>
         members.Others.Count(node =>
             _finished.TryGetValue((node, table), out var finished)
-            && finished.Step == members.Configuration
+            && finished.SetVersion == members.Configuration
             && finished.Disk == services.Local.Open().Origin
             && counts(finished)
         );
@@ -263,7 +263,7 @@ internal sealed partial class AntiEntropy(CopyParts services, ILogger logger)
     /// <summary>
     /// A finished comparison. It counts only as long as this disk has the id that it had at the start.
     /// </summary>
-    private sealed record Pass(long StartedAt, long EndedAt, long Step, ulong Disk, Compared Result);
+    private sealed record FinishedComparison(long StartedAt, long EndedAt, long SetVersion, ulong Disk, ComparisonResult Result);
 
     private static partial class Log
     {

@@ -7,7 +7,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// Merges the rows of a replica folder that was set aside back into the cluster, once an operator has renamed it to
 /// <see cref="FolderName"/>. They merge like any replica's rows, so deleted rows whose tombstones are forgotten return.
 /// </summary>
-internal sealed partial class FolderMerge(CopyParts services, Quorums quorums, ILogger logger)
+internal sealed partial class FolderMerge(LeaderlessServices services, Quorums quorums, ILogger logger)
 {
     /// <summary>The folder name that requests the merge.</summary>
     public const string FolderName = LocalReplica.FolderName + ".merge";
@@ -47,14 +47,14 @@ internal sealed partial class FolderMerge(CopyParts services, Quorums quorums, I
             services.Options.Data,
             static _ => { },
             FolderName,
-            services.Options.Machine
+            services.Options.Environment
         );
         // A folder from before a recovery may have later tables, whose ids this cluster has reused for others.
         var fork = services.Guard.LastSharedRevision(old);
         var records = 0L;
         foreach (var table in services.Tables.Leaderless.Where(table => table.Created <= fork))
         {
-            foreach (var page in Partitions.Of(table).SelectMany(one => CopyPage.ReadAll(old, PlaceRange.Of(one))))
+            foreach (var page in Partitions.Of(table).SelectMany(one => ReplicaPage.ReadAll(old, StorageKeyRange.Of(one))))
             {
                 // Retry each page until a majority has it, or the table is dropped.
                 while (
@@ -74,11 +74,11 @@ internal sealed partial class FolderMerge(CopyParts services, Quorums quorums, I
     }
 
     /// <summary>Writes a page's rows to the replicas, and returns whether a majority has each.</summary>
-    private async Task<bool> ReplicateAsync(Table table, CopyPage page, CancellationToken stop)
+    private async Task<bool> ReplicateAsync(Table table, ReplicaPage page, CancellationToken stop)
     {
         var replica = await services.Local.OpenAsync(table.Created).ConfigureAwait(false);
         var writes = page.Rows.Select(row =>
-            CopyRequest.Write(row.StorageKey, row.Record, services.Gossip.State.Generation)
+            ReplicaRequest.Write(row.StorageKey, row.Record, services.Gossip.State.Generation)
         );
         var results = await Task.WhenAll(
                 writes.Select(write => quorums.WriteAsync(replica, write, default, read: null, stop).AsTask())

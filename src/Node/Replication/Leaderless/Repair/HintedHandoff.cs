@@ -10,7 +10,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <param name="onOverflow">
 /// Called for a node whose hints have overflowed or were lost, so that a comparison must repair it.
 /// </param>
-internal sealed class HintedHandoff(CopyParts services, Action<string> onOverflow) : IAsyncDisposable
+internal sealed class HintedHandoff(LeaderlessServices services, Action<string> onOverflow) : IAsyncDisposable
 {
     private const int RowsPerBatch = 1000;
     private const int BytesPerBatch = 4 << 20;
@@ -37,7 +37,7 @@ internal sealed class HintedHandoff(CopyParts services, Action<string> onOverflo
     /// Records that a node missed a write. Unless <paramref name="isStoredLocally"/>, this node also stores the row
     /// now, to send it later.
     /// </summary>
-    public void AddHint(string node, in CopyRequest write, bool isStoredLocally)
+    public void AddHint(string node, in ReplicaRequest write, bool isStoredLocally)
     {
         if (node == services.Options.Node || !services.Gossip.Members.Contains(node))
         {
@@ -58,7 +58,7 @@ internal sealed class HintedHandoff(CopyParts services, Action<string> onOverflo
                 return;
             }
 
-            if (!_nodes.TryGetValue(node, out var lacking))
+            if (!_nodes.TryGetValue(node, out var delivery))
             {
                 var hints = new Hints();
                 var running = BackgroundTasks.RunAsync(
@@ -67,11 +67,11 @@ internal sealed class HintedHandoff(CopyParts services, Action<string> onOverflo
                     _ => Task.Run(() => RunAsync(node, hints), CancellationToken.None),
                     _stopping.Token
                 );
-                lacking = (hints, running);
-                _nodes[node] = lacking;
+                delivery = (hints, running);
+                _nodes[node] = delivery;
             }
 
-            if (lacking.Hints.Add(write.StorageKey))
+            if (delivery.Hints.Add(write.StorageKey))
             {
                 return;
             }
@@ -99,7 +99,7 @@ internal sealed class HintedHandoff(CopyParts services, Action<string> onOverflo
     {
         try
         {
-            for (var isResponding = false; !IsDone(node, hints); )
+            for (var isResponding = false; !TryFinish(node, hints); )
             {
                 // While the node does not respond, a single row probes whether it is back.
                 await Task.Delay(isResponding ? TimeSpan.Zero : _pause, services.Time, _stopping.Token)
@@ -129,7 +129,7 @@ internal sealed class HintedHandoff(CopyParts services, Action<string> onOverflo
     /// Ends a node's delivery if it has no hints or is no longer a member, and returns whether it has. The lock keeps a
     /// new hint from being added to a queue that nothing delivers.
     /// </summary>
-    private bool IsDone(string node, Hints hints)
+    private bool TryFinish(string node, Hints hints)
     {
         var isMember = services.Gossip.Members.Contains(node);
         lock (_gate)
@@ -146,7 +146,7 @@ internal sealed class HintedHandoff(CopyParts services, Action<string> onOverflo
         // The write that left a hint may still be queued for this node's disk.
         await replica.DrainAsync().ConfigureAwait(false);
         var generation = services.Gossip.State.Generation;
-        var writes = new List<CopyRequest>();
+        var writes = new List<ReplicaRequest>();
         var count = 0;
         for (var bytes = 0; count < storageKeys.Count && bytes < BytesPerBatch; count++)
         {
@@ -157,7 +157,7 @@ internal sealed class HintedHandoff(CopyParts services, Action<string> onOverflo
                 && replica.Find(storageKeys[count]) is { IsEmpty: false } record
             )
             {
-                writes.Add(CopyRequest.Write(storageKeys[count], record, generation));
+                writes.Add(ReplicaRequest.Write(storageKeys[count], record, generation));
                 bytes += record.Length;
             }
         }

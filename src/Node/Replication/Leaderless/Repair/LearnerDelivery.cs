@@ -7,7 +7,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// Sends a learner's rows to the voters, after each start and each change of the members. A voter that lost its vote
 /// while it was unreachable may have the only copy of an acknowledged write.
 /// </summary>
-internal sealed class LearnerDelivery(CopyParts services)
+internal sealed class LearnerDelivery(LeaderlessServices services)
 {
     /// <summary>How long to wait before sending rows again to a replica that rejected them.</summary>
     private static readonly TimeSpan _retryDelay = TimeSpan.FromSeconds(10);
@@ -18,7 +18,7 @@ internal sealed class LearnerDelivery(CopyParts services)
     private readonly ConcurrentDictionary<(string Node, long Table), long> _deliveredInConfiguration = new();
 
     /// <summary>Whether this node is a learner whose rows a majority of the voters may lack.</summary>
-    public bool IsPending(CopyHolders members) =>
+    public bool IsPending(ReplicaNodes members) =>
         members.LocalIndex < 0
         && services.Tables.FullyReplicated.Any(table =>
             members.Nodes.Count(node => IsDone(members, node, table.Created)) < members.Majority
@@ -56,7 +56,7 @@ internal sealed class LearnerDelivery(CopyParts services)
         }
     }
 
-    private bool IsDone(CopyHolders members, string node, long table) =>
+    private bool IsDone(ReplicaNodes members, string node, long table) =>
         _deliveredInConfiguration.TryGetValue((node, table), out var configuration)
         && configuration == members.Configuration;
 }

@@ -35,7 +35,7 @@ internal sealed partial class LostRows(LeaderlessOptions options, TimeProvider t
     /// <param name="reason">Why they are saved.</param>
     /// <param name="since">Rows that were last written before this time are left out.</param>
     /// <exception cref="IOException">The disk is low, or has failed.</exception>
-    public void Save(LocalReplica replica, long table, IEnumerable<PlaceRange> ranges, string reason, long since = 0)
+    public void Save(LocalReplica replica, long table, IEnumerable<StorageKeyRange> ranges, string reason, long since = 0)
     {
         var now = time.GetUtcNow().ToUnixTimeMilliseconds();
         var path = Path.Combine(options.Data, $"{Prefix}{table}-{now}.json");
@@ -56,7 +56,7 @@ internal sealed partial class LostRows(LeaderlessOptions options, TimeProvider t
     }
 
     /// <summary>Writes rows to a file and syncs it, and returns their number. An empty file is deleted.</summary>
-    private long Write(IEnumerable<(byte[] Key, ShownRow Row)> rows, string path)
+    private long Write(IEnumerable<(byte[] Key, RowView Row)> rows, string path)
     {
         var count = 0L;
         using (var file = new FileStream(path, FileMode.Create, FileAccess.Write))
@@ -89,9 +89,9 @@ internal sealed partial class LostRows(LeaderlessOptions options, TimeProvider t
 
     /// <summary>Whether a folder has any record of a table.</summary>
     public static bool HasRecords(LocalReplica replica, long table) =>
-        RangesOf(table).SelectMany(range => CopyPage.ReadAll(replica, range)).Any(page => page.Rows.Count > 0);
+        RangesOf(table).SelectMany(range => ReplicaPage.ReadAll(replica, range)).Any(page => page.Rows.Count > 0);
 
-    private static void Write(Utf8JsonWriter json, byte[] key, ShownRow row)
+    private static void Write(Utf8JsonWriter json, byte[] key, RowView row)
     {
         json.WriteStartObject();
         json.WriteString("key", key);
@@ -109,12 +109,12 @@ internal sealed partial class LostRows(LeaderlessOptions options, TimeProvider t
     }
 
     /// <summary>All key ranges that a table may use. Its definition is lost, so it may be placed or not.</summary>
-    public static IEnumerable<PlaceRange> RangesOf(long table)
+    public static IEnumerable<StorageKeyRange> RangesOf(long table)
     {
-        yield return PlaceRange.Of(table);
+        yield return StorageKeyRange.Of(table);
         if (table < StorageKeys.PlacedTableIdLimit)
         {
-            yield return new PlaceRange(
+            yield return new StorageKeyRange(
                 StorageKeys.Of(StorageKeys.Partition(table, 0), []),
                 StorageKeys.Of(StorageKeys.Partition(table + 1, 0), [])
             );
@@ -122,18 +122,18 @@ internal sealed partial class LostRows(LeaderlessOptions options, TimeProvider t
     }
 
     /// <summary>Returns each version in the ranges that is neither deleted nor expired, with its row's key.</summary>
-    private static IEnumerable<(byte[] Key, ShownRow Row)> Read(
+    private static IEnumerable<(byte[] Key, RowView Row)> Read(
         LocalReplica replica,
-        IEnumerable<PlaceRange> ranges,
+        IEnumerable<StorageKeyRange> ranges,
         long now
     ) =>
         from range in ranges
-        from page in CopyPage.ReadAll(replica, range)
-        from kept in page.Rows
-        let versions = ReplicaRecord.TryRead(kept.Record)
+        from page in ReplicaPage.ReadAll(replica, range)
+        from stored in page.Rows
+        let versions = ReplicaRecord.TryRead(stored.Record)
         where versions is not null
-        from row in ShownRow.Live(versions!, now)
-        select (kept.StorageKey[StorageKeys.PrefixLength..], row);
+        from row in RowView.Live(versions!, now)
+        select (stored.StorageKey[StorageKeys.PrefixLength..], row);
 
     [LoggerMessage(
         1922,

@@ -8,7 +8,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// that created it, and any table that the folder had at startup was committed earlier. So if an up-to-date log has not
 /// reached that revision, the table is lost.
 /// </summary>
-internal sealed class LostTables(CopyParts services, IStateMachine store)
+internal sealed class LostTables(LeaderlessServices services, IStateMachine store)
 {
     private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(5);
 

@@ -12,9 +12,9 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// repairs the replicas, accepts the loss of disks, and finds open conflicts.
 /// </summary>
 internal sealed class ReplicaAdmin(
-    CopyParts services,
+    LeaderlessServices services,
     ReplicaServer server,
-    AntiEntropy entropy,
+    AntiEntropy antiEntropy,
     LeaderlessRows rows,
     PlacedTableAdmin placed
 )
@@ -33,14 +33,14 @@ internal sealed class ReplicaAdmin(
     /// <summary>
     /// Queries every node that may have rows of a table for its statistics, which are null if it does not respond.
     /// </summary>
-    public Task<(string Node, CopyState? State)[]> GetStatisticsAsync(Table table, CancellationToken stop) =>
+    public Task<(string Node, ReplicaStatistics? State)[]> GetStatisticsAsync(Table table, CancellationToken stop) =>
         WithPermitAsync(_counts, () => CountAllAsync(table, stop), stop);
 
-    private Task<(string Node, CopyState? State)[]> CountAllAsync(Table table, CancellationToken stop)
+    private Task<(string Node, ReplicaStatistics? State)[]> CountAllAsync(Table table, CancellationToken stop)
     {
         return Task.WhenAll(NodesOf(table).Select(node => Task.Run(() => CountOnAsync(node), stop)));
 
-        async Task<(string Node, CopyState? State)> CountOnAsync(string node)
+        async Task<(string Node, ReplicaStatistics? State)> CountOnAsync(string node)
         {
             var counting = Partitions.ArePlaced(table)
                 ? placed.CountAsync(node, table, stop)
@@ -53,7 +53,7 @@ internal sealed class ReplicaAdmin(
     /// Compares this node's replica with every other. Afterwards, each replica that responds has all rows that any of
     /// them had.
     /// </summary>
-    public Task<(string Node, Compared Result)[]> CompareAsync(Table table, CancellationToken stop) =>
+    public Task<(string Node, ComparisonResult Result)[]> CompareAsync(Table table, CancellationToken stop) =>
         WithPermitAsync(
             _comparisons,
             () => Partitions.ArePlaced(table) ? placed.CompareAsync(table, stop) : CompareAllAsync(table, stop),
@@ -77,16 +77,16 @@ internal sealed class ReplicaAdmin(
     /// Compares a table that all voters store with each other voter, and again with those that may lack rows which this
     /// node has fetched meanwhile.
     /// </summary>
-    private async Task<(string Node, Compared Result)[]> CompareAllAsync(Table table, CancellationToken stop)
+    private async Task<(string Node, ComparisonResult Result)[]> CompareAllAsync(Table table, CancellationToken stop)
     {
-        var results = await FetchAsync(table, stop).ConfigureAwait(false);
+        var results = await CompareOnceAsync(table, stop).ConfigureAwait(false);
         var fetched = results.Sum(one => one.Result.Fetched);
         foreach (var (at, (node, first)) in results.Index())
         {
             // Rows fetched from a third node may have arrived after this comparison scanned past them, so repeat it.
             if (first.IsFinished && fetched > first.Fetched)
             {
-                var second = await entropy
+                var second = await antiEntropy
                     .CompareAsync(node, table.Created, isRateLimited: false, stop)
                     .ConfigureAwait(false);
                 results[at].Result = second with
@@ -103,21 +103,21 @@ internal sealed class ReplicaAdmin(
     /// <summary>
     /// Compares this node's replica with every other once. Afterwards it has all rows of those that respond.
     /// </summary>
-    private Task<(string Node, Compared Result)[]> FetchAsync(Table table, CancellationToken stop)
+    private Task<(string Node, ComparisonResult Result)[]> CompareOnceAsync(Table table, CancellationToken stop)
     {
         return Task.WhenAll(services.Gossip.Membership.Others.Select(CompareWithAsync));
 
-        async Task<(string Node, Compared Result)> CompareWithAsync(string node)
+        async Task<(string Node, ComparisonResult Result)> CompareWithAsync(string node)
         {
             // Probe first: a silent node is detected sooner on the channel for reads. Its default result counts as
             // unfinished.
-            CopyRequest[] probe = [CopyRequest.ForTable(ReplicaRequestKind.Read, table.Created)];
+            ReplicaRequest[] probe = [ReplicaRequest.ForTable(ReplicaRequestKind.Read, table.Created)];
             if (await server.RequestAsync(node, probe, stop, PeerChannel.CopyReads).ConfigureAwait(false) is null)
             {
-                return (node, default(Compared));
+                return (node, default(ComparisonResult));
             }
 
-            var result = await entropy
+            var result = await antiEntropy
                 .CompareAsync(node, table.Created, isRateLimited: false, stop)
                 .ConfigureAwait(false);
             return (node, result);
@@ -128,12 +128,12 @@ internal sealed class ReplicaAdmin(
     /// Makes the responding replicas equal, and declares them complete: an operator accepts that the writes on lost
     /// disks are gone.
     /// </summary>
-    public async Task<(string Node, Compared Result)[]> AcceptLossAsync(Table table, CancellationToken stop)
+    public async Task<(string Node, ComparisonResult Result)[]> AcceptLossAsync(Table table, CancellationToken stop)
     {
         services.Gossip.ExpectReturningRows();
         var results = await CompareAsync(table, stop).ConfigureAwait(false);
         await AbandonSilentDisksAsync(table, results, stop).ConfigureAwait(false);
-        CopyRequest[] accept = [CopyRequest.ForTable(ReplicaRequestKind.AcceptLoss, table.Created)];
+        ReplicaRequest[] accept = [ReplicaRequest.ForTable(ReplicaRequestKind.AcceptLoss, table.Created)];
         foreach (var (at, (node, result)) in results.Index())
         {
             // Only a replica that now has all rows may be declared complete.
@@ -156,7 +156,7 @@ internal sealed class ReplicaAdmin(
     /// <param name="maxRows">The maximum number of rows.</param>
     /// <param name="maxBytes">The search ends after the row that brings the values above this many bytes.</param>
     /// <param name="stop">Cancels the search.</param>
-    public async Task<IReadOnlyList<(byte[] Key, IReadOnlyList<ShownRow> Versions, string Context)>> FindConflictsAsync(
+    public async Task<IReadOnlyList<(byte[] Key, IReadOnlyList<RowView> Versions, string Context)>> FindConflictsAsync(
         Table table,
         ReadOnlyMemory<byte> start,
         int maxRows,
@@ -164,12 +164,12 @@ internal sealed class ReplicaAdmin(
         CancellationToken stop
     )
     {
-        var found = new List<(byte[], IReadOnlyList<ShownRow>, string)>();
+        var found = new List<(byte[], IReadOnlyList<RowView>, string)>();
         var bytes = 0L;
         var from = StorageKeys.Of(table.Created, start.Span);
         while (
             table.Definition.Conflicts.KeepsConcurrentVersions()
-            && await FindOpenAsync(table, from, stop).ConfigureAwait(false) is { Count: > 0 } storageKeys
+            && await FindConflictKeysAsync(table, from, stop).ConfigureAwait(false) is { Count: > 0 } storageKeys
         )
         {
             foreach (var key in storageKeys.Select(storageKey => storageKey[StorageKeys.PrefixLength..]))
@@ -178,13 +178,13 @@ internal sealed class ReplicaAdmin(
                 if (
                     await rows.ReadAsync(table, key, new RowOptions(R: RowOptions.All, Sloppy: true), stop)
                         .ConfigureAwait(false)
-                    is RowOutcome.Found { Versions.Count: > 1 } open
+                    is RowOutcome.Found { Versions.Count: > 1 } conflict
                 )
                 {
                     // Copy the values, so that they don't retain the record, whose expired versions no limit counts.
-                    var versions = open.Versions.Select(static one => one with { Value = one.Value.ToArray() });
-                    found.Add((key, [.. versions], open.Context));
-                    bytes += open.Versions.Sum(version => (long)version.Value.Length);
+                    var versions = conflict.Versions.Select(static one => one with { Value = one.Value.ToArray() });
+                    found.Add((key, [.. versions], conflict.Context));
+                    bytes += conflict.Versions.Sum(version => (long)version.Value.Length);
                 }
 
                 if (found.Count == maxRows || bytes > maxBytes)
@@ -205,7 +205,7 @@ internal sealed class ReplicaAdmin(
     /// </summary>
     private async Task AbandonSilentDisksAsync(
         Table table,
-        (string Node, Compared Result)[] results,
+        (string Node, ComparisonResult Result)[] results,
         CancellationToken stop
     )
     {
@@ -219,12 +219,12 @@ internal sealed class ReplicaAdmin(
             return;
         }
 
-        CopyRequest[] probe = [CopyRequest.ForTable(ReplicaRequestKind.Read, table.Created)];
+        ReplicaRequest[] probe = [ReplicaRequest.ForTable(ReplicaRequestKind.Read, table.Created)];
         foreach (var (node, _) in results.Where(one => !one.Result.IsFinished))
         {
             if (await server.RequestAsync(node, probe, stop, PeerChannel.CopyReads).ConfigureAwait(false) is null)
             {
-                services.Gossip.ExpectReturningRows(AcceptedLoss.Of(services.Options.Machine, table.Created, node));
+                services.Gossip.ExpectReturningRows(AcceptedLoss.Of(services.Options.Environment, table.Created, node));
             }
         }
 
@@ -239,11 +239,11 @@ internal sealed class ReplicaAdmin(
     /// <summary>
     /// Returns the first keys, from a given one on, whose rows have several versions in any replica that responds.
     /// </summary>
-    private async Task<List<byte[]>> FindOpenAsync(Table table, byte[] from, CancellationToken stop)
+    private async Task<List<byte[]>> FindConflictKeysAsync(Table table, byte[] from, CancellationToken stop)
     {
-        var request = new CopyRequest(
+        var request = new ReplicaRequest(
             ReplicaRequestKind.Conflicts,
-            Partitions.In(Partitions.Of(table).First(), from),
+            Partitions.WithPartition(Partitions.Of(table).First(), from),
             (ulong)Partitions.CountOf(table),
             default
         );
@@ -259,30 +259,30 @@ internal sealed class ReplicaAdmin(
         [
             .. responses
                 .SelectMany(response => response is [var reply] ? RowHashes.Read(reply.Record, out _) : [])
-                .Select(sum => sum.StorageKey)
+                .Select(rowHash => rowHash.StorageKey)
                 .Distinct(StorageKeyComparer.Instance)
                 .Order(StorageKeyComparer.Instance)
-                .Take(CopyPage.MaxRows),
+                .Take(ReplicaPage.MaxRows),
         ];
     }
 
     /// <summary>
     /// Counts a node's rows of a table that all voters store, page by page; null if it does not respond.
     /// </summary>
-    private async Task<CopyState?> CountAsync(string node, long table, CancellationToken stop)
+    private async Task<ReplicaStatistics?> CountAsync(string node, long table, CancellationToken stop)
     {
-        var state = new CopyState(0, 0, 0, IsComplete: true);
-        for (var remaining = PlaceRange.Of(table); !remaining.IsEmpty; )
+        var state = new ReplicaStatistics(0, 0, 0, IsComplete: true);
+        for (var remaining = StorageKeyRange.Of(table); !remaining.IsEmpty; )
         {
             stop.ThrowIfCancellationRequested();
-            CopyRequest[] request = [new CopyRequest(ReplicaRequestKind.State, remaining.From, 0, default)];
+            ReplicaRequest[] request = [new ReplicaRequest(ReplicaRequestKind.Count, remaining.From, 0, default)];
             var responses = await server.RequestAsync(node, request, stop, PeerChannel.CopyReads).ConfigureAwait(false);
             if (responses is not [var response])
             {
                 return null;
             }
 
-            state = state.With(response, out var next);
+            state = state.AddPage(response, out var next);
             remaining = remaining with { From = next };
         }
 

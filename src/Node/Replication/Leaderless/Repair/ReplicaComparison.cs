@@ -10,7 +10,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <param name="Sent">How many were missing or older on the other node.</param>
 /// <param name="IsFinished">Whether it reached the end. The other node may have stopped responding.</param>
 /// <param name="Completeness">The lowest completeness that the other replica reported meanwhile.</param>
-internal readonly record struct Compared(long Rows, long Fetched, long Sent, bool IsFinished, Completeness Completeness)
+internal readonly record struct ComparisonResult(long Rows, long Fetched, long Sent, bool IsFinished, Completeness Completeness)
 {
     /// <summary>
     /// Whether the other replica rejected the rows that it was sent, as it does when its disk is low. This node has
@@ -19,7 +19,7 @@ internal readonly record struct Compared(long Rows, long Fetched, long Sent, boo
     public bool IsOneWay { get; init; }
 
     /// <summary>Adds another result's counts to this one's.</summary>
-    public Compared With(Compared other) =>
+    public ComparisonResult With(ComparisonResult other) =>
         new(Rows + other.Rows, Fetched + other.Fetched, Sent + other.Sent, IsFinished && other.IsFinished, Completeness)
         {
             IsOneWay = IsOneWay || other.IsOneWay,
@@ -34,9 +34,9 @@ internal readonly record struct Compared(long Rows, long Fetched, long Sent, boo
 /// <param name="services">This node's replica, and the connections to the others.</param>
 /// <param name="node">The other node.</param>
 /// <param name="rateLimit">The rate limit; null for full speed.</param>
-internal sealed class ReplicaComparison(CopyParts services, string node, TokenBucket? rateLimit)
+internal sealed class ReplicaComparison(LeaderlessServices services, string node, TokenBucket? rateLimit)
 {
-    private Compared _total = new(0, 0, 0, IsFinished: false, Completeness.Complete);
+    private ComparisonResult _total = new(0, 0, 0, IsFinished: false, Completeness.Complete);
 
     /// <summary>
     /// Whether this replica fetches rows that it does not have at all. A learner that only delivers its rows does not.
@@ -47,30 +47,30 @@ internal sealed class ReplicaComparison(CopyParts services, string node, TokenBu
     public ulong Disk { get; init; }
 
     /// <summary>
-    /// If set, the comparison stops when the partition's owners change, so that <see cref="HolderSet.Step"/> differs
+    /// If set, the comparison stops when the partition's owners change, so that <see cref="ReplicaSet.Version"/> differs
     /// from this value.
     /// </summary>
-    public long? Step { get; init; }
+    public long? SetVersion { get; init; }
 
     /// <summary>
     /// Compares a partition page by page, and gives each replica the rows that it lacks. The result is unfinished if it
     /// has to stop early.
     /// </summary>
-    public async Task<Compared> RunAsync(long partition, CancellationToken stop)
+    public async Task<ComparisonResult> RunAsync(long partition, CancellationToken stop)
     {
         var replica = await services.Local.OpenAsync(StorageKeys.TableOf(partition)).ConfigureAwait(false);
         await services.Gossip.PersistAsync().ConfigureAwait(false);
         // A ping makes the other node finish its pending writes: a disk that this node has lost may have acknowledged
         // one of them.
-        CopyRequest[] ping = [CopyRequest.ForTable(ReplicaRequestKind.Ping, partition)];
+        ReplicaRequest[] ping = [ReplicaRequest.ForTable(ReplicaRequestKind.Ping, partition)];
         if (await RequestAsync(ping, stop).ConfigureAwait(false) is null)
         {
             return _total;
         }
 
-        for (var remaining = PlaceRange.Of(partition); !remaining.IsEmpty; )
+        for (var remaining = StorageKeyRange.Of(partition); !remaining.IsEmpty; )
         {
-            var haveOwnersChanged = Step is { } step && services.ReplicasOf(partition).Step != step;
+            var haveOwnersChanged = SetVersion is { } setVersion && services.ReplicasOf(partition).Version != setVersion;
             if (haveOwnersChanged || services.Abandoned.Blocks(StorageKeys.TableOf(partition)))
             {
                 return _total;
@@ -94,7 +94,7 @@ internal sealed class ReplicaComparison(CopyParts services, string node, TokenBu
                 }
             }
 
-            var page = CopyPage.Read(replica, remaining);
+            var page = ReplicaPage.Read(replica, remaining);
             if (await RequestAsync([page.ToCompareRequest()], stop).ConfigureAwait(false) is not [var response])
             {
                 return _total;
@@ -133,13 +133,13 @@ internal sealed class ReplicaComparison(CopyParts services, string node, TokenBu
     private async Task<long?> ExchangeAsync(
         LocalReplica replica,
         List<byte[]> differing,
-        List<KeptRow> lacking,
+        List<StoredReplicaRow> lacking,
         long generation,
         CancellationToken stop
     )
     {
         var before = differing.ConvertAll(storageKey => replica.Find(storageKey));
-        var reads = differing.Select((storageKey, at) => CopyRequest.Read(storageKey, before[at]));
+        var reads = differing.Select((storageKey, at) => ReplicaRequest.Read(storageKey, before[at]));
         var remote = await RequestAsync(reads, stop).ConfigureAwait(false);
         if (remote is null)
         {
@@ -148,11 +148,11 @@ internal sealed class ReplicaComparison(CopyParts services, string node, TokenBu
 
         var merges = differing
             .Select(
-                (storageKey, at) => services.PrepareMerge(CopyRequest.Write(storageKey, remote[at].Record, generation))
+                (storageKey, at) => services.PrepareMerge(ReplicaRequest.Write(storageKey, remote[at].Record, generation))
             )
             .ToList();
         var merged = await replica.WriteAsync(merges.ConvertAll(merge => merge.Write)).ConfigureAwait(false);
-        var writes = lacking.ConvertAll(row => CopyRequest.Write(row.StorageKey, row.Record, generation));
+        var writes = lacking.ConvertAll(row => ReplicaRequest.Write(row.StorageKey, row.Record, generation));
         var fetched = 0;
         for (var at = 0; at < merged.Length; at++)
         {
@@ -160,7 +160,7 @@ internal sealed class ReplicaComparison(CopyParts services, string node, TokenBu
             fetched += merged[at].Span.SequenceEqual(before[at].Span) ? 0 : 1;
             if (remote[at].Kind != ReplicaResponseKind.Same && !merged[at].Span.SequenceEqual(remote[at].Record.Span))
             {
-                writes.Add(CopyRequest.Write(differing[at], merged[at], generation));
+                writes.Add(ReplicaRequest.Write(differing[at], merged[at], generation));
             }
         }
 
@@ -172,7 +172,7 @@ internal sealed class ReplicaComparison(CopyParts services, string node, TokenBu
             Sent = _total.Sent + (sent ?? 0),
             IsOneWay = _total.IsOneWay || sent is null,
         };
-        return merges.TrueForAll(merge => merge.Response.IsDone)
+        return merges.TrueForAll(merge => merge.Response.IsAccepted)
             ? remote.Sum(response => (long)response.Record.Length)
             : null;
     }
@@ -180,7 +180,7 @@ internal sealed class ReplicaComparison(CopyParts services, string node, TokenBu
     /// <summary>
     /// Sends requests to the other node; null if one fails, or another disk than the expected one responds.
     /// </summary>
-    private async Task<CopyAnswer[]?> RequestAsync(IEnumerable<CopyRequest> requests, CancellationToken stop) =>
+    private async Task<ReplicaResponse[]?> RequestAsync(IEnumerable<ReplicaRequest> requests, CancellationToken stop) =>
         await services.Peers.RequestAllAsync(node, requests, stop).ConfigureAwait(false) is { } responses
         && (Disk == 0 || Array.TrueForAll(responses, response => response.Disk == Disk))
             ? responses

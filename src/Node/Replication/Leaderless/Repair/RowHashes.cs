@@ -6,7 +6,7 @@ using RaftCluster.StateMachine.Storage.Copies;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>A row's storage key and the hash of its record.</summary>
-internal readonly record struct RowSum(byte[] StorageKey, ulong Hash);
+internal readonly record struct RowHash(byte[] StorageKey, ulong Hash);
 
 /// <summary>
 /// Encodes the row hashes that a replica returns when a compared page differs: <c>complete:u8, (key length:u16, storage
@@ -17,7 +17,7 @@ internal static class RowHashes
     /// <summary>Writes the hashes of rows.</summary>
     /// <param name="rows">The rows, ordered by key.</param>
     /// <param name="isComplete">Whether they cover the complete range that was requested.</param>
-    public static byte[] Write(IReadOnlyList<KeptRow> rows, bool isComplete)
+    public static byte[] Write(IReadOnlyList<StoredReplicaRow> rows, bool isComplete)
     {
         var bytes = new byte[1 + rows.Sum(row => 2 + row.StorageKey.Length + 8)];
         bytes[0] = isComplete ? (byte)1 : (byte)0;
@@ -35,14 +35,14 @@ internal static class RowHashes
 
     /// <summary>Decodes what <see cref="Write"/> wrote.</summary>
     /// <exception cref="InvalidDataException">The bytes are malformed.</exception>
-    public static IReadOnlyList<RowSum> Read(ReadOnlyMemory<byte> bytes, out bool isComplete)
+    public static IReadOnlyList<RowHash> Read(ReadOnlyMemory<byte> bytes, out bool isComplete)
     {
         var reader = new FrameReader(bytes.Span);
-        var hashes = new List<RowSum>();
+        var hashes = new List<RowHash>();
         isComplete = reader.Byte() == 1;
         while (reader.Remaining > 0)
         {
-            hashes.Add(new RowSum(reader.Bytes(reader.UInt16()).ToArray(), reader.UInt64()));
+            hashes.Add(new RowHash(reader.Bytes(reader.UInt16()).ToArray(), reader.UInt64()));
         }
 
         return isComplete || hashes.Count > 0

@@ -18,7 +18,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// the tombstone; the other members must confirm that they have had no hinted row of it (one kept for an owner) since
 /// that generation started.</para>
 /// </summary>
-internal sealed class TombstoneSweep(CopyParts services, ReplicaServer server)
+internal sealed class TombstoneSweep(LeaderlessServices services, ReplicaServer server)
 {
     /// <summary>
     /// The maximum number of tombstones that a pass marks. Each takes eight bytes, and those of two passes are in
@@ -29,10 +29,10 @@ internal sealed class TombstoneSweep(CopyParts services, ReplicaServer server)
     // The sorted marks of the last pass, and the generation that it started afterwards.
     private List<ulong> _marks = [];
     private long _markGeneration;
-    private long _remaining;
+    private long _remainingTombstones;
 
     /// <summary>How many tombstones the last pass left in this replica.</summary>
-    public long RemainingTombstones => Volatile.Read(ref _remaining);
+    public long RemainingTombstones => Volatile.Read(ref _remainingTombstones);
 
     /// <summary>Makes one pass over all tables. Only one may run at a time.</summary>
     public async Task RunAsync(CancellationToken stop)
@@ -52,33 +52,33 @@ internal sealed class TombstoneSweep(CopyParts services, ReplicaServer server)
         // From now on, reject records that were read before the last pass marked its tombstones.
         services.Gossip.Merge(services.Gossip.State with { MinGeneration = _markGeneration });
         // A ping must name a table, and any will do.
-        var first = tables.First().Created;
+        var anyTable = tables.First().Created;
         // Removing tombstones needs every member to respond. Freeing the values of expired rows needs only a majority.
-        var timeOfAll = AwaitsFormerDisks() ? null : await PingAsync(members, first, stop).ConfigureAwait(false);
-        var agreedTime = timeOfAll ?? await TimeOfMajorityAsync(members, first, stop).ConfigureAwait(false);
+        var timeOfAll = AwaitsFormerDisks() ? null : await PingAsync(members, anyTable, stop).ConfigureAwait(false);
+        var agreedTime = timeOfAll ?? await TimeOfMajorityAsync(members, anyTable, stop).ConfigureAwait(false);
         var marks = new List<ulong>();
         var remainingTombstones = 0L;
         foreach (var (table, partition) in tables.SelectMany(Partitions.Of, (table, partition) => (table, partition)))
         {
             var replica = await services.Local.OpenAsync(table.Created).ConfigureAwait(false);
             var replicaSet = services.ReplicasOf(partition);
-            var swept = new Swept(members, partition, replicaSet, services.Check(table, default) is not null);
+            var swept = new SweptPartition(members, partition, replicaSet, services.CheckRequest(table, default) is not null);
             // Scan this node's rows of the partition page by page, and sweep the dead ones: those without a live
             // version.
-            for (var unscanned = PlaceRange.Of(partition); !unscanned.IsEmpty && replicaSet.LocalIndex >= 0; )
+            for (var unscanned = StorageKeyRange.Of(partition); !unscanned.IsEmpty && replicaSet.LocalIndex >= 0; )
             {
                 var generation = services.Gossip.State.Generation;
                 var at = agreedTime ?? services.Clock.Now;
-                var page = CopyPage.Read(replica, unscanned);
+                var page = ReplicaPage.Read(replica, unscanned);
                 var dead = page
-                    .Rows.Where(row => services.Metrics.Read(row.Record) is { } read && Tombstones.IsDead(read, at))
+                    .Rows.Where(row => services.Metrics.DecodeOrCountUnreadable(row.Record) is { } read && Tombstones.IsDead(read, at))
                     .ToList();
                 if (agreedTime is not null)
                 {
                     await ExpiredValues.RemoveAsync(replica, table.Definition.Conflicts, dead).ConfigureAwait(false);
                 }
 
-                var marked = marks.Count;
+                var marksBeforePage = marks.Count;
                 int? forgotten = 0;
                 if (timeOfAll is not null)
                 {
@@ -90,7 +90,7 @@ internal sealed class TombstoneSweep(CopyParts services, ReplicaServer server)
                 {
                     // A rejection affects only this page. But once a member is unreachable, the pass removes nothing
                     // more.
-                    marks.RemoveRange(marked, marks.Count - marked);
+                    marks.RemoveRange(marksBeforePage, marks.Count - marksBeforePage);
                     if (await PingAsync(members, table.Created, stop).ConfigureAwait(false) is null)
                     {
                         timeOfAll = null;
@@ -103,12 +103,12 @@ internal sealed class TombstoneSweep(CopyParts services, ReplicaServer server)
             }
         }
 
-        Volatile.Write(ref _remaining, remainingTombstones);
+        Volatile.Write(ref _remainingTombstones, remainingTombstones);
         if (timeOfAll is not null)
         {
             marks.Sort();
             // Start a generation even without marks, because replicas detect a rollback by the generations.
-            _marks = await StartGenerationAsync(members, first, stop).ConfigureAwait(false) ? marks : [];
+            _marks = await StartGenerationAsync(members, anyTable, stop).ConfigureAwait(false) ? marks : [];
         }
     }
 
@@ -126,7 +126,7 @@ internal sealed class TombstoneSweep(CopyParts services, ReplicaServer server)
     /// Starts a generation above every member's, and announces it to them. The first ping learns their generations, and
     /// the second spreads the new one. Returns whether all have it.
     /// </summary>
-    private async Task<bool> StartGenerationAsync(CopyHolders members, long table, CancellationToken stop)
+    private async Task<bool> StartGenerationAsync(ReplicaNodes members, long table, CancellationToken stop)
     {
         if (await PingAsync(members, table, stop).ConfigureAwait(false) is null)
         {
@@ -146,8 +146,8 @@ internal sealed class TombstoneSweep(CopyParts services, ReplicaServer server)
     /// </summary>
     /// <returns>How many tombstones were removed; null if a member did not respond.</returns>
     private async Task<int?> SweepAsync(
-        Swept swept,
-        List<KeptRow> dead,
+        SweptPartition swept,
+        List<StoredReplicaRow> dead,
         List<ulong> marks,
         long generation,
         CancellationToken stop
@@ -165,14 +165,14 @@ internal sealed class TombstoneSweep(CopyParts services, ReplicaServer server)
         }
 
         // Ask each replica whether it has the same record. It returns none if it does, or if it lacks the row.
-        var reads = dead.ConvertAll(row => CopyRequest.Read(row.StorageKey, row.Record));
+        var reads = dead.ConvertAll(row => ReplicaRequest.Read(row.StorageKey, row.Record));
         var responses = await SendToAllAsync(swept, reads, stop, keepsRecords: false).ConfigureAwait(false);
         if (responses is null)
         {
             return null;
         }
 
-        var requests = new List<CopyRequest>();
+        var requests = new List<ReplicaRequest>();
         var floor = 0L;
         foreach (var (at, row) in dead.Index())
         {
@@ -181,18 +181,18 @@ internal sealed class TombstoneSweep(CopyParts services, ReplicaServer server)
                 mayForget
                 && _marks.BinarySearch(swept.MarkOf(row)) >= 0
                 && responses.TrueForAll(member => member[at].Record.IsEmpty);
-            if (isRemovable && Tombstones.WithoutColumns(row.Record) is { } bare)
+            if (isRemovable && Tombstones.WithoutColumns(row.Record) is { } withoutColumns)
             {
                 // A tombstone with merged columns first loses them, and goes in the next pass. Otherwise a row that is
                 // recreated meanwhile could get old columns from a replica that still has it.
-                requests.Add(CopyRequest.Write(row.StorageKey, bare, generation));
-                marks.Add(swept.MarkOf(row with { Record = bare }));
+                requests.Add(ReplicaRequest.Write(row.StorageKey, withoutColumns, generation));
+                marks.Add(swept.MarkOf(row with { Record = withoutColumns }));
             }
             else if (isRemovable)
             {
                 floor = Math.Max(floor, Tombstones.Latest(ReplicaRecord.Read(row.Record).Seen));
                 requests.Add(
-                    new CopyRequest(
+                    new ReplicaRequest(
                         ReplicaRequestKind.Forget,
                         row.StorageKey,
                         ReplicaRecord.HashOf(row.Record),
@@ -206,7 +206,7 @@ internal sealed class TombstoneSweep(CopyParts services, ReplicaServer server)
                 marks.Add(swept.MarkOf(row));
                 if (responses.Exists(member => member[at].Kind != ReplicaResponseKind.Same))
                 {
-                    requests.Add(CopyRequest.Write(row.StorageKey, row.Record, generation));
+                    requests.Add(ReplicaRequest.Write(row.StorageKey, row.Record, generation));
                 }
             }
         }
@@ -222,7 +222,7 @@ internal sealed class TombstoneSweep(CopyParts services, ReplicaServer server)
     /// Whether no other member has had hinted rows of a partition since the marks. Having none now is not enough: one
     /// that was delivered since may still be in flight.
     /// </summary>
-    private async Task<bool> HadNoHintedRowsAsync(Swept swept, CancellationToken stop)
+    private async Task<bool> HadNoHintedRowsAsync(SweptPartition swept, CancellationToken stop)
     {
 #if CHAOS
         if (StateMachine.Mutant.Is(StateMachine.PlacementMutants.SweepIgnoresHintedRows))
@@ -230,10 +230,10 @@ internal sealed class TombstoneSweep(CopyParts services, ReplicaServer server)
             return true;
         }
 #endif
-        CopyRequest[] requests =
+        ReplicaRequest[] requests =
         [
-            CopyRequest.ForTable(ReplicaRequestKind.Ping, swept.Partition),
-            CopyRequest.ForTable(ReplicaRequestKind.Strays, swept.Partition),
+            ReplicaRequest.ForTable(ReplicaRequestKind.Ping, swept.Partition),
+            ReplicaRequest.ForTable(ReplicaRequestKind.HintedRows, swept.Partition),
         ];
         var others = swept.ReplicaSet.IsPlaced
             ? swept.Members.Nodes.Concat(swept.Members.Learners).Except(swept.ReplicaSet.Nodes)
@@ -250,20 +250,20 @@ internal sealed class TombstoneSweep(CopyParts services, ReplicaServer server)
     /// <returns>
     /// The time of the slowest clock, so that one fast clock removes no row; null if a member did not respond.
     /// </returns>
-    private async Task<long?> PingAsync(CopyHolders members, long table, CancellationToken stop)
+    private async Task<long?> PingAsync(ReplicaNodes members, long table, CancellationToken stop)
     {
-        var responses = await SendToAllAsync(members, [CopyRequest.ForTable(ReplicaRequestKind.Ping, table)], stop)
+        var responses = await SendToAllAsync(members, [ReplicaRequest.ForTable(ReplicaRequestKind.Ping, table)], stop)
             .ConfigureAwait(false);
         return responses?.Min(member => PingReply.Of(member[0]).Time);
     }
 
     /// <summary>The time of the slowest clock among the responding voters; null if they are no majority.</summary>
-    private async Task<long?> TimeOfMajorityAsync(CopyHolders members, long table, CancellationToken stop)
+    private async Task<long?> TimeOfMajorityAsync(ReplicaNodes members, long table, CancellationToken stop)
     {
-        CopyRequest[] ping = [CopyRequest.ForTable(ReplicaRequestKind.Ping, table)];
+        ReplicaRequest[] ping = [ReplicaRequest.ForTable(ReplicaRequestKind.Ping, table)];
         var responses = await Task.WhenAll(members.Nodes.Select(node => server.RequestAsync(node, ping, stop)))
             .ConfigureAwait(false);
-        var times = responses.OfType<CopyAnswer[]>().Select(response => PingReply.Of(response[0]).Time).ToList();
+        var times = responses.OfType<ReplicaResponse[]>().Select(response => PingReply.Of(response[0]).Time).ToList();
         return times.Count >= members.Majority ? times.Min() : null;
     }
 
@@ -271,9 +271,9 @@ internal sealed class TombstoneSweep(CopyParts services, ReplicaServer server)
     /// Sends requests to all replicas that get a partition's tombstones; null if one fails, or the replicas have
     /// changed meanwhile.
     /// </summary>
-    private async Task<List<CopyAnswer[]>?> SendToAllAsync(
-        Swept swept,
-        List<CopyRequest> requests,
+    private async Task<List<ReplicaResponse[]>?> SendToAllAsync(
+        SweptPartition swept,
+        List<ReplicaRequest> requests,
         CancellationToken stop,
         bool keepsRecords = true
     )
@@ -285,7 +285,7 @@ internal sealed class TombstoneSweep(CopyParts services, ReplicaServer server)
         }
 
         // The first owner is this node, so it comes last.
-        var responses = new List<CopyAnswer[]>();
+        var responses = new List<ReplicaResponse[]>();
         for (var at = replicaSet.Nodes.Length - 1; at >= 0; at--)
         {
             var reply = await server
@@ -300,7 +300,7 @@ internal sealed class TombstoneSweep(CopyParts services, ReplicaServer server)
         }
 
         return
-            services.ReplicasOf(partition).Step == replicaSet.Step
+            services.ReplicasOf(partition).Version == replicaSet.Version
             && services.Gossip.Membership.Configuration == members.Configuration
             ? responses
             : null;
@@ -310,14 +310,14 @@ internal sealed class TombstoneSweep(CopyParts services, ReplicaServer server)
     /// Sends requests to every member. This node comes last, so after a failure it still has the tombstones that remain
     /// elsewhere.
     /// </summary>
-    private async Task<List<CopyAnswer[]>?> SendToAllAsync(
-        CopyHolders members,
-        List<CopyRequest> requests,
+    private async Task<List<ReplicaResponse[]>?> SendToAllAsync(
+        ReplicaNodes members,
+        List<ReplicaRequest> requests,
         CancellationToken stop,
         bool keepsRecords = true
     )
     {
-        var responses = new List<CopyAnswer[]>();
+        var responses = new List<ReplicaResponse[]>();
         foreach (
             var node in members
                 .Learners.Concat(members.Nodes)
@@ -350,13 +350,13 @@ internal sealed class TombstoneSweep(CopyParts services, ReplicaServer server)
     /// A partition that a pass is sweeping. <paramref name="IsLoading"/> is set while its table rejects requests on
     /// this node, as it does until a restore has loaded its rows.
     /// </summary>
-    private sealed record Swept(CopyHolders Members, long Partition, HolderSet ReplicaSet, bool IsLoading)
+    private sealed record SweptPartition(ReplicaNodes Members, long Partition, ReplicaSet ReplicaSet, bool IsLoading)
     {
         /// <summary>
         /// Whether this node is responsible for removing a tombstone: as the first owner of a placed partition that is
         /// not moving, or otherwise as the voter that the key's hash selects.
         /// </summary>
-        public bool IsResponsibleFor(KeptRow row) =>
+        public bool IsResponsibleFor(StoredReplicaRow row) =>
             ReplicaSet.IsPlaced
                 ? ReplicaSet is { LocalIndex: 0, Next: 0 } && !IsLoading
                 : ReplicaRecord.HashOf(row.StorageKey) % (ulong)ReplicaSet.Nodes.Length == (ulong)ReplicaSet.LocalIndex;
@@ -365,7 +365,7 @@ internal sealed class TombstoneSweep(CopyParts services, ReplicaServer server)
         /// The hash by which a tombstone is marked. In a placed partition it is valid only while the owners and the
         /// members stay the same.
         /// </summary>
-        public ulong MarkOf(KeptRow row) =>
-            CopyPage.HashOf(row) ^ (ReplicaSet.IsPlaced ? (ulong)(ReplicaSet.Step ^ (Members.Configuration << 24)) : 0);
+        public ulong MarkOf(StoredReplicaRow row) =>
+            ReplicaPage.HashOf(row) ^ (ReplicaSet.IsPlaced ? (ulong)(ReplicaSet.Version ^ (Members.Configuration << 24)) : 0);
     }
 }

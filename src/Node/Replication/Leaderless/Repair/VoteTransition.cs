@@ -6,7 +6,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// Prepares this node's replica for a change of its vote, at the leader's request. Before it gains a vote, it must
 /// fetch the rows from a majority. Before it loses one, it must deliver its rows to a majority.
 /// </summary>
-internal sealed class VoteTransition(CopyParts services, AntiEntropy entropy)
+internal sealed class VoteTransition(LeaderlessServices services, AntiEntropy entropy)
 {
     /// <summary>
     /// The leader is assumed to have abandoned the change if it has not repeated its request for this long.
@@ -14,10 +14,10 @@ internal sealed class VoteTransition(CopyParts services, AntiEntropy entropy)
     private static readonly TimeSpan _timeLimit = TimeSpan.FromHours(1);
 
     private readonly Lock _gate = new();
-    private volatile Wish? _pending;
+    private volatile PendingChange? _pending;
 
     /// <summary>Whether the leader is waiting to change this node's vote.</summary>
-    public bool IsPending(CopyHolders members) =>
+    public bool IsPending(ReplicaNodes members) =>
         _pending is { } pending
         && pending.Configuration == members.Configuration
         && services.Time.GetElapsedTime(pending.RequestedAt) < _timeLimit;
@@ -26,7 +26,7 @@ internal sealed class VoteTransition(CopyParts services, AntiEntropy entropy)
     /// Starts the preparation, unless it has started. The leader repeats its request until it is done.
     /// </summary>
     /// <returns>Whether it is done.</returns>
-    public bool Prepare(CopyHolders members)
+    public bool Prepare(ReplicaNodes members)
     {
         lock (_gate)
         {
@@ -34,7 +34,7 @@ internal sealed class VoteTransition(CopyParts services, AntiEntropy entropy)
             {
                 // Publish the change first, so that writes see it before the moment from which comparisons count. Until
                 // that moment is set, long.MaxValue lets none count.
-                _pending = new Wish(members.Configuration, long.MaxValue, services.Time.GetTimestamp());
+                _pending = new PendingChange(members.Configuration, long.MaxValue, services.Time.GetTimestamp());
                 _pending = _pending with { Since = services.Time.GetTimestamp() };
                 foreach (var node in members.Others)
                 {
@@ -63,5 +63,5 @@ internal sealed class VoteTransition(CopyParts services, AntiEntropy entropy)
     /// A requested change: the configuration of members that it applies to, the timestamp from which comparisons count,
     /// and that of the leader's last request.
     /// </summary>
-    private sealed record Wish(long Configuration, long Since, long RequestedAt);
+    private sealed record PendingChange(long Configuration, long Since, long RequestedAt);
 }

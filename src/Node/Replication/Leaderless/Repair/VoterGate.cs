@@ -7,7 +7,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// of the remaining voters must have caught up since the last change, and the node itself must have fetched or
 /// delivered its rows.
 /// </summary>
-internal sealed class VoterGate(CopyParts services, ReplicaServer server)
+internal sealed class VoterGate(LeaderlessServices services, ReplicaServer server)
 {
     private const string Advice = "the nodes work on it, so retry; 'raftctl table copies TABLE' shows the replicas";
 
@@ -31,13 +31,13 @@ internal sealed class VoterGate(CopyParts services, ReplicaServer server)
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation, timeout.Token);
         // A live node must itself have fetched or delivered its rows. A dead one can't be waited for.
         var ready = isAlive
-            ? PollUntilAsync(node, CopyRequest.ForTable(ReplicaRequestKind.Prepare, newest), limit.Token)
+            ? PollUntilAsync(node, ReplicaRequest.ForTable(ReplicaRequestKind.PrepareVoteChange, newest), limit.Token)
             : Task.FromResult(true);
 
         // Majorities overlap across only one change. So a majority must have everything that was acknowledged before
         // the last one.
         var caughtUp = 0;
-        var query = CopyRequest.ForTable(ReplicaRequestKind.Settled, newest);
+        var query = ReplicaRequest.ForTable(ReplicaRequestKind.IsCaughtUp, newest);
         var responses = staying.Select(other => PollUntilAsync(other, query, limit.Token)).ToList();
         await foreach (var response in Task.WhenEach(responses))
         {
@@ -89,7 +89,7 @@ internal sealed class VoterGate(CopyParts services, ReplicaServer server)
 
         using var timeout = new CancellationTokenSource(_timeLimit, services.Time);
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation, timeout.Token);
-        var ping = CopyRequest.ForTable(ReplicaRequestKind.Ping, table.Created);
+        var ping = ReplicaRequest.ForTable(ReplicaRequestKind.Ping, table.Created);
         return await PollUntilAsync(node, ping, limit.Token, response => !PingReply.Of(response).HasUndeliveredRows)
             .ConfigureAwait(false)
             ? null
@@ -102,9 +102,9 @@ internal sealed class VoterGate(CopyParts services, ReplicaServer server)
     /// </summary>
     private async Task<bool> PollUntilAsync(
         string node,
-        CopyRequest request,
+        ReplicaRequest request,
         CancellationToken limit,
-        Func<CopyAnswer, bool>? isEnough = null
+        Func<ReplicaResponse, bool>? isEnough = null
     )
     {
         try

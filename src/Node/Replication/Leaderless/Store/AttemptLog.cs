@@ -49,7 +49,7 @@ internal sealed class AttemptLog(TimeProvider time)
 
     /// <summary>Records that an attempt reads a row.</summary>
     /// <returns>False if a later attempt was announced, so that this one must not continue.</returns>
-    public bool TryRead(WriteAttempt attempt, ReadOnlySpan<byte> record)
+    public bool TryRecordRead(WriteAttempt attempt, ReadOnlySpan<byte> record)
     {
         var state = ReplicaRecord.StateOf(record);
         lock (_gate)

@@ -52,19 +52,19 @@ internal sealed class ConflictIndex(long maxBytes = 16 << 20)
     /// <summary>Updates the index for a row's new record. Called once the store has it.</summary>
     public void Update(byte[] storageKey, ReadOnlyMemory<byte> record)
     {
-        var isOpen = ReplicaRecord.CountOf(record.Span) > 1;
-        if (!isOpen && _count == 0)
+        var hasConflict = ReplicaRecord.CountOf(record.Span) > 1;
+        if (!hasConflict && _count == 0)
         {
             return;
         }
 
         lock (_gate)
         {
-            var isChanged = isOpen ? Add(storageKey) : Remove(storageKey);
+            var isChanged = hasConflict ? Add(storageKey) : Remove(storageKey);
             if (isChanged)
             {
                 var table = StorageKeys.TableOf(storageKey);
-                _found[table] = _found.GetValueOrDefault(table) + (isOpen ? 1 : 0);
+                _found[table] = _found.GetValueOrDefault(table) + (hasConflict ? 1 : 0);
             }
         }
     }
@@ -102,7 +102,7 @@ internal sealed class ConflictIndex(long maxBytes = 16 << 20)
     }
 
     /// <summary>Returns the keys of the first rows with several versions in a range of one partition.</summary>
-    public byte[][] First(LocalReplica replica, PlaceRange range, int maxRows)
+    public byte[][] FindFirst(LocalReplica replica, StorageKeyRange range, int maxRows)
     {
         var partition = StorageKeys.PartitionOf(range.From);
         Fill(replica, partition, CancellationToken.None);
@@ -118,7 +118,7 @@ internal sealed class ConflictIndex(long maxBytes = 16 << 20)
         var found = new List<byte[]>();
         while (found.Count < maxRows && !range.IsEmpty)
         {
-            var page = CopyPage.Read(replica, range);
+            var page = ReplicaPage.Read(replica, range);
             found.AddRange(
                 page.Rows.Where(static row => ReplicaRecord.CountOf(row.Record) > 1)
                     .Select(static row => row.StorageKey)

@@ -16,16 +16,16 @@ internal static class ExpiredValues
     /// <param name="replica">The replica.</param>
     /// <param name="rule">The table's conflict rule.</param>
     /// <param name="dead">Rows without a live version. Changed ones are updated in this list.</param>
-    public static async Task RemoveAsync(LocalReplica replica, ConflictRule rule, List<KeptRow> dead)
+    public static async Task RemoveAsync(LocalReplica replica, ConflictRule rule, List<StoredReplicaRow> dead)
     {
-        var writes = new List<CopyWrite>();
+        var writes = new List<ReplicaWrite>();
         for (var at = 0; at < dead.Count; at++)
         {
             var (storageKey, record) = dead[at];
             if (TombstoneOf(ReplicaRecord.Read(record), rule) is { } tombstone)
             {
-                writes.Add(new CopyWrite(storageKey, stored => stored.Span.SequenceEqual(record) ? tombstone : stored));
-                dead[at] = new KeptRow(storageKey, tombstone);
+                writes.Add(new ReplicaWrite(storageKey, stored => stored.Span.SequenceEqual(record) ? tombstone : stored));
+                dead[at] = new StoredReplicaRow(storageKey, tombstone);
             }
         }
 

@@ -27,13 +27,13 @@ internal sealed partial class FolderGuard(
     /// The nodes that have sent a frame without a lineage, so that they can't tell where the cluster was recovered.
     /// </summary>
     private readonly ConcurrentDictionary<string, bool> _withoutLineage = new(StringComparer.Ordinal);
-    private volatile CopyLineage? _lineage = CopyLineage.Load(options.Data);
+    private volatile ReplicaLineage? _lineage = ReplicaLineage.Load(options.Data);
     private volatile bool _hasMetOlderNode;
 
     /// <summary>
     /// The histories from which the cluster's current one was recovered; null while this node does not know them.
     /// </summary>
-    private CopyLineage? Lineage => _lineage is { } known && known.History == nodes.HistoryId ? known : null;
+    private ReplicaLineage? Lineage => _lineage is { } known && known.History == nodes.HistoryId ? known : null;
 
     /// <summary>
     /// Encodes the prefix of a frame to a node: the gossip state, and this node's <see cref="FrameSender"/>. That has
@@ -80,9 +80,9 @@ internal sealed partial class FolderGuard(
             && !PredatesRecoveryFromThisFolder(replica, sender.ReceiverMark)
         )
         {
-            var isFirst = await replica.RenewAsync(sender.ReceiverMark).ConfigureAwait(false);
+            var isRenewed = await replica.RenewAsync(sender.ReceiverMark).ConfigureAwait(false);
             layouts.Reset();
-            if (isFirst)
+            if (isRenewed)
             {
                 LogSetBack(logger, sender.Node);
             }
@@ -93,7 +93,7 @@ internal sealed partial class FolderGuard(
     }
 
     /// <summary>Decodes only the gossip state from what <see cref="EncodeFor"/> wrote on another node.</summary>
-    public CopyFacts GossipStateOf(ReadOnlyMemory<byte> encoded) => Read(encoded.Span).State;
+    public GossipState GossipStateOf(ReadOnlyMemory<byte> encoded) => Read(encoded.Span).State;
 
     /// <summary>
     /// Remembers how far a sender has written. The previous mark must be sent to it first, so that it can detect a
@@ -112,7 +112,7 @@ internal sealed partial class FolderGuard(
 
     /// <summary>The last revision that a folder which was set aside has in common with the cluster.</summary>
     public long LastSharedRevision(LocalReplica aside) =>
-        FolderNote.Of(aside, options.Node) is { } metadata ? FindFork(metadata, local.HasServed(aside)) ?? 0 : 0;
+        FolderMetadata.Of(aside, options.Node) is { } metadata ? FindFork(metadata, local.HasServed(aside)) ?? 0 : 0;
 
     /// <summary>
     /// Adopts a folder of a former history, and drops its tables that the cluster does not share. It can't while no
@@ -134,7 +134,7 @@ internal sealed partial class FolderGuard(
         var replica = local.Open();
         if (former.History != nodes.HistoryId)
         {
-            await local.DropAfterAsync(fork, former.IsExact).ConfigureAwait(false);
+            await local.DropAfterAsync(fork, former.IsHistoryReliable).ConfigureAwait(false);
             await replica.ForgetDropsAsync().ConfigureAwait(false);
             layouts.Reset();
             // This node is the only voter of a recovered cluster, so the operator chose this folder. Marks of earlier
@@ -148,7 +148,7 @@ internal sealed partial class FolderGuard(
         }
 
         // All tables were kept, but the older version's metadata can't prove that they belong to this cluster.
-        if (fork == long.MaxValue && !former.IsExact && options.Epoch > 1 && replica.Tables.States.Count > 0)
+        if (fork == long.MaxValue && !former.IsHistoryReliable && options.Epoch > 1 && replica.Tables.States.Count > 0)
         {
             LogOlderRecovery(logger);
         }
@@ -170,7 +170,7 @@ internal sealed partial class FolderGuard(
     /// <paramref name="hasRunHere"/> says whether a version before 0.4.0 may have run the folder on this node.
     /// </summary>
     /// <returns>The last revision that the folder shares with the cluster; null while that is unknown.</returns>
-    private long? FindFork(FolderNote metadata, bool hasRunHere)
+    private long? FindFork(FolderMetadata metadata, bool hasRunHere)
     {
         if (metadata.History == nodes.HistoryId)
         {
@@ -185,7 +185,7 @@ internal sealed partial class FolderGuard(
         // The cluster was never recovered (epoch 1), and an older version may have run this folder in it. That is
         // possible only if the history has the plain cluster id, as with those versions. The folder is this cluster's
         // once the log shows its tables.
-        if (options.Epoch == 1 && !metadata.IsExact && hasRunHere && nodes.HistoryId == options.ClusterId)
+        if (options.Epoch == 1 && !metadata.IsHistoryReliable && hasRunHere && nodes.HistoryId == options.ClusterId)
         {
             return tables.Leaderless.Count > 0 ? long.MaxValue : null;
         }
@@ -206,12 +206,12 @@ internal sealed partial class FolderGuard(
     /// Splits a frame's prefix into the gossip state and the sender. The state usually equals this node's, and then
     /// needs no decoding.
     /// </summary>
-    private (CopyFacts State, FrameSender? Sender) Read(ReadOnlySpan<byte> encoded)
+    private (GossipState State, FrameSender? Sender) Read(ReadOnlySpan<byte> encoded)
     {
         var (gossipState, expected) = gossip.Current;
         if (!encoded.StartsWith(expected))
         {
-            gossipState = CopyFacts.Read(encoded, options.Node);
+            gossipState = GossipState.Read(encoded, options.Node);
             expected = gossipState.Encode();
         }
 

@@ -8,16 +8,16 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// </summary>
 /// <param name="request">The write.</param>
 /// <param name="services">Tells which records are outdated, and whether the disk is low.</param>
-internal sealed class IncomingMerge(CopyRequest request, CopyParts services)
+internal sealed class IncomingMerge(ReplicaRequest request, LeaderlessServices services)
 {
     /// <summary>The response if the change never runs, because the replica no longer stores the table.</summary>
-    private static readonly CopyAnswer _gone = CopyAnswer.Reject(ReplicaRejection.TableGone);
+    private static readonly ReplicaResponse _tableDropped = ReplicaResponse.Reject(ReplicaRejection.TableDropped);
 
     /// <summary>The response, which is valid once the write has run.</summary>
-    public CopyAnswer Response { get; private set; } = _gone;
+    public ReplicaResponse Response { get; private set; } = _tableDropped;
 
     /// <summary>The change to pass to the replica.</summary>
-    public CopyWrite Write => new(request.StorageKey, Merge);
+    public ReplicaWrite Write => new(request.StorageKey, Merge);
 
     private ReadOnlyMemory<byte> Merge(ReadOnlyMemory<byte> stored)
     {
@@ -25,17 +25,17 @@ internal sealed class IncomingMerge(CopyRequest request, CopyParts services)
         if (services.Gossip.IsOutdated(request.Generation))
         {
             // The record was read so long ago that a tombstone which covers it may be forgotten.
-            Response = CopyAnswer.Reject(ReplicaRejection.Past);
+            Response = ReplicaResponse.Reject(ReplicaRejection.Outdated);
             return stored;
         }
 
         if (LacksDiskSpace(stored, merged))
         {
-            Response = CopyAnswer.Reject(ReplicaRejection.DiskLow);
+            Response = ReplicaResponse.Reject(ReplicaRejection.DiskLow);
             return stored;
         }
 
-        Response = CopyAnswer.Kept;
+        Response = ReplicaResponse.Stored;
         return merged;
     }
 

@@ -17,7 +17,7 @@ internal sealed partial class IsolatedWrites(LocalReplicaManager local, ILogger 
     /// <summary>Records a write that reached too few replicas.</summary>
     /// <param name="table">The table's id: the revision that created it.</param>
     /// <param name="time">A time that is no later than the write's stamp.</param>
-    public void Add(long table, long time)
+    public void Track(long table, long time)
     {
         if (!_since.Value.TryGetValue(table, out var since) || time < since)
         {
@@ -30,7 +30,7 @@ internal sealed partial class IsolatedWrites(LocalReplicaManager local, ILogger 
     /// Stops tracking a table if other replicas still had it at a time after its earliest isolated write, which
     /// therefore preceded any drop.
     /// </summary>
-    public void Confirm(long table, long time)
+    public void ConfirmTableExisted(long table, long time)
     {
         if (_since.Value.TryGetValue(table, out var since) && since < time && _since.Value.TryRemove(table, out _))
         {

@@ -22,13 +22,13 @@ internal sealed partial class LocalReplica
     private FolderRun[] _runs = [];
 
     /// <summary>The last log entry that changed rows in this run; 0 for none.</summary>
-    private long _written;
+    private long _lastRowWrite;
 
     /// <summary>A run id above those of all runs of this node's earlier disks.</summary>
     private ulong _firstRunId;
 
     /// <summary>How far this replica has written. All of that is on disk.</summary>
-    public FolderMark Mark => new(Origin, _runs[^1].Id, Volatile.Read(ref _written));
+    public FolderMark Mark => new(Origin, _runs[^1].Id, Volatile.Read(ref _lastRowWrite));
 
     /// <summary>The other members' marks, as <see cref="StorePeerMarksAsync"/> stored them.</summary>
     public byte[] StoredPeerMarks => _store.FindMetadata(_marksKey) ?? [];
@@ -40,7 +40,7 @@ internal sealed partial class LocalReplica
     public bool HasNeverMetPeer { get; private set; }
 
     /// <summary>The ids of the most recent tables whose requests it has rejected because they were dropped.</summary>
-    public long[] Dropped => MemoryMarshal.Cast<byte, long>(_store.FindMetadata(_droppedKey)).ToArray();
+    public long[] DroppedTables => MemoryMarshal.Cast<byte, long>(_store.FindMetadata(_droppedKey)).ToArray();
 
     /// <summary>
     /// Whether the folder lacks writes from before a mark that this node once reported, and so was rolled back.
@@ -58,7 +58,7 @@ internal sealed partial class LocalReplica
         // does not know is either older than all that it knows, or was lost, so it is compared with the start of the
         // oldest.
         var next = Array.FindIndex(_runs, run => run.Id == mark.Run) + 1;
-        var endOfRun = next < _runs.Length ? _runs[next].OpenedAt : Volatile.Read(ref _written);
+        var endOfRun = next < _runs.Length ? _runs[next].OpenedAt : Volatile.Read(ref _lastRowWrite);
         return mark.Position > endOfRun;
     }
 
@@ -76,13 +76,13 @@ internal sealed partial class LocalReplica
             }
         );
 
-    /// <summary>Adds a table to <see cref="Dropped"/>, on the disk.</summary>
+    /// <summary>Adds a table to <see cref="DroppedTables"/>, on the disk.</summary>
     public Task RecordDropAsync(long table) =>
-        Dropped.Contains(table)
+        DroppedTables.Contains(table)
             ? Task.CompletedTask
-            : EnqueueAsync([], () => StoreDropped([.. Dropped.Union([table]).TakeLast(MaxDrops)]));
+            : EnqueueAsync([], () => StoreDropped([.. DroppedTables.Union([table]).TakeLast(MaxDrops)]));
 
-    /// <summary>Empties <see cref="Dropped"/>, on the disk.</summary>
+    /// <summary>Empties <see cref="DroppedTables"/>, on the disk.</summary>
     public Task ForgetDropsAsync() => EnqueueAsync([], () => StoreDropped([]));
 
     /// <summary>
@@ -109,11 +109,11 @@ internal sealed partial class LocalReplica
         return isRenewed;
     }
 
-    private byte[] NewId() => BitConverter.GetBytes(_machine.NextId());
+    private byte[] NewId() => BitConverter.GetBytes(_environment.NextId());
 
     /// <summary>The time in milliseconds, followed by 20 random bits.</summary>
     private ulong NewRunId() =>
-        (ulong)((_machine.Clock.GetUtcNow().ToUnixTimeMilliseconds() << 20) | _machine.Random.NextInt64(1 << 20));
+        (ulong)((_environment.Clock.GetUtcNow().ToUnixTimeMilliseconds() << 20) | _environment.Random.NextInt64(1 << 20));
 
     private void StoreDropped(long[] tables) =>
         StoreMetadata(_droppedKey, MemoryMarshal.AsBytes(tables.AsSpan()).ToArray());
@@ -127,9 +127,9 @@ internal sealed partial class LocalReplica
         var origin = NewId();
         var tables = _tables.States.Keys.Aggregate(_tables, (all, table) => all.With(table, Completeness.Incomplete));
         var entry = new ReplicaEntry();
-        entry.Add(ReplicaChange.Note, _originKey, origin);
-        entry.Add(ReplicaChange.Note, _firstRunKey, BitConverter.GetBytes(firstRunId));
-        entry.Add(ReplicaChange.Note, _tablesKey, tables.Encode());
+        entry.Add(ReplicaChangeKind.Note, _originKey, origin);
+        entry.Add(ReplicaChangeKind.Note, _firstRunKey, BitConverter.GetBytes(firstRunId));
+        entry.Add(ReplicaChangeKind.Note, _tablesKey, tables.Encode());
         foreach (var table in tables.States.Keys)
         {
             var partitions = LayoutOf(table) is null
@@ -139,7 +139,7 @@ internal sealed partial class LocalReplica
             {
                 if (_store.FindMetadata(name) is { } metadata)
                 {
-                    entry.Add(ReplicaChange.Note, name, [.. NewId(), .. metadata.AsSpan(sizeof(ulong))]);
+                    entry.Add(ReplicaChangeKind.Note, name, [.. NewId(), .. metadata.AsSpan(sizeof(ulong))]);
                 }
             }
         }
@@ -156,22 +156,22 @@ internal sealed partial class LocalReplica
     /// </summary>
     private void StartRun()
     {
-        _tables = CopiedTables.Read(_store.FindMetadata(_tablesKey));
+        _tables = StoredTables.Read(_store.FindMetadata(_tablesKey));
         var earlier = MemoryMarshal.Cast<byte, FolderRun>(_store.FindMetadata(_runsKey)).ToArray();
         _runs = [.. earlier.TakeLast(MaxRuns - 1), new FolderRun(NewRunId(), _log.LastIndex)];
         var entry = new ReplicaEntry();
-        entry.Add(ReplicaChange.Note, _runsKey, MemoryMarshal.AsBytes(_runs.AsSpan()));
+        entry.Add(ReplicaChangeKind.Note, _runsKey, MemoryMarshal.AsBytes(_runs.AsSpan()));
         if (_store.FindMetadata(_originKey) is not { } origin)
         {
             origin = NewId();
-            entry.Add(ReplicaChange.Note, _originKey, origin);
-            entry.Add(ReplicaChange.Note, _neverMetPeerKey, [1]);
+            entry.Add(ReplicaChangeKind.Note, _originKey, origin);
+            entry.Add(ReplicaChangeKind.Note, _neverMetPeerKey, [1]);
         }
 
         if (_store.FindMetadata(_firstRunKey) is not { } firstRunId)
         {
             firstRunId = BitConverter.GetBytes(_runs[^1].Id);
-            entry.Add(ReplicaChange.Note, _firstRunKey, firstRunId);
+            entry.Add(ReplicaChangeKind.Note, _firstRunKey, firstRunId);
         }
 
         Store(entry);

@@ -13,7 +13,7 @@ internal sealed partial class LocalReplica
     /// <summary>Whether the replica has any record of a partition.</summary>
     public bool HasRows(long partition)
     {
-        var all = PlaceRange.Of(partition);
+        var all = StorageKeyRange.Of(partition);
         return LengthOf(all.From, all.To, max: 1, maxBytes: 0, descending: false) > 0;
     }
 
@@ -72,7 +72,7 @@ internal sealed partial class LocalReplica
         );
 
     /// <summary>Reads the records of several partitions in the order of their keys.</summary>
-    public IReadOnlyList<KeptRow> ReadByKey(
+    public IReadOnlyList<StoredReplicaRow> ReadByKey(
         (byte[] From, byte[] To)[] ranges,
         int maxRows,
         long maxBytes,

@@ -32,7 +32,7 @@ internal sealed partial class LocalReplica
         );
 
     /// <summary>The store, for managing its disk space. Rows must only be written through this class.</summary>
-    public ReplicaStore Files => _store;
+    public ReplicaStore FileStore => _store;
 
     /// <summary>Flushes the store, and truncates the log up to what was flushed.</summary>
     public void FlushAndTruncateLog()
@@ -47,7 +47,7 @@ internal sealed partial class LocalReplica
         }
         catch (StorageException failed)
         {
-            _failed(failed);
+            _onFailure(failed);
         }
     }
 

@@ -16,7 +16,7 @@ internal sealed partial class LocalReplica
     /// </summary>
     private void WakeWriter()
     {
-        if (_machine.ScheduleWrites is not { } schedule)
+        if (_environment.ScheduleWrites is not { } schedule)
         {
             Monitor.Pulse(_gate);
         }
@@ -30,7 +30,7 @@ internal sealed partial class LocalReplica
     /// <summary>One iteration of <see cref="Run"/>, for an environment that gives the writer no thread.</summary>
     private void RunOnce()
     {
-        var batches = new List<CopyWrites>();
+        var batches = new List<ReplicaWrites>();
         _isScheduled = false;
         if (WaitForBatches(batches))
         {
@@ -46,7 +46,7 @@ internal sealed partial class LocalReplica
     /// <summary>The writer thread's loop. When it ends, it fails the changes that are still queued.</summary>
     private void Run()
     {
-        var batches = new List<CopyWrites>();
+        var batches = new List<ReplicaWrites>();
         try
         {
             while (WaitForBatches(batches))
@@ -57,7 +57,7 @@ internal sealed partial class LocalReplica
         }
         catch (StorageException failed)
         {
-            _failed(failed);
+            _onFailure(failed);
         }
         catch (Exception ended) when (ended is LogFailedException or ObjectDisposedException)
         {
@@ -81,7 +81,7 @@ internal sealed partial class LocalReplica
     /// Waits for queued changes, and moves them to <paramref name="batches"/>; false when the node is stopping and
     /// there are none.
     /// </summary>
-    private bool WaitForBatches(List<CopyWrites> batches)
+    private bool WaitForBatches(List<ReplicaWrites> batches)
     {
         lock (_gate)
         {
@@ -103,7 +103,7 @@ internal sealed partial class LocalReplica
     }
 
     /// <summary>Writes and completes all batches, and empties the list.</summary>
-    private void Write(List<CopyWrites> batches)
+    private void Write(List<ReplicaWrites> batches)
     {
         while (batches.Count > 0)
         {
@@ -140,7 +140,7 @@ internal sealed partial class LocalReplica
     }
 
     /// <summary>Stores a new set of tables, and deletes the rows of those that it lacks.</summary>
-    private void Store(CopiedTables tables)
+    private void Store(StoredTables tables)
     {
         if (tables == _tables)
         {
@@ -148,10 +148,10 @@ internal sealed partial class LocalReplica
         }
 
         var entry = new ReplicaEntry();
-        entry.Add(ReplicaChange.Note, _tablesKey, tables.Encode());
+        entry.Add(ReplicaChangeKind.Note, _tablesKey, tables.Encode());
         foreach (var gone in _tables.States.Keys.Where(table => !tables.Has(table)))
         {
-            entry.Add(ReplicaChange.DropTable, StorageKeys.Of(gone, []));
+            entry.Add(ReplicaChangeKind.DropTable, StorageKeys.Of(gone, []));
         }
 
         Store(entry);
@@ -167,7 +167,7 @@ internal sealed partial class LocalReplica
     /// <summary>
     /// Runs a batch's changes, and adds the new records to <paramref name="changed"/>. Returns their bytes.
     /// </summary>
-    private long ComputeChanges(CopyWrites batch, Dictionary<byte[], ReadOnlyMemory<byte>> changed)
+    private long ComputeChanges(ReplicaWrites batch, Dictionary<byte[], ReadOnlyMemory<byte>> changed)
     {
         var bytes = 0L;
         var stored = 0L;
@@ -214,11 +214,11 @@ internal sealed partial class LocalReplica
         var entry = new ReplicaEntry();
         foreach (var (storageKey, record) in changed)
         {
-            entry.Add(record.IsEmpty ? ReplicaChange.Remove : ReplicaChange.Put, storageKey, record.Span);
+            entry.Add(record.IsEmpty ? ReplicaChangeKind.Remove : ReplicaChangeKind.Put, storageKey, record.Span);
         }
 
         Store(entry);
-        Volatile.Write(ref _written, _log.LastIndex);
+        Volatile.Write(ref _lastRowWrite, _log.LastIndex);
         foreach (var (storageKey, record) in changed)
         {
             Conflicts.Update(storageKey, record);

@@ -30,44 +30,44 @@ internal sealed partial class LocalReplica : IAsyncDisposable
     private readonly ReplicaStore _store;
 
     /// <summary>Reports a failure of the store, which ends the process.</summary>
-    private readonly Action<StorageException> _failed;
-    private readonly CopyMachine _machine;
+    private readonly Action<StorageException> _onFailure;
+    private readonly ReplicaEnvironment _environment;
     private readonly TaskCompletionSource _stopped = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly object _gate = new();
-    private readonly Queue<CopyWrites> _waiting = new();
+    private readonly Queue<ReplicaWrites> _waiting = new();
     private Task _truncating = Task.CompletedTask;
-    private volatile CopiedTables _tables = CopiedTables.None;
+    private volatile StoredTables _tables = StoredTables.None;
     private long _waitingBytes;
     private bool _stopping;
     private bool _isScheduled;
 
-    private LocalReplica(IRaftLog log, ReplicaStore store, Action<StorageException> failed, CopyMachine machine)
+    private LocalReplica(IRaftLog log, ReplicaStore store, Action<StorageException> failed, ReplicaEnvironment environment)
     {
         _log = log;
         _store = store;
-        _failed = failed;
+        _onFailure = failed;
         _gaps = new KeyGaps(WritesIn);
-        _machine = machine;
+        _environment = environment;
     }
 
     /// <summary>Opens the replica in a data folder, or creates one there.</summary>
     /// <param name="dataFolder">The data folder.</param>
     /// <param name="failed">Called when the store has failed, so that the process must end.</param>
     /// <param name="name">The name of its folder.</param>
-    /// <param name="machine">The environment; null for the real one.</param>
+    /// <param name="environment">The environment; null for the real one.</param>
     /// <exception cref="StorageException">The store or its log can't be used.</exception>
     public static LocalReplica Open(
         string dataFolder,
         Action<StorageException> failed,
         string name = FolderName,
-        CopyMachine? machine = null
+        ReplicaEnvironment? environment = null
     )
     {
-        machine ??= CopyMachine.Real;
+        environment ??= ReplicaEnvironment.Real;
         var folder = Path.Combine(dataFolder, name);
         var isOpen = false;
         var log =
-            machine.OpenLog?.Invoke(Path.Combine(folder, "log"))
+            environment.OpenLog?.Invoke(Path.Combine(folder, "log"))
             ?? SegmentedLog.Open(
                 Path.Combine(folder, "log"),
                 new SegmentedLogOptions { SegmentBytes = SegmentBytes, MemoryBytes = 1 << 20 },
@@ -91,7 +91,7 @@ internal sealed partial class LocalReplica : IAsyncDisposable
         try
         {
             var cache = MemoryPlan.OfProcess.ReplicaCache;
-            store = machine.OpenStore(
+            store = environment.OpenStore(
                 Path.Combine(folder, "rows"),
                 new RowStoreOptions
                 {
@@ -101,7 +101,7 @@ internal sealed partial class LocalReplica : IAsyncDisposable
                 }
             );
             Replay(folder, log, store);
-            var replica = new LocalReplica(log, store, failed, machine);
+            var replica = new LocalReplica(log, store, failed, environment);
             replica.StartRun();
 #if CHAOS
             replica.Origin = StateMachine.Mutant.Is(StateMachine.Mutant.OriginOutlivesStore)
@@ -109,7 +109,7 @@ internal sealed partial class LocalReplica : IAsyncDisposable
                 : replica.Origin;
 #endif
             Volatile.Write(ref isOpen, true);
-            if (machine.ScheduleWrites is null)
+            if (environment.ScheduleWrites is null)
             {
                 new Thread(replica.Run) { IsBackground = true, Name = "leaderless" }.Start();
             }
@@ -134,14 +134,14 @@ internal sealed partial class LocalReplica : IAsyncDisposable
     public ConflictIndex Conflicts { get; } = new();
 
     /// <summary>The tables that it stores.</summary>
-    public CopiedTables Tables => _tables;
+    public StoredTables Tables => _tables;
 
     /// <summary>
     /// Whether so many bytes are queued for the disk that a new write should wait for <see cref="DrainAsync"/> first.
     /// </summary>
     public bool IsBacklogged => Volatile.Read(ref _waitingBytes) > MaxWaitingBytes;
 
-    /// <summary>The stored history id and gossip state (see <see cref="FolderNote"/>); null for none.</summary>
+    /// <summary>The stored history id and gossip state (see <see cref="FolderMetadata"/>); null for none.</summary>
     public byte[]? StoredGossip => _store.FindMetadata(_gossipKey);
 
     /// <summary>The record of a row; empty if there is none.</summary>
@@ -149,7 +149,7 @@ internal sealed partial class LocalReplica : IAsyncDisposable
         ReadOrFail(storageKey, static (store, storageKey) => store.Find(storageKey));
 
     /// <inheritdoc cref="ReplicaStore.Read"/>
-    public IReadOnlyList<KeptRow> Read(byte[] from, byte[] to, int max, long maxBytes, bool descending = false) =>
+    public IReadOnlyList<StoredReplicaRow> Read(byte[] from, byte[] to, int max, long maxBytes, bool descending = false) =>
         ReadOrFail(from, (store, first) => store.Read(first, to, max, maxBytes, descending));
 
     /// <summary>The length of a row's record.</summary>
@@ -164,28 +164,28 @@ internal sealed partial class LocalReplica : IAsyncDisposable
     /// <param name="write">The change.</param>
     /// <param name="onCompleted">Called on the writer's thread with whether the change is on disk.</param>
     /// <param name="bytes">How much memory the change holds while it waits.</param>
-    public void Write(CopyWrite write, Action<bool> onCompleted, int bytes = 0) =>
-        Enqueue(new CopyWrites([write], onCompleted), bytes);
+    public void Write(ReplicaWrite write, Action<bool> onCompleted, int bytes = 0) =>
+        Enqueue(new ReplicaWrites([write], onCompleted), bytes);
 
     /// <summary>
     /// Changes rows, and completes when they are on disk. Unlike <see cref="WriteAsync"/>, it keeps none of their
     /// records in memory.
     /// </summary>
     /// <exception cref="ObjectDisposedException">The node is stopping.</exception>
-    public Task ApplyAsync(IReadOnlyList<CopyWrite> writes) =>
+    public Task ApplyAsync(IReadOnlyList<ReplicaWrite> writes) =>
         writes.Count == 0 ? _nothing : EnqueueAsync(writes, keepsResults: false);
 
     /// <summary>Changes rows.</summary>
     /// <returns>Their new records, once those are on the disk.</returns>
     /// <exception cref="ObjectDisposedException">The node is stopping.</exception>
-    public Task<ReadOnlyMemory<byte>[]> WriteAsync(IReadOnlyList<CopyWrite> writes) =>
+    public Task<ReadOnlyMemory<byte>[]> WriteAsync(IReadOnlyList<ReplicaWrite> writes) =>
         writes.Count == 0 ? _nothing : EnqueueAsync(writes);
 
     /// <summary>Completes when all changes that are queued now are on disk.</summary>
     public Task DrainAsync() => EnqueueAsync([]);
 
     /// <summary>Changes which tables it stores, on disk. Removing a table deletes all its rows.</summary>
-    public Task ChangeTablesAsync(Func<CopiedTables, CopiedTables> change) =>
+    public Task ChangeTablesAsync(Func<StoredTables, StoredTables> change) =>
         EnqueueAsync([], () => Store(change(_tables)));
 
     /// <summary>Replaces <see cref="StoredGossip"/>, on the disk.</summary>
@@ -206,7 +206,7 @@ internal sealed partial class LocalReplica : IAsyncDisposable
         }
         catch (StorageException failed)
         {
-            _failed(failed);
+            _onFailure(failed);
             throw;
         }
     }
@@ -216,14 +216,14 @@ internal sealed partial class LocalReplica : IAsyncDisposable
     /// disk.
     /// </summary>
     private Task<ReadOnlyMemory<byte>[]> EnqueueAsync(
-        IReadOnlyList<CopyWrite> writes,
+        IReadOnlyList<ReplicaWrite> writes,
         Action? exclusiveAction = null,
         bool keepsResults = true
     )
     {
         var results = new ReadOnlyMemory<byte>[keepsResults ? writes.Count : 0];
         var done = new TaskCompletionSource<ReadOnlyMemory<byte>[]>(TaskCreationOptions.RunContinuationsAsynchronously);
-        Enqueue(new CopyWrites(writes, Complete, keepsResults ? results : null, exclusiveAction));
+        Enqueue(new ReplicaWrites(writes, Complete, keepsResults ? results : null, exclusiveAction));
         return done.Task;
 
         void Complete(bool isWritten)
@@ -239,7 +239,7 @@ internal sealed partial class LocalReplica : IAsyncDisposable
         }
     }
 
-    private void Enqueue(in CopyWrites batch, int bytes = 0)
+    private void Enqueue(in ReplicaWrites batch, int bytes = 0)
     {
         lock (_gate)
         {
@@ -295,7 +295,7 @@ internal sealed partial class LocalReplica : IAsyncDisposable
     private void StoreMetadata(byte[] name, byte[] value)
     {
         var entry = new ReplicaEntry();
-        entry.Add(ReplicaChange.Note, name, value);
+        entry.Add(ReplicaChangeKind.Note, name, value);
         Store(entry);
     }
 }

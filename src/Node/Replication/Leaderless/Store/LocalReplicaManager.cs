@@ -51,7 +51,7 @@ internal sealed partial class LocalReplicaManager(
     /// <summary>
     /// The tables that this node has served, listed outside the replica's folder so that the list survives its loss.
     /// </summary>
-    private readonly StartedTables _started = new(options.Data);
+    private readonly StartedTables _servedTables = new(options.Data);
     private readonly Lock _opening = new();
     private LocalReplica? _replica;
     private bool _stopped;
@@ -60,7 +60,7 @@ internal sealed partial class LocalReplicaManager(
     public bool Exists =>
         Volatile.Read(ref _replica) is not null
         || Directory.Exists(Path.Combine(options.Data, LocalReplica.FolderName))
-        || File.Exists(Path.Combine(options.Data, CopiesFile.Restored));
+        || File.Exists(Path.Combine(options.Data, ReplicasFile.Restored));
 
     /// <summary>The recent write attempts that the replica has seen.</summary>
     public AttemptLog Attempts { get; } = new(time);
@@ -97,15 +97,15 @@ internal sealed partial class LocalReplicaManager(
                 var replica = OpenFolder();
                 // The folder names another history than the cluster's. If this node has served its tables without ever
                 // recording the current history, an older version ran it.
-                var isFormer =
-                    FolderNote.Of(replica, options.Node) is { } metadata && metadata.History != nodes.HistoryId;
-                HasRunUnderOlderVersion = isFormer && !_started.HasHistory(nodes.HistoryId) && HasServed(replica);
+                var isOfFormerHistory =
+                    FolderMetadata.Of(replica, options.Node) is { } metadata && metadata.History != nodes.HistoryId;
+                HasRunUnderOlderVersion = isOfFormerHistory && !_servedTables.HasHistory(nodes.HistoryId) && HasServed(replica);
                 TablesAtStart = [.. replica.Tables.States.Keys];
                 ImportRestored(replica);
                 Attempts.Load(replica.FindMetadata(MetadataKeys.Retries));
 
                 // The next start must not mistake a folder that was only moved here for one that has run here.
-                _started.Add(isFormer ? [] : replica.Tables.States.Keys);
+                _servedTables.Add(isOfFormerHistory ? [] : replica.Tables.States.Keys);
                 Array.ForEach(Directory.GetFiles(options.Data, $"{BackupPrefix}*"), File.Delete);
                 _replica = replica;
             }
@@ -130,23 +130,23 @@ internal sealed partial class LocalReplicaManager(
     public bool IsIncomplete(long table) =>
         Current?.Tables is { } stored && stored.Has(table)
             ? stored.CompletenessOf(table) == Completeness.Incomplete
-            : table <= nodes.LostUpTo || _started.Has(table);
+            : table <= nodes.LostUpTo || _servedTables.Has(table);
 
     /// <summary>
     /// Whether this node has served a folder's tables before, as opposed to the folder having been copied here. A crash
     /// may have left an empty table unrecorded, so such a table does not count against it.
     /// </summary>
     public bool HasServed(LocalReplica replica) =>
-        replica.Tables.States.Keys.Any(_started.Has)
-        && replica.Tables.States.Keys.All(table => _started.Has(table) || !LostRows.HasRecords(replica, table));
+        replica.Tables.States.Keys.Any(_servedTables.Has)
+        && replica.Tables.States.Keys.All(table => _servedTables.Has(table) || !LostRows.HasRecords(replica, table));
 
     /// <summary>
     /// Records that the folder has stored the id of this history, and that this node has served its tables in it.
     /// </summary>
     public void RecordHistory(ulong history)
     {
-        _started.Add(Open().Tables.States.Keys);
-        _started.AddHistory(history);
+        _servedTables.Add(Open().Tables.States.Keys);
+        _servedTables.AddHistory(history);
     }
 
     /// <summary>
@@ -154,7 +154,7 @@ internal sealed partial class LocalReplicaManager(
     /// <see cref="IReplicaNodes.LostUpTo"/> identifies them, but only until the node restarts.
     /// </summary>
     public void RecordLostTables() =>
-        _started.Add(
+        _servedTables.Add(
             definitions.FullyReplicated.Select(table => table.Created).Where(table => table <= nodes.LostUpTo)
         );
 
@@ -191,7 +191,7 @@ internal sealed partial class LocalReplicaManager(
     }
 
     /// <summary>Stores the lineage of the cluster's history next to the folder.</summary>
-    public void SaveLineage(CopyLineage lineage)
+    public void SaveLineage(ReplicaLineage lineage)
     {
         try
         {
@@ -208,11 +208,11 @@ internal sealed partial class LocalReplicaManager(
     /// may be the last replica of their rows, so those are saved to files first.
     /// </summary>
     /// <param name="revision">The last revision that the folder shares with the cluster: the fork.</param>
-    /// <param name="isCertain">
+    /// <param name="isForkCertain">
     /// Whether the fork is known exactly. If it is not, a dropped table may really be the cluster's table of the same
     /// id, whose replica then counts for no read until it is refilled.
     /// </param>
-    public async Task DropAfterAsync(long revision, bool isCertain)
+    public async Task DropAfterAsync(long revision, bool isForkCertain)
     {
         var replica = Open();
         var lost = replica.Tables.States.Keys.Where(table => table > revision).ToList();
@@ -220,16 +220,16 @@ internal sealed partial class LocalReplicaManager(
         // If the cluster has a table with the same id as a dropped one, this node may have acknowledged writes to it,
         // with a folder that this one has replaced. That table stays listed as served, so that it starts incomplete.
         // The exception is a certain fork without other voters, where no node could refill it.
-        var mayHaveLostWrites = !isCertain || nodes.Current.Others.Any();
+        var mayHaveLostWrites = !isForkCertain || nodes.Current.Others.Any();
         List<long> served = mayHaveLostWrites ? [.. definitions.FullyReplicated.Select(table => table.Created)] : [];
-        _started.Add(lost.Intersect(served));
+        _servedTables.Add(lost.Intersect(served));
         foreach (var table in lost)
         {
             SaveLost(replica, table);
             await replica.ChangeTablesAsync(stored => stored.Without(table)).ConfigureAwait(false);
         }
 
-        _started.Remove(table => table > revision && !served.Contains(table));
+        _servedTables.Remove(table => table > revision && !served.Contains(table));
         RecordLostTables();
     }
 
@@ -239,7 +239,7 @@ internal sealed partial class LocalReplicaManager(
         var replica = Open();
         SaveLost(replica, table);
         await replica.ChangeTablesAsync(stored => stored.Without(table)).ConfigureAwait(false);
-        _started.Remove(one => one == table);
+        _servedTables.Remove(one => one == table);
     }
 
     /// <inheritdoc/>
@@ -279,7 +279,7 @@ internal sealed partial class LocalReplicaManager(
                     StorageFault.Corrupt,
                     "its rows turned out damaged while they were in use"
                 )
-                : LocalReplica.Open(options.Data, Fail, machine: options.Machine);
+                : LocalReplica.Open(options.Data, Fail, environment: options.Environment);
         }
         catch (StorageException damaged) when (damaged.Fault == StorageFault.Corrupt && nodes.Current.Nodes.Length > 1)
         {
@@ -291,7 +291,7 @@ internal sealed partial class LocalReplicaManager(
     {
         var aside = SetAside(folder);
         LogSetAside(logger, reason, aside);
-        return LocalReplica.Open(options.Data, Fail, machine: options.Machine);
+        return LocalReplica.Open(options.Data, Fail, environment: options.Environment);
     }
 
     /// <summary>
@@ -318,7 +318,7 @@ internal sealed partial class LocalReplicaManager(
     /// <summary>Imports the rows of a backup, if the data folder was restored from one.</summary>
     private void ImportRestored(LocalReplica replica)
     {
-        var restored = Path.Combine(options.Data, CopiesFile.Restored);
+        var restored = Path.Combine(options.Data, ReplicasFile.Restored);
         if (File.Exists(restored))
         {
             // The definitions decide which tables exist: the file lacks empty tables, and may have ones from after the
@@ -377,7 +377,7 @@ internal sealed partial class LocalReplicaManager(
         await replica
             .ChangeTablesAsync(tables => tables.Has(table) ? tables : tables.With(table, InitialCompleteness(table)))
             .ConfigureAwait(false);
-        _started.Add([table]);
+        _servedTables.Add([table]);
         return replica;
     }
 
@@ -387,7 +387,7 @@ internal sealed partial class LocalReplicaManager(
     /// </summary>
     private Completeness InitialCompleteness(long table)
     {
-        if (table <= nodes.LostUpTo || _started.Has(table))
+        if (table <= nodes.LostUpTo || _servedTables.Has(table))
         {
             return Completeness.Incomplete;
         }

@@ -16,7 +16,7 @@ internal static class ReplicaDump
     private const int BytesPerBatch = 4 << 20;
 
     /// <summary>Writes a row.</summary>
-    public static void Write(IBufferWriter<byte> target, KeptRow row)
+    public static void Write(IBufferWriter<byte> target, StoredReplicaRow row)
     {
         BinaryPrimitives.WriteUInt16LittleEndian(target.GetSpan(2), (ushort)row.StorageKey.Length);
         target.Advance(2);
@@ -28,7 +28,7 @@ internal static class ReplicaDump
 
     /// <summary>Reads the rows of a file, one after the other.</summary>
     /// <exception cref="EndOfStreamException">The file ends within a row.</exception>
-    public static IEnumerable<KeptRow> Read(string path)
+    public static IEnumerable<StoredReplicaRow> Read(string path)
     {
         using var source = new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.Read, 128 << 10);
         var head = new byte[4];
@@ -36,13 +36,13 @@ internal static class ReplicaDump
         {
             var storageKey = Read(source, BinaryPrimitives.ReadUInt16LittleEndian(head));
             source.ReadExactly(head);
-            yield return new KeptRow(storageKey, Read(source, BinaryPrimitives.ReadInt32LittleEndian(head)));
+            yield return new StoredReplicaRow(storageKey, Read(source, BinaryPrimitives.ReadInt32LittleEndian(head)));
         }
     }
 
     /// <summary>Reads the first row of some bytes, and advances past it.</summary>
     /// <returns>Null if the bytes are truncated or malformed.</returns>
-    public static KeptRow? ReadNext(ref ReadOnlySpan<byte> bytes)
+    public static StoredReplicaRow? ReadNext(ref ReadOnlySpan<byte> bytes)
     {
         // The offset at which the key ends. A valid key has at least a partition's id.
         var end = bytes.Length < 2 ? 0 : 2 + BinaryPrimitives.ReadUInt16LittleEndian(bytes);
@@ -57,7 +57,7 @@ internal static class ReplicaDump
             return null;
         }
 
-        var row = new KeptRow(bytes[2..end].ToArray(), bytes.Slice(end + 4, (int)length).ToArray());
+        var row = new StoredReplicaRow(bytes[2..end].ToArray(), bytes.Slice(end + 4, (int)length).ToArray());
         bytes = bytes[(end + 4 + (int)length)..];
         return row;
     }
@@ -66,12 +66,12 @@ internal static class ReplicaDump
     /// <exception cref="EndOfStreamException">The file ends within a row.</exception>
     public static void Import(string path, LocalReplica replica, IReadOnlyList<Table> placed)
     {
-        var batch = new List<CopyWrite>();
+        var batch = new List<ReplicaWrite>();
         var bytes = 0L;
         var tables = placed.ToDictionary(table => table.Created);
         foreach (var (storageKey, record) in Read(path))
         {
-            batch.Add(new CopyWrite(StorageKeyIn(tables, storageKey), stored => ReplicaRecord.Merge(stored, record)));
+            batch.Add(new ReplicaWrite(StorageKeyIn(tables, storageKey), stored => ReplicaRecord.Merge(stored, record)));
             bytes += record.Length;
             if (batch.Count == RowsPerBatch || bytes >= BytesPerBatch)
             {

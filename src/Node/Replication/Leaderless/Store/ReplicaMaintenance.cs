@@ -9,16 +9,16 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// task, so a silent node blocks no other job. The loop sleeps until such a table exists.
 /// </summary>
 internal sealed class ReplicaMaintenance(
-    CopyParts services,
-    AntiEntropy entropy,
+    LeaderlessServices services,
+    AntiEntropy antiEntropy,
     VoteTransition transition,
     LearnerDelivery delivery,
     TombstoneSweep sweep,
     SpaceReclaimer reclaimer,
     PartitionMover mover,
     HintedRowDelivery hintedRows,
-    FolderMerge merge,
-    LostTables lost
+    FolderMerge folderMerge,
+    LostTables lostTables
 ) : IAsyncDisposable
 {
     private static readonly TimeSpan _pollInterval = TimeSpan.FromMilliseconds(500);
@@ -76,20 +76,20 @@ internal sealed class ReplicaMaintenance(
             await SyncTablesAsync().ConfigureAwait(false);
             NotifyWitnesses();
             // Handle tables that a recovery has lost, and rows of a disk that a table has abandoned.
-            if (lost.IsDue)
+            if (lostTables.IsDue)
             {
-                StartJobIfIdle("lost tables", lost.RunAsync);
+                StartJobIfIdle("lost tables", lostTables.RunAsync);
             }
 
             if (services.Abandoned.Pending.Any())
             {
-                StartJobIfIdle("abandoned rows", token => services.Abandoned.HandlePendingAsync(entropy.Forget, token));
+                StartJobIfIdle("abandoned rows", token => services.Abandoned.HandlePendingAsync(antiEntropy.Forget, token));
             }
 
             // Compare with each other member. Voters compare the tables that all voters store, and so does a learner
             // that is about to get its vote.
             var members = services.Gossip.Membership;
-            entropy.Prune();
+            antiEntropy.Prune();
             foreach (var node in services.Gossip.Members.Where(node => node != services.Options.Node))
             {
                 var includeVoterTables =
@@ -98,7 +98,7 @@ internal sealed class ReplicaMaintenance(
                 {
                     StartJobIfIdle(
                         $"compare {node}",
-                        token => entropy.CompareDueAsync(node, includeVoterTables, token)
+                        token => antiEntropy.CompareDueAsync(node, includeVoterTables, token)
                     );
                 }
             }
@@ -121,9 +121,9 @@ internal sealed class ReplicaMaintenance(
                 StartJobIfIdle("sweep", SweepAsync);
             }
 
-            if (services.Tables.Leaderless.Count > 0 && merge.IsDue)
+            if (services.Tables.Leaderless.Count > 0 && folderMerge.IsDue)
             {
-                StartJobIfIdle("merge", merge.RunAsync);
+                StartJobIfIdle("merge", folderMerge.RunAsync);
             }
 
             if (reclaimer.IsDue)
@@ -149,7 +149,7 @@ internal sealed class ReplicaMaintenance(
             }
             else
             {
-                await entropy.UpdateCompletenessAsync(table.Created).ConfigureAwait(false);
+                await antiEntropy.UpdateCompletenessAsync(table.Created).ConfigureAwait(false);
             }
         }
 
@@ -199,7 +199,7 @@ internal sealed class ReplicaMaintenance(
         }
 
         // In the first pass, the greeting already contacts all of them.
-        foreach (var node in isFirstPass ? [] : services.Witnesses.Outdated)
+        foreach (var node in isFirstPass ? [] : services.Witnesses.OutdatedWitnesses)
         {
             StartJobIfIdle($"mark {node}", token => services.Witnesses.ExchangeMarksAsync(node, token));
         }

@@ -14,14 +14,14 @@ internal sealed class SpaceReclaimer
     private static readonly TimeSpan _pause = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan _pauseWhenLow = TimeSpan.FromSeconds(2);
 
-    private readonly CopyParts _services;
+    private readonly LeaderlessServices _services;
 
     // An earlier process may have left any amount of garbage, so the first check acts as if a table had been dropped.
     private Garbage _garbageAtLastReclaim = new(0, 0, 0, Drops: -1);
     private long _checkedAt;
 
     /// <summary>Registers the replica with the disk budget.</summary>
-    public SpaceReclaimer(CopyParts services)
+    public SpaceReclaimer(LeaderlessServices services)
     {
         _services = services;
         _checkedAt = services.Time.GetTimestamp();
@@ -66,19 +66,19 @@ internal sealed class SpaceReclaimer
         // A rewrite pays off after a drop, or if it frees a quarter of the store; on a low disk, a thirty-second.
         var isWorthIt =
             garbage.Drops != _garbageAtLastReclaim.Drops
-            || (gain >= MinGarbageBytes && gain >= replica.Files.RawBytes / (isLow ? 32 : 4));
+            || (gain >= MinGarbageBytes && gain >= replica.FileStore.RawBytes / (isLow ? 32 : 4));
         if (!isWorthIt && garbage.Removed - _garbageAtLastReclaim.Removed < ReplicaStore.DenseRemovals)
         {
             return true;
         }
 
-        if (!replica.Files.CanFlush(options.FreeBytes()))
+        if (!replica.FileStore.CanFlush(options.FreeBytes()))
         {
             return false;
         }
 
         replica.FlushAndTruncateLog();
-        var isFinished = !isWorthIt || replica.Files.ReclaimSpace(options.FreeBytes, isLow, stop);
+        var isFinished = !isWorthIt || replica.FileStore.ReclaimSpace(options.FreeBytes, isLow, stop);
         _garbageAtLastReclaim =
             isWorthIt && isFinished ? garbage : _garbageAtLastReclaim with { Removed = garbage.Removed };
         return isFinished;
@@ -89,7 +89,7 @@ internal sealed class SpaceReclaimer
     {
         try
         {
-            return _services.Local.Current is { } replica ? query(replica.Files) : 0;
+            return _services.Local.Current is { } replica ? query(replica.FileStore) : 0;
         }
         catch (ObjectDisposedException)
         {

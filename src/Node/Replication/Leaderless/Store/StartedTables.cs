@@ -14,7 +14,7 @@ internal sealed class StartedTables(string dataFolder)
 {
     private readonly string _path = Path.Combine(dataFolder, LocalReplica.FolderName + ".made");
     private readonly Lock _gate = new();
-    private HashSet<string>? _tables;
+    private HashSet<string>? _lines;
 
     /// <summary>Whether a table is listed. Its id is the revision that created it.</summary>
     public bool Has(long table) => WithLines(tables => tables.Contains(Name(table)));
@@ -27,7 +27,7 @@ internal sealed class StartedTables(string dataFolder)
 
     /// <summary>
     /// Records that version 0.4.0 or later has stored this history's id in a folder here, so that the id is reliable
-    /// (see <see cref="FolderNote.IsExact"/>). Older versions leave the line unchanged.
+    /// (see <see cref="FolderMetadata.IsHistoryReliable"/>). Older versions leave the line unchanged.
     /// </summary>
     public void AddHistory(ulong history) => Change(lines => lines.Add(NameOfHistory(history)));
 
@@ -65,7 +65,7 @@ internal sealed class StartedTables(string dataFolder)
         {
             try
             {
-                return act(_tables ??= File.Exists(_path) ? [.. File.ReadAllLines(_path)] : []);
+                return act(_lines ??= File.Exists(_path) ? [.. File.ReadAllLines(_path)] : []);
             }
             catch (Exception failed) when (failed is IOException or UnauthorizedAccessException)
             {

@@ -16,7 +16,7 @@ internal sealed class Witnesses(
     TimeProvider time
 )
 {
-    private const int MaxCount = 4;
+    private const int MaxWitnesses = 4;
 
     /// <summary>A node that reaches no witness serves its own rows after this long.</summary>
     private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(1);
@@ -43,10 +43,10 @@ internal sealed class Witnesses(
     }
 
     /// <summary>The witnesses that may not know this replica's current mark.</summary>
-    public IEnumerable<string> Outdated => All.Where(node => _sentMarks.GetValueOrDefault(node) != local.Open().Mark);
+    public IEnumerable<string> OutdatedWitnesses => All.Where(node => _sentMarks.GetValueOrDefault(node) != local.Open().Mark);
 
     /// <summary>The witnesses: the first other members, voters first.</summary>
-    private IEnumerable<string> All => gossip.Members.Where(node => node != self).Take(MaxCount);
+    private IEnumerable<string> All => gossip.Members.Where(node => node != self).Take(MaxWitnesses);
 
     /// <summary>
     /// Delays a request until a folder from before the start was checked by a witness, or none is reachable.
@@ -96,7 +96,7 @@ internal sealed class Witnesses(
         // Every version rejects a read of table 0 at once. Only the marks in the frame's prefix matter.
         var mark = local.Open().Mark;
         var response = await peers
-            .RequestAsync(node, CopyRequest.ForTable(ReplicaRequestKind.Read, 0), PeerChannel.CopyComparisons)
+            .RequestAsync(node, ReplicaRequest.ForTable(ReplicaRequestKind.Read, 0), PeerChannel.CopyComparisons)
             .WaitAsync(stop)
             .ConfigureAwait(false);
         if (response is not null)

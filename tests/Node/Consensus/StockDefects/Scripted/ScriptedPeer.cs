@@ -12,7 +12,7 @@ internal sealed class ScriptedPeer : IPeerLink
     private readonly List<LogEntry> _entries = [];
     private readonly List<long> _orders = [];
 
-    public bool KnowsNames => true;
+    public bool SupportsDnsNames => true;
 
     public int StateVersion => RaftCluster.StateMachine.EntryCodec.Format;
 
@@ -86,7 +86,7 @@ internal sealed class ScriptedPeer : IPeerLink
             new VoteReply(
                 request.Term,
                 (byte)(
-                    Votes && request.Kind != VoteKind.Before ? PreVoteResult.Accepted : PreVoteResult.RejectedByFollower
+                    Votes && request.Kind != VoteKind.PreVote ? PreVoteResult.Accepted : PreVoteResult.RejectedByFollower
                 )
             )
         );

@@ -77,7 +77,7 @@ public sealed class ArchivePlanTests
     public void Wrong_options_are_rejected(string options, string message)
     {
         var read = OptionReader.Read($"--node n1 --data d {options}".Split(' '), new Dictionary<string, string>());
-        Assert.Contains(message, Assert.IsType<OptionsRead.Faulty>(read).Errors.Single(), StringComparison.Ordinal);
+        Assert.Contains(message, Assert.IsType<OptionsResult.Invalid>(read).Errors.Single(), StringComparison.Ordinal);
     }
 
     private static ArchivedHistory HistoryOf(string files) => new("history", Parse(files));

@@ -140,7 +140,7 @@ public sealed class AddressGuardTests
         );
 
         Assert.Contains(
-            Assert.IsType<OptionsRead.Faulty>(read).Errors,
+            Assert.IsType<OptionsResult.Invalid>(read).Errors,
             fault => fault.StartsWith($"--webhook-allow '{entry}' is not a host or network", StringComparison.Ordinal)
         );
     }

@@ -1,0 +1,81 @@
+using System.Collections.Immutable;
+using RaftCluster.Client;
+
+namespace RaftCluster.Cli;
+
+/// <summary>A member as the leader sees it, and as it sees itself.</summary>
+/// <param name="Listed">The leader's view of the member.</param>
+/// <param name="Status">The member's own status; null if it is unreachable.</param>
+internal sealed record MemberSnapshot(ListedMember Listed, ClusterStatus? Status)
+{
+    /// <summary>How many entries a node may lack and count as caught up.</summary>
+    private const long MaxLag = 1000;
+
+    internal string Id => Listed.Id;
+
+    internal bool IsVoter => Listed.Role == "voter";
+
+    /// <summary>Why the member is unhealthy; null if it is healthy.</summary>
+    internal string? Trouble =>
+        Status switch
+        {
+            null => $"{Id} can't be reached",
+            { Rebuilding: { } lost } => $"{Id} is being rebuilt: {lost}",
+            { IncompleteCopies: > 0 } => $"the others have yet to fill {Id}'s replica of the tables without a leader",
+            { Leader: null } => $"{Id} knows no leader",
+            { LeaderUnreachable: { } why } => $"{Id} is not ready: {why}",
+            _ when Listed.Lag is not <= MaxLag =>
+                $"{Id} is {Listed.Lag?.ToString(System.Globalization.CultureInfo.InvariantCulture) ?? "?"} entries behind",
+            _ => null,
+        };
+}
+
+/// <summary>The state of all members at one moment.</summary>
+internal sealed record ClusterSnapshot(ImmutableArray<MemberSnapshot> Members, string? Leader)
+{
+    private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(2);
+
+    private int Voters => Members.Count(member => member.IsVoter);
+
+    internal static async Task<ClusterSnapshot> TakeAsync(RaftClusterClient client, CancellationToken cancellation)
+    {
+        var listed = (await client.Members.ListAsync(cancellation)).Members;
+        var members = await Task.WhenAll(listed.Select(member => InspectAsync(client, member, cancellation)));
+        return new ClusterSnapshot([.. members], StatusReport.LeaderOf(members.Select(member => member.Status))?.Node);
+    }
+
+    internal MemberSnapshot? Find(string id) => Members.FirstOrDefault(member => member.Id == id);
+
+    /// <summary>Why a node must not be stopped now; null when it may be.</summary>
+    internal string? WhyNotRestartable(string id)
+    {
+        var left = Voters - (Find(id) is { IsVoter: true } ? 1 : 0);
+        var needed = (Voters / 2) + 1;
+        if (Leader is null)
+        {
+            return "nobody leads";
+        }
+
+        if (left < needed)
+        {
+            return $"{needed} of the {Voters} voters are needed to commit anything, and without {id} only {left} would be left";
+        }
+
+        if (Members.FirstOrDefault(member => member.Status is { Drained: true }) is { } drained)
+        {
+            return $"{drained.Id} is drained, and could not lead: 'raftctl node undrain {drained.Id}' when its maintenance has ended";
+        }
+
+        return Members.Select(member => member.Trouble).FirstOrDefault(trouble => trouble is not null);
+    }
+
+    private static async Task<MemberSnapshot> InspectAsync(
+        RaftClusterClient client,
+        ListedMember member,
+        CancellationToken cancellation
+    ) =>
+        new(
+            member,
+            member.Url is { } url ? (await NodeView.QueryAsync(client, url, _timeLimit, cancellation)).Status : null
+        );
+}

@@ -1,0 +1,26 @@
+using RaftCluster.Node.Consensus;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>The range of revisions that a node retains, and the time of the oldest retained change.</summary>
+internal readonly record struct RetainedHistory(long Oldest, long Newest, DateTimeOffset? OldestAt)
+{
+    public static RetainedHistory Of(NodeServices node)
+    {
+        using var rows = node.Store.Read();
+        using var changes = rows.Changes(new ChangePosition(rows.OldestRevision, 0));
+        return new(
+            rows.OldestRevision,
+            rows.Position.Revision,
+            changes.NextTransaction() ? UnixTime.FromMicroseconds(changes.Time) : null
+        );
+    }
+
+    /// <summary>Only the oldest revision, which needs no read of the change log.</summary>
+    public static long OldestRevision(NodeServices node)
+    {
+        using var view = node.Store.Read();
+        return view.OldestRevision;
+    }
+}

@@ -1,0 +1,177 @@
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Replication.Sites;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Idempotency;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>
+/// The idempotency keys of a write to a row with a home (the one site that may write it). The home can change between
+/// two attempts, and only the site that applied the write has its outcome. So this site stores a marker before it sends
+/// the write, and a retry first queries every site that has been the home since that marker.
+/// </summary>
+/// <param name="Marker">The key of the marker, which is stored as the outcome of an empty transaction.</param>
+/// <param name="OutcomeKeys">The keys under which this site stores the outcomes if it applies the write itself.</param>
+internal sealed record HomeIdempotencyKeys(IdempotencyOptions Marker, IReadOnlyList<string> OutcomeKeys)
+{
+    /// <summary>
+    /// The prefix of a marker's key. It can't collide with a client's key, which never has a control character.
+    /// </summary>
+    private const string MarkerPrefix = "\t";
+
+    /// <summary>The keys of a single write or a transaction; null when it has none.</summary>
+    public static HomeIdempotencyKeys? Of(RequestContext request, ReadOnlySpan<byte> body) =>
+        request.Options.IdempotencyKey is { } key && Proposals.KeyOf(request, key, request.HashOf(body)) is { } options
+            ? new(options with { Key = MarkerPrefix + options.Key }, [options.Key])
+            : null;
+
+    /// <summary>The keys of a batch, which gets a single marker; null when no item has a key.</summary>
+    public static HomeIdempotencyKeys? Of(RequestContext request, BatchItem[] items, ReadOnlySpan<byte> body)
+    {
+        var itemKeys = items.Select(item => BatchWrite.KeyOf(request, item)).OfType<IdempotencyOptions>().ToList();
+        if (itemKeys.Count == 0)
+        {
+            return null;
+        }
+
+        var hash = request.HashOf(body);
+        var marker = itemKeys[0] with { Key = $"{MarkerPrefix}{itemKeys[0].Key}{MarkerPrefix}{hash}", RequestHash = hash };
+        return new(marker, itemKeys.ConvertAll(static name => name.Key));
+    }
+
+    /// <summary>Whether a write with the request's key was sent to another site before. It needs no body.</summary>
+    public static bool WasSent(RequestContext request)
+    {
+        if (request.Options.IdempotencyKey is not { } key || Proposals.KeyOf(request, key, 0) is not { } options)
+        {
+            return false;
+        }
+
+        using var rows = request.Node.Store.Read();
+        return rows.FindStoredOutcome(options with { Key = MarkerPrefix + options.Key }) is not null;
+    }
+
+    /// <summary>Whether this site decided the write itself, while it was the home.</summary>
+    public bool WasDecidedHere(NodeServices node)
+    {
+        using var rows = node.Store.Read();
+        return OutcomeKeys.Any(name =>
+            rows.FindStoredOutcome(Marker with { Key = name })
+                is { Outcome: not Outcome.Failed { Kind: FailureKind.NotHome } }
+        );
+    }
+
+    /// <summary>Finds the marker of an earlier attempt, or stores one if the write will go to another site.</summary>
+    /// <returns>
+    /// The revision of the earlier marker, or the error that ends the write. Both are null for a first attempt.
+    /// </returns>
+    public async ValueTask<(long? Earlier, Problem? Refusal)> FindOrStoreMarkerAsync(
+        RequestContext request,
+        HomeRoute route,
+        Deadline deadline
+    )
+    {
+        var outcome = FindMarker(request.Node);
+        if (outcome is null && route.Site is not null)
+        {
+            var marker = new Transaction([new TableRequirement(route.Table, route.DefinitionRevision)], [], [], []);
+            outcome = await ProposeAsync(
+                request.Node,
+                EntryCodec.EncodeFramed(Marker, [], EntryCodec.EncodeTransaction(marker)),
+                deadline
+            );
+            if (outcome is null)
+            {
+                return (
+                    null,
+                    new Problem(ProblemCode.NoLeader, "no leader responded in time; nothing was done")
+                    {
+                        Retryable = true,
+                    }
+                );
+            }
+        }
+
+        return outcome switch
+        {
+            Outcome.Replayed replayed => (replayed.First.Revision, null),
+            Outcome.KeyReused => (null, Rejections.KeyReused(outcome.Revision)),
+            Outcome.Failed => (
+                null,
+                HomeWrite.HomeUnavailable($"the definition of {route.Table} has just changed; nothing was done")
+            ),
+            _ => (null, null),
+        };
+    }
+
+    /// <summary>The other sites that have been the row's home since a revision, except for the current home.</summary>
+    public static List<string> FormerHomes(NodeServices node, HomeRoute route, long since)
+    {
+        using var rows = node.Store.Read();
+        var homes = new List<string?>();
+        var sites = new List<string>();
+        // Go back through the table's definitions, from the current one to the one in force at that revision.
+        for (var at = rows.Position.Revision; at >= since; )
+        {
+            if (at < rows.OldestRevision)
+            {
+                // That history is compacted, so any of the table's sites may have been the home.
+                homes.AddRange(sites);
+                break;
+            }
+
+            if (node.Definitions.Find(rows, route.Table, at) is not { } table)
+            {
+                break;
+            }
+
+            homes.Add(HomeDefinition.SiteOf(table.Definition.Homes, route.Key));
+            sites.AddRange(table.Definition.Sites);
+            at = table.Revision - 1;
+        }
+
+        var localSite = OwnSite.Read(rows)?.Name;
+        return [.. homes.OfType<string>().Distinct().Where(home => home != localSite && home != route.Site?.Name)];
+    }
+
+    /// <summary>
+    /// The outcome that proposing the marker would have, if this node has the marker already; otherwise null.
+    /// </summary>
+    private Outcome? FindMarker(NodeServices node)
+    {
+        using var rows = node.Store.Read();
+        if (rows.FindStoredOutcome(Marker) is not { } stored)
+        {
+            return null;
+        }
+
+        return stored.RequestHash == Marker.RequestHash
+            ? new Outcome.Replayed(rows.Position.Revision, stored.Outcome)
+            : new Outcome.KeyReused(rows.Position.Revision);
+    }
+
+    private static async ValueTask<Outcome?> ProposeAsync(NodeServices node, byte[] marker, Deadline deadline)
+    {
+        try
+        {
+            var leader = await node.Consensus.WaitForLeaderAsync(deadline.Token);
+            var proposal =
+                leader.Id == node.Options.Node
+                    ? await node.Consensus.ProposeAsync(marker, Durability.Quorum, deadline.Token)
+                    : (
+                        await node.Consensus.ProposeToAsync(
+                            leader,
+                            [marker],
+                            deadline.RemainingForLeader,
+                            deadline.Token
+                        )
+                    )?[0];
+            return (proposal as Proposal.Done)?.Outcome;
+        }
+        catch (OperationCanceledException) when (deadline.IsExpired)
+        {
+            return null;
+        }
+    }
+}

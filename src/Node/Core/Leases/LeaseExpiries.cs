@@ -1,0 +1,249 @@
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Core.Leases;
+
+/// <summary>A lease that has expired.</summary>
+/// <param name="Id">Its id.</param>
+/// <param name="Created">
+/// The revision that created it. It is needed because a client may reuse the id of a lease that has ended.
+/// </param>
+internal readonly record struct DueLease(long Id, long Created)
+{
+    /// <summary>
+    /// The operation that ends leases. It uses the form that older members can apply, unless a client has chosen one of
+    /// the ids.
+    /// </summary>
+    public static Operation.EndLeases End(List<DueLease> leases, long raftTerm) =>
+        new([.. leases.Select(static lease => lease.Id)], raftTerm)
+        {
+            Created = leases.TrueForAll(static lease => lease.Id == lease.Created)
+                ? []
+                : [.. leases.Select(static lease => lease.Created)],
+        };
+}
+
+/// <summary>
+/// The expiry times of all leases, as one leader counts them. Each lease has an item in a heap, which is moved only
+/// when it reaches the top, so a keep-alive costs only a lookup. Times are offsets from a fixed moment. Not
+/// thread-safe.
+/// </summary>
+internal sealed class LeaseExpiries
+{
+    /// <summary>
+    /// How many stale items, of leases that ended early, the heap may have beyond twice the number of leases.
+    /// </summary>
+    private const int MaxStaleItems = 1024;
+
+    private readonly Dictionary<long, Entry> _leases = [];
+    private PriorityQueue<long, TimeSpan> _due = new();
+
+    /// <summary>How many leases there are.</summary>
+    public int Count => _leases.Count;
+
+    /// <summary>The number of items in the heap.</summary>
+    public int HeapSize => _due.Count;
+
+    /// <summary>When to check again; null when nothing can expire. It may be too early, but never too late.</summary>
+    public TimeSpan? Next => _due.TryPeek(out _, out var at) ? at : null;
+
+    /// <summary>Adds a lease with its full TTL from <paramref name="now"/> on. A known lease stays unchanged.</summary>
+    public void Add(long id, long created, TimeSpan ttl, TimeSpan now)
+    {
+        if (!_leases.TryGetValue(id, out var known) || known.Created < created)
+        {
+            _leases[id] = new Entry
+            {
+                Created = created,
+                Ttl = ttl,
+                ExpiresAt = now + ttl,
+            };
+            _due.Enqueue(id, now + ttl);
+        }
+    }
+
+    /// <summary>Extends a lease to at least a given time, even if it is new or its end was proposed.</summary>
+    public void Renew(long id, long created, TimeSpan ttl, TimeSpan expiresAt)
+    {
+        if (!_leases.TryGetValue(id, out var known))
+        {
+            Add(id, created, ttl, expiresAt - ttl);
+        }
+        else if (known.Created < created)
+        {
+            known.Created = created;
+            known.ExpiresAt = Later(known.ExpiresAt, expiresAt);
+            if (known.IsEnding)
+            {
+                known.IsEnding = false;
+                _due.Enqueue(id, known.ExpiresAt);
+            }
+        }
+    }
+
+    /// <summary>Keeps a lease from expiring, because another site counts its time. It reports its full TTL.</summary>
+    public void Pin(long id, long created)
+    {
+        if (_leases.TryGetValue(id, out var lease) && lease.Created == created)
+        {
+            lease.Holds++;
+        }
+    }
+
+    /// <summary>Removes a lease that has ended.</summary>
+    /// <returns>False when it was already removed, and another lease may have its id.</returns>
+    public bool Remove(long id, long created)
+    {
+        if (!_leases.TryGetValue(id, out var known) || known.Created != created)
+        {
+            return false;
+        }
+
+        _leases.Remove(id);
+        if (_due.Count > (2 * _leases.Count) + MaxStaleItems)
+        {
+            // Rebuild the heap, because leases that end early would otherwise fill it until their expiry times.
+            _due = new PriorityQueue<long, TimeSpan>(
+                _leases.Where(lease => !lease.Value.IsEnding).Select(lease => (lease.Key, lease.Value.ExpiresAt))
+            );
+        }
+
+        return true;
+    }
+
+    /// <summary>Gives a lease its full TTL from <paramref name="from"/> on. It never shortens the lease.</summary>
+    /// <returns>False when there is no such lease, or it is being ended.</returns>
+    public bool KeepAlive(long id, TimeSpan from)
+    {
+        if (!_leases.TryGetValue(id, out var lease) || lease.IsEnding)
+        {
+            return false;
+        }
+
+        // Its item in the heap is now too early, and is moved when it reaches the top.
+        lease.ExpiresAt = Later(lease.ExpiresAt, from + lease.Ttl);
+        lease.WasKeptAlive = true;
+        return true;
+    }
+
+    /// <summary>Moves a lease's expiry earlier, unless it was kept alive since it was added.</summary>
+    public void Shorten(long id, long created, TimeSpan expiresAt)
+    {
+        if (
+            _leases.TryGetValue(id, out var lease)
+            && lease.Created == created
+            && !lease.WasKeptAlive
+            && expiresAt < lease.ExpiresAt
+        )
+        {
+            lease.ExpiresAt = expiresAt;
+            _due.Enqueue(id, expiresAt);
+        }
+    }
+
+    /// <summary>Keeps a lease alive until each hold is released.</summary>
+    /// <returns>False when there is no such lease, or it is being ended.</returns>
+    public bool Hold(long id)
+    {
+        if (!_leases.TryGetValue(id, out var lease) || lease.IsEnding)
+        {
+            return false;
+        }
+
+        lease.Holds++;
+        lease.WasKeptAlive = true;
+        return true;
+    }
+
+    /// <summary>Releases a hold. The lease has its full TTL from then on.</summary>
+    public void ReleaseHold(long id, TimeSpan now)
+    {
+        if (_leases.TryGetValue(id, out var lease) && lease.Holds > 0)
+        {
+            lease.Holds--;
+            lease.ExpiresAt = Later(lease.ExpiresAt, now + lease.Ttl);
+        }
+    }
+
+    /// <summary>A lease's TTL and expiry time; null when there is no such lease.</summary>
+    public (TimeSpan Term, TimeSpan Ends, bool IsEnding)? Find(long id, TimeSpan now) =>
+        _leases.TryGetValue(id, out var lease)
+            ? (lease.Ttl, lease.Holds > 0 ? Later(lease.ExpiresAt, now + lease.Ttl) : lease.ExpiresAt, lease.IsEnding)
+            : null;
+
+    /// <summary>Whether a lease is alive because of a keep-alive or a hold.</summary>
+    public bool IsKeptAlive(long id, TimeSpan now) =>
+        _leases.TryGetValue(id, out var lease) && lease is { WasKeptAlive: true, IsEnding: false } && lease.ExpiresAt > now;
+
+    /// <summary>Whether a lease is there and is being ended.</summary>
+    public bool IsEnding(long id) => _leases.TryGetValue(id, out var lease) && lease.IsEnding;
+
+    /// <summary>Whether a lease is still there, and still being ended.</summary>
+    public bool IsEnding(DueLease due) =>
+        _leases.TryGetValue(due.Id, out var lease) && lease.Created == due.Created && lease.IsEnding;
+
+    /// <summary>
+    /// Returns the expired leases, and marks them as ending, so that they can't be kept alive any more.
+    /// </summary>
+    /// <param name="now">The moment.</param>
+    /// <param name="maxCount">The maximum number.</param>
+    public List<DueLease> TakeDue(TimeSpan now, int maxCount)
+    {
+        var due = new List<DueLease>();
+        while (due.Count < maxCount && _due.TryPeek(out var id, out var at) && at <= now)
+        {
+            _due.Dequeue();
+            if (!_leases.TryGetValue(id, out var lease) || lease.IsEnding)
+            {
+                continue;
+            }
+
+            if (lease.Holds > 0 && lease.ExpiresAt <= now)
+            {
+                lease.ExpiresAt = now + lease.Ttl;
+            }
+
+            if (lease.ExpiresAt > now)
+            {
+                _due.Enqueue(id, lease.ExpiresAt);
+                continue;
+            }
+
+            lease.IsEnding = true;
+            due.Add(new DueLease(id, lease.Created));
+        }
+
+        return due;
+    }
+
+    /// <summary>
+    /// Takes back leases whose end was certainly not proposed. Each can be kept alive again until
+    /// <paramref name="until"/>.
+    /// </summary>
+    public void PutBack(IEnumerable<DueLease> leases, TimeSpan until)
+    {
+        foreach (var due in leases.Where(IsEnding))
+        {
+            var lease = _leases[due.Id];
+            lease.IsEnding = false;
+            lease.ExpiresAt = until;
+            _due.Enqueue(due.Id, until);
+        }
+    }
+
+    private static TimeSpan Later(TimeSpan left, TimeSpan right) => left > right ? left : right;
+
+    private sealed class Entry
+    {
+        public required long Created { get; set; }
+
+        public required TimeSpan Ttl { get; init; }
+
+        public required TimeSpan ExpiresAt { get; set; }
+
+        public int Holds { get; set; }
+
+        public bool IsEnding { get; set; }
+
+        public bool WasKeptAlive { get; set; }
+    }
+}

@@ -1,0 +1,27 @@
+namespace RaftCluster.Node.Core.Leases;
+
+/// <summary>The state of a lease, as the leader reports it.</summary>
+public abstract record LeaseResponse
+{
+    private LeaseResponse() { }
+
+    /// <summary>The lease is alive.</summary>
+    /// <param name="Ttl">Its TTL: how long it lives without a keep-alive.</param>
+    /// <param name="Remaining">The minimum time that it has left.</param>
+    public sealed record Alive(TimeSpan Ttl, TimeSpan Remaining) : LeaseResponse;
+
+    /// <summary>There is no such lease.</summary>
+    public sealed record Absent : LeaseResponse;
+
+    /// <summary>
+    /// The lease has expired and its end is proposed. It can't be kept alive meanwhile, whatever the outcome.
+    /// </summary>
+    public sealed record Ending : LeaseResponse;
+
+    /// <summary>It was not renewed, because the disk has no space for the new records of its shared rows.</summary>
+    /// <param name="Why">What the disk lacks.</param>
+    public sealed record NoSpace(string Why) : LeaseResponse;
+
+    /// <summary>This node does not lead, or could not confirm its leadership in time.</summary>
+    public sealed record NotLeader : LeaseResponse;
+}

@@ -1,0 +1,20 @@
+using System.Globalization;
+
+namespace RaftCluster.Node.Core.Tables;
+
+/// <summary>
+/// The source of the generated defaults for the rows of one transaction: one time for all of them, and a new UUID for
+/// each use.
+/// </summary>
+/// <param name="Time">The leader's clock.</param>
+internal readonly record struct DefaultsContext(DateTimeOffset Time)
+{
+    /// <summary>The cluster's state version; 0 for a write that does not go through the log.</summary>
+    public int StateVersion { get; init; }
+
+    /// <summary>The time as a row stores it: RFC 3339, UTC, in microseconds.</summary>
+    public string Now => Time.UtcDateTime.ToString("yyyy-MM-dd'T'HH:mm:ss.ffffff'Z'", CultureInfo.InvariantCulture);
+
+    /// <summary>A new UUID (version 7), which sorts by time.</summary>
+    public string NewUuid() => Guid.CreateVersion7(Time).ToString();
+}

@@ -1,0 +1,57 @@
+namespace RaftCluster.Node.Features.Documents;
+
+/// <summary>Why an editor's connection ends. y-websocket connects again, unless the code is 4400 to 4499.</summary>
+/// <param name="Code">The WebSocket's close code.</param>
+/// <param name="Reason">The reason, as text.</param>
+internal sealed record CloseReason(int Code, string Reason)
+{
+    /// <summary>The editor should reconnect, and send what is missing.</summary>
+    public const int Restart = 1012;
+
+    /// <summary>A temporary problem.</summary>
+    public const int Later = 1013;
+
+    /// <summary>A permanent rejection has this code plus its HTTP status.</summary>
+    public const int Rejected = 4000;
+
+    public static CloseReason Left { get; } = new(1000, "");
+
+    public static CloseReason Failed { get; } = new(1011, "the node failed; its log says more");
+
+    public static CloseReason LeaderChanged { get; } = new(Restart, "the leader changes");
+
+    public static CloseReason Stopping { get; } = new(Restart, "the node stops");
+
+    public static CloseReason Slow { get; } = new(Later, "this editor does not keep up");
+
+    public static CloseReason Busy { get; } = new(Later, "the node's memory for documents is in use");
+
+    public static CloseReason Compacted { get; } = new(Later, "history was compacted while the document was read");
+
+    public static CloseReason Damaged { get; } =
+        new(Rejected + 400, "a message is damaged, or is not of y-websocket; nothing of it was stored");
+
+    public static CloseReason Removed { get; } = new(Rejected + 410, "the document was removed");
+
+    public static CloseReason LongMessage { get; } = TooLarge($"a message has at most {DocumentLimits.Update >> 20} MiB");
+
+    public static CloseReason LongUpdate { get; } =
+        TooLarge(
+            $"an update must fit into {DocumentLimits.Rows >> 20} MiB of rows, and each of its values into "
+                + $"{DocumentLimits.Update >> 20} MiB"
+        );
+
+    public static CloseReason Full { get; } =
+        TooLarge($"beyond {DocumentLimits.Rows >> 20} MiB of rows a document takes only removals");
+
+    public static CloseReason Fragmented { get; } =
+        TooLarge($"a document's rows have at most {DocumentLimits.Ranges / 1_000_000} million ranges of clocks");
+
+    public static CloseReason TooManySaveChecks { get; } =
+        TooLarge("too many save checks (message 102) wait for the response to sync step 1");
+
+    /// <summary>Whether the rows take too much space, so that a fold may help.</summary>
+    public bool IsForSpace { get; init; }
+
+    private static CloseReason TooLarge(string reason) => new(Rejected + 413, reason);
+}

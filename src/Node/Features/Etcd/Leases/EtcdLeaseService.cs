@@ -1,0 +1,321 @@
+using Google.Protobuf;
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Features.Etcd.Messages;
+using RaftCluster.Node.Features.Etcd.Wire;
+using RaftCluster.Node.Platform.Rpc;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Leases;
+
+namespace RaftCluster.Node.Features.Etcd.Leases;
+
+/// <summary>
+/// etcd's <c>Lease</c> service. Only the leader knows how much time a lease has left, so renewals and TTL queries go to
+/// it.
+/// </summary>
+/// <param name="api">The node's services.</param>
+/// <param name="headers">Creates response headers.</param>
+/// <param name="proposals">Proposes the writes.</param>
+/// <param name="reads">Provides views of the rows.</param>
+internal sealed class EtcdLeaseService(NodeServices api, EtcdHeaders headers, EtcdProposals proposals, EtcdReads reads)
+{
+    /// <summary>The method for forwarding a grant to the leader.</summary>
+    public static readonly LeaderMethod Grant = new("Lease/LeaseGrant", LeaseGrantResponse.Parser);
+
+    /// <summary>The method for forwarding a revocation to the leader.</summary>
+    public static readonly LeaderMethod Revoke = new("Lease/LeaseRevoke", LeaseRevokeResponse.Parser);
+
+    private static readonly LeaderMethod _keepAlive = new(
+        "Lease/LeaseKeepAlive",
+        LeaseKeepAliveResponse.Parser,
+        IsRepeatable: true
+    );
+    private static readonly LeaderMethod _timeToLive = new(
+        "Lease/LeaseTimeToLive",
+        LeaseTimeToLiveResponse.Parser,
+        IsRepeatable: true
+    );
+
+    /// <summary>Creates a lease.</summary>
+    public async ValueTask<Reply> GrantAsync(EtcdCall call, LeaseGrantRequest request)
+    {
+        if (request.ID < 0)
+        {
+            return new EtcdStatus(
+                StatusCode.InvalidArgument,
+                "raftcluster: a lease's ID is above 0, or 0 to be given one"
+            );
+        }
+
+        if (request.TTL > EtcdLimits.MaxLease)
+        {
+            return EtcdStatus.TooLongLease;
+        }
+
+        if (api.WriteMemoryLimits.RejectLease(call) is { } full)
+        {
+            return EtcdRejections.Of(full);
+        }
+
+        var ttl = Math.Max(request.TTL, EtcdLimits.MinLease);
+        var grant = new Operation.GrantLease(ttl * 1000, Owner: null)
+        {
+            Id = request.ID > 0 ? request.ID : NewId(),
+            IsLarge = true,
+            On = LeaseScopes.DescribeCreator(call),
+        };
+        var (outcome, rejection) = await proposals.ProposeAsync(
+            EntryCodec.EncodeTransaction(Transaction.Of(grant)),
+            call
+        );
+        if (rejection == EtcdStatus.NotCapable)
+        {
+            // Members of an earlier version support only leases with an assigned id, no access restrictions and few
+            // rows.
+            if (request.ID > 0)
+            {
+                return EtcdStatus.Unsupported(
+                    "raftcluster: a lease's ID can be chosen when all members run this version: 'raftctl status' shows them"
+                );
+            }
+
+            grant = new Operation.GrantLease(grant.TtlMs, Owner: null);
+            (outcome, rejection) = await proposals.ProposeAsync(
+                EntryCodec.EncodeTransaction(Transaction.Of(grant)),
+                call
+            );
+        }
+
+        return outcome is Outcome.Transacted { Results: [OperationResult.LeaseGranted granted] }
+            ? Reply.Of(
+                new LeaseGrantResponse
+                {
+                    Header = headers.At(outcome.Revision),
+                    ID = granted.Id,
+                    TTL = ttl,
+                }
+            )
+            : rejection!;
+    }
+
+    /// <summary>Ends a lease, and removes its rows.</summary>
+    public async ValueTask<Reply> RevokeAsync(EtcdCall call, LeaseRevokeRequest request)
+    {
+        if (await CheckAccessAsync(call, LeaseUse.End, request.ID) is { } denied)
+        {
+            return denied;
+        }
+
+        var end = EntryCodec.EncodeTransaction(Transaction.Of(new Operation.EndLeases([request.ID], Term: 0)));
+        var isLarge = api.WriteMemoryLimits.IsLarge(api.Store, end);
+        var (outcome, rejection) = await proposals.ProposeAsync(end, call, removesMany: isLarge);
+        if (isLarge && rejection == EtcdStatus.NotCapable)
+        {
+            // A leader of version 0.1.0 accepts proposals, but no forwarded etcd calls.
+            (outcome, rejection) = await proposals.ProposeAsync(end, call);
+        }
+
+        if (outcome is not Outcome.Transacted { Results: [OperationResult.LeasesEnded ended] })
+        {
+            return rejection!;
+        }
+
+        if (ended.Leases == 0)
+        {
+            return EtcdStatus.LeaseNotFound;
+        }
+
+        return Reply.Of(new LeaseRevokeResponse { Header = headers.At(outcome.Revision) });
+    }
+
+    /// <summary>Keeps leases alive, one message after the other, until the client ends the stream.</summary>
+    public async ValueTask<EtcdStatus> KeepAliveAsync(EtcdCall call, IEtcdStream stream)
+    {
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(call.Aborted);
+        var period = TimeSpan.FromMilliseconds(500);
+        var leaderless = TimeSpan.Zero;
+
+        // A client that requires a leader must learn in time that it has to switch nodes, even while it sends nothing.
+        await using var timer = call.NeedsLeader ? api.Time.CreateTimer(CheckLeader, null, period, period) : null;
+        try
+        {
+            return await RenewEachAsync(call, stream, end.Token);
+        }
+        catch (OperationCanceledException) when (end.IsCancellationRequested && !call.Aborted.IsCancellationRequested)
+        {
+            return EtcdStatus.NoLeader;
+        }
+
+        void CheckLeader(object? state)
+        {
+            leaderless = api.Consensus.Leadership.Leader is null ? leaderless + period : TimeSpan.Zero;
+            if (leaderless >= EtcdLimits.MaxLeaderless)
+            {
+                end.Cancel();
+            }
+        }
+    }
+
+    private async ValueTask<EtcdStatus> RenewEachAsync(EtcdCall call, IEtcdStream stream, CancellationToken end)
+    {
+        while (true)
+        {
+            var (request, error) = await stream.ReadAsync(LeaseKeepAliveRequest.Parser, end);
+            if (request is null)
+            {
+                return error ?? EtcdStatus.Ok;
+            }
+
+            call.Account?.Charge(Limit.Requests, 1);
+            var reply = await RenewAsync(call, request);
+            if (reply.Message is not { } response)
+            {
+                return reply.Status;
+            }
+
+            await stream.WriteAsync(response);
+        }
+    }
+
+    /// <summary>Keeps one lease alive.</summary>
+    public ValueTask<Reply> RenewAsync(EtcdCall call, LeaseKeepAliveRequest request)
+    {
+        if (!call.TryRefreshCaller(out var now))
+        {
+            return new(EtcdStatus.InvalidToken);
+        }
+
+        call.Caller = now;
+        if (now?.Require(Capability.Leases) is not null)
+        {
+            return new(EtcdStatus.PermissionDenied);
+        }
+
+        return call.StepAsync(step => RenewOnLeaderAsync(step.ForwardAs(_keepAlive, request), request.ID));
+    }
+
+    /// <summary>Lists all leases, in the order in which they were made.</summary>
+    public async ValueTask<Reply> ListAsync(EtcdCall call, LeaseLeasesRequest request)
+    {
+        if ((call.CheckRight(Right.Read) ?? await reads.ConfirmAsync(call)) is { } error)
+        {
+            return error;
+        }
+
+        using var view = reads.Read();
+        var response = new LeaseLeasesResponse { Header = headers.At(view.Position.Revision) };
+        var pace = call.BeginRead();
+        var found = new List<(long Created, long Id)>();
+        foreach (var lease in LeaseRecord.All(view))
+        {
+            found.Add((lease.Created, lease.Id));
+            if (pace.ShouldYield)
+            {
+                await pace.YieldAsync(call.Aborted);
+            }
+        }
+
+        response.Leases.AddRange(found.Order().Select(static lease => new LeaseStatus { ID = lease.Id }));
+        await pace.EndAsync();
+        return call.Budget.Charge(response.CalculateSize()) ?? Reply.Of(response);
+    }
+
+    /// <summary>Returns a lease's remaining TTL, and its keys if they are requested.</summary>
+    public async ValueTask<Reply> TimeToLiveAsync(EtcdCall call, LeaseTimeToLiveRequest request)
+    {
+        // As in etcd, only the keys need an access check.
+        if (request.Keys && await CheckAccessAsync(call, LeaseUse.Read, request.ID) is { } denied)
+        {
+            return denied;
+        }
+
+        await api.Session.ReportLeaseTimeAsync(call.ForwardAs(_timeToLive, request), request.ID, renews: false);
+        // A TTL of -1 tells the client that the lease does not exist.
+        var response = new LeaseTimeToLiveResponse
+        {
+            Header = Header(),
+            ID = request.ID,
+            TTL = -1,
+        };
+        if (call.Result is not Result.LeaseTime leaseTime)
+        {
+            return IsAbsent(call.Result) ? Reply.Of(response) : EtcdRejections.Of(call, call.Result);
+        }
+
+        response.TTL = (long)leaseTime.Remaining.TotalSeconds;
+        response.GrantedTTL = Seconds(leaseTime.Ttl);
+        var keysError = request.Keys ? AddKeys(call, response) : null;
+        return keysError ?? Reply.Of(response);
+    }
+
+    /// <summary>
+    /// Generates a random lease id. etcd's clients know no epochs, and renew their ids in whichever cluster is at the
+    /// old address, so ids must not repeat. They are above every revision, and below 2^53 because the HTTP API returns
+    /// them as JSON numbers.
+    /// </summary>
+    private static long NewId() => Random.Shared.NextInt64(1L << 52, 1L << 53);
+
+    private static bool IsAbsent(Result? result) => result is Result.Rejected { Problem.Code: ProblemCode.LeaseAbsent };
+
+    private async ValueTask<Reply> RenewOnLeaderAsync(EtcdCall call, long id)
+    {
+        if (await CheckAccessAsync(call, LeaseUse.Renew, id) is { } denied)
+        {
+            return denied;
+        }
+
+        await api.Session.ReportLeaseTimeAsync(call, id, renews: true);
+        if (call.Result is not Result.LeaseTime && !IsAbsent(call.Result))
+        {
+            return EtcdRejections.Of(call, call.Result);
+        }
+
+        // A TTL of 0 tells the client that the lease has ended.
+        var ttl = call.Result is Result.LeaseTime leaseTime ? Seconds(leaseTime.Ttl) : 0;
+        return Reply.Of(
+            new LeaseKeepAliveResponse
+            {
+                Header = Header(),
+                ID = id,
+                TTL = ttl,
+            }
+        );
+    }
+
+    private EtcdStatus? AddKeys(EtcdCall call, LeaseTimeToLiveResponse response)
+    {
+        using var view = reads.Read();
+        foreach (
+            var row in view.RowsOfLease(response.ID)
+                .Where(row => row.Table == TableNames.KeyValue && RequestAccess.MayListLeaseRow(call, row))
+        )
+        {
+            if (call.Budget.Charge(ResponseMeter.RowCost + row.Key.Length) is { } rejection)
+            {
+                return rejection;
+            }
+
+            response.Keys.Add(UnsafeByteOperations.UnsafeWrap(row.Key));
+        }
+
+        return null;
+    }
+
+    private ResponseHeader Header() => headers.At(api.Store.Applied.Revision);
+
+    private static long Seconds(TimeSpan ttl) => (long)Math.Ceiling(ttl.TotalSeconds);
+
+    /// <summary>
+    /// Why the caller may not use a lease; null if it may. If the lease has other callers' rows, it would keep alive or
+    /// remove rows that are not its own.
+    /// </summary>
+    private async ValueTask<EtcdStatus?> CheckAccessAsync(EtcdCall call, LeaseUse use, long id)
+    {
+        // A lagging node can't tell whose lease it is, so catch up first.
+        var error = call.Caller is { HasLimits: true } ? await reads.ConfirmAsync(call) : null;
+        return error
+            ?? EtcdRejections.OfAny(
+                use == LeaseUse.End ? RequestAccess.CheckLeaseEnd(call, id) : RequestAccess.CheckLeaseUse(call, use, id)
+            );
+    }
+}

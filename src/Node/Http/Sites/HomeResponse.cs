@@ -1,0 +1,133 @@
+using System.Net;
+using System.Text;
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using RaftCluster.Node.Api;
+
+namespace RaftCluster.Node.Http.Sites;
+
+/// <summary>
+/// The HTTP response of another site to a request that <see cref="HomeChannel"/> sent there, with what was parsed from
+/// it.
+/// </summary>
+/// <param name="Status">Its status.</param>
+/// <param name="Body">Its body.</param>
+/// <param name="Outcome">The outcome of the request.</param>
+/// <param name="Why">The outcome in words, for error messages.</param>
+internal sealed record HomeResponse(int Status, byte[] Body, HomeOutcome Outcome, string Why) : HomeReply(Outcome, Why)
+{
+    public string? ContentType { get; private init; }
+
+    public string? Location { get; private init; }
+
+    public string? Conflicts { get; private init; }
+
+    /// <summary>The body of a successful write; otherwise null.</summary>
+    public JsonObject? Json { get; private init; }
+
+    public static HomeResponse Of(HttpResponseMessage response, byte[] body)
+    {
+        var type = response.Content.Headers.ContentType;
+        var outcome = response.StatusCode switch
+        {
+            HttpStatusCode.OK or HttpStatusCode.Created => HomeOutcome.Done,
+            HttpStatusCode.NotFound => HomeOutcome.Absent,
+            HttpStatusCode.PreconditionFailed => HomeOutcome.Unmet,
+            _ when type?.MediaType == "application/problem+json" && OutcomeOf(Parse(body)) is { } known => known,
+            >= HttpStatusCode.InternalServerError => HomeOutcome.Unavailable,
+            _ => HomeOutcome.Other,
+        };
+        var tag =
+            outcome == HomeOutcome.Done
+                ? Numbers.Read(response.Headers.ETag?.Tag.Trim('"') ?? "", 1, long.MaxValue)
+                : null;
+        return new HomeResponse(
+            (int)response.StatusCode,
+            body,
+            outcome,
+            $"which returns {(int)response.StatusCode} {response.ReasonPhrase}"
+        )
+        {
+            ContentType = type?.ToString(),
+            Location = response.Headers.Location?.OriginalString,
+            Conflicts = response.Headers.TryGetValues(HeaderNames.Conflicts, out var conflicts)
+                ? conflicts.First()
+                : null,
+            Tag = tag ?? 0,
+            Lease = response.Headers.TryGetValues(HeaderNames.Lease, out var lease)
+                ? Numbers.Read(lease.First(), 1, long.MaxValue) ?? 0
+                : 0,
+            IsReplayed = response.Headers.Contains(HeaderNames.Replayed),
+        };
+    }
+
+    /// <summary>
+    /// Lists a response object, its items and their results, each with its own revision or else that of its parent.
+    /// </summary>
+    public static IEnumerable<(JsonObject Part, long Revision)> FlattenResults(JsonObject part, long revision = 0)
+    {
+        revision = (long?)part["revision"] ?? revision;
+        var inner = (part["items"] ?? part["results"])?.AsArray() ?? [];
+        return inner.SelectMany(one => FlattenResults(one!.AsObject(), revision)).Append((part, revision));
+    }
+
+    /// <summary>Adds what the body reports about a write.</summary>
+    /// <param name="isSingleRow">Whether the write was of one row rather than a transaction or batch.</param>
+    public HomeReply WithWriteResult(bool isSingleRow)
+    {
+        if (Outcome != HomeOutcome.Done)
+        {
+            return this;
+        }
+
+        if (Parse(Body) is not { } json)
+        {
+            // Something other than a node responded, such as a proxy, and it may have forwarded the write.
+            return new HomeReply(HomeOutcome.Unanswered, "and no node responded");
+        }
+
+        var parts = FlattenResults(json).ToList();
+        return this with
+        {
+            Json = json,
+            // In a transaction or a batch, only a result with a version or a deletion has written something.
+            WrittenRevision = parts.Max(one =>
+                isSingleRow || one.Part.ContainsKey("version") || (bool?)one.Part["deleted"] == true ? one.Revision : 0
+            ),
+            GeneratedKey = isSingleRow && (string?)json["key"] is { } key ? Encoding.UTF8.GetBytes(key) : null,
+            // A replayed rejection for not being the home does not count: that site never decided the write.
+            IsReplayed =
+                IsReplayed
+                || parts.Exists(static one =>
+                    (bool?)one.Part["replayed"] == true && OutcomeOf(one.Part["problem"]) != HomeOutcome.NotHome
+                ),
+        };
+    }
+
+    /// <summary>Adds the id of the row's newest version.</summary>
+    public HomeReply WithVersionId() =>
+        Outcome == HomeOutcome.Done ? this with { Version = (string?)Parse(Body)?["versions"]?[0]?["id"] } : this;
+
+    private static HomeOutcome? OutcomeOf(JsonNode? problem) =>
+        (string?)problem?["code"] switch
+        {
+            "not-home" => HomeOutcome.NotHome,
+            "idempotency-key-reused" => HomeOutcome.KeyReused,
+            _ => null,
+        };
+
+    private static JsonObject? Parse(byte[] body)
+    {
+        try
+        {
+            return JsonNode.Parse(
+                    body,
+                    documentOptions: new() { MaxDepth = 2 * Core.Tables.StrictJson.Options.MaxDepth }
+                ) as JsonObject;
+        }
+        catch (JsonException)
+        {
+            return null;
+        }
+    }
+}

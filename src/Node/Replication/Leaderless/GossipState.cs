@@ -1,0 +1,130 @@
+using System.Collections.Immutable;
+using System.Text;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consensus.Transport;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>
+/// The state that replicas of tables without a leader exchange in every frame (a batch of requests or responses): the
+/// members, and the progress of <see cref="TombstoneSweep"/>, which removes the tombstones of deleted rows. Each value
+/// only rises, so a node keeps the greatest that it has received.
+/// </summary>
+/// <param name="Members">The newest committed configuration of members.</param>
+/// <param name="Generation">
+/// The sweep generation: a counter that a sweep raises once all members have its tombstones. A record that is read
+/// afterwards is not older than those tombstones.
+/// </param>
+/// <param name="MinGeneration">
+/// Replicas reject a record that was read in an earlier generation, because a tombstone that covers it may be
+/// forgotten.
+/// </param>
+/// <param name="TimestampFloor">
+/// The latest time of a forgotten tombstone. New writes get later timestamps, whatever the clock says.
+/// </param>
+internal sealed record GossipState(
+    ReplicaNodes Members,
+    long Generation = 0,
+    long MinGeneration = 0,
+    long TimestampFloor = 0
+)
+{
+    /// <summary>
+    /// After a recovery or <c>--accept-loss</c>, the cluster runs without some disks that may return with rows that no
+    /// replica knows. That is possible until <see cref="MinGeneration"/> reaches this value.
+    /// </summary>
+    public long LossUntilGeneration { get; init; }
+
+    /// <summary>
+    /// The abandoned disks. Once <see cref="MayRowsReturn"/> is false, each has either set its rows aside, or is so far
+    /// behind that it is detected as having missed deletes.
+    /// </summary>
+    public ImmutableArray<AcceptedLoss> Losses { get; init; } = [];
+
+    /// <summary>Whether an abandoned disk may still return with rows that no replica knows.</summary>
+    public bool MayRowsReturn => MinGeneration < LossUntilGeneration;
+
+    /// <summary>Returns the maximum of each value; this same object if the other adds nothing.</summary>
+    public GossipState Merge(GossipState other)
+    {
+        var merged = new GossipState(
+            other.Members.Configuration > Members.Configuration ? other.Members : Members,
+            Math.Max(Generation, other.Generation),
+            Math.Max(MinGeneration, other.MinGeneration),
+            Math.Max(TimestampFloor, other.TimestampFloor)
+        )
+        {
+            LossUntilGeneration = Math.Max(LossUntilGeneration, other.LossUntilGeneration),
+        };
+        // The list of losses is dropped once no abandoned disk can return unnoticed.
+        if (merged.MayRowsReturn)
+        {
+            merged = merged with { Losses = AcceptedLoss.Union(Losses, other.Losses) };
+        }
+
+        return merged == this ? this : merged;
+    }
+
+    /// <summary>Whether each value of this state is at least as high as that of <paramref name="other"/>.</summary>
+    public bool Covers(GossipState other) =>
+        Members.Configuration >= other.Members.Configuration
+        && Generation >= other.Generation
+        && MinGeneration >= other.MinGeneration
+        && TimestampFloor >= other.TimestampFloor;
+
+    /// <summary>Encodes the state, as docs/internals/formats/copies.md describes.</summary>
+    public byte[] Encode()
+    {
+        using var bytes = new MemoryStream();
+        using var writer = new BinaryWriter(bytes);
+        writer.Write(Generation);
+        writer.Write(MinGeneration);
+        writer.Write(TimestampFloor);
+        writer.Write(Members.Configuration);
+        foreach (var names in new[] { Members.Nodes, Members.Learners })
+        {
+            writer.Write((byte)names.Length);
+            foreach (var name in names.Select(name => Encoding.UTF8.GetBytes(name)))
+            {
+                writer.Write((byte)name.Length);
+                writer.Write(name);
+            }
+        }
+
+        writer.Write(LossUntilGeneration);
+        AcceptedLoss.Write(writer, Losses);
+        return bytes.ToArray();
+    }
+
+    /// <summary>
+    /// Decodes a state. <paramref name="self"/> is this node's name, whose index among the voters is looked up.
+    /// </summary>
+    /// <exception cref="InvalidDataException">The bytes end too early.</exception>
+    public static GossipState Read(ReadOnlySpan<byte> bytes, string self)
+    {
+        var reader = new FrameReader(bytes);
+        var generation = reader.Int64();
+        var minGeneration = reader.Int64();
+        var floor = reader.Int64();
+        var configuration = reader.Int64();
+        var voters = ReadNames(ref reader);
+        var members = new ReplicaNodes(configuration, voters, voters.IndexOf(self)) { Learners = ReadNames(ref reader) };
+        return new GossipState(members, generation, minGeneration, floor)
+        {
+            // Nodes before 0.4.0 send neither of these fields.
+            LossUntilGeneration = reader.Remaining == 0 ? 0 : reader.Int64(),
+            Losses = reader.Remaining == 0 ? [] : AcceptedLoss.Read(ref reader),
+        };
+    }
+
+    private static ImmutableArray<string> ReadNames(ref FrameReader reader)
+    {
+        var names = ImmutableArray.CreateBuilder<string>(reader.Byte());
+        while (names.Count < names.Capacity)
+        {
+            names.Add(reader.Text());
+        }
+
+        return names.MoveToImmutable();
+    }
+}

@@ -1,0 +1,119 @@
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Routing;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Platform.Budgets;
+using RaftCluster.StateMachine.Copies;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>The services that all code for tables without a leader shares on one node.</summary>
+/// <param name="Options">The settings.</param>
+/// <param name="Tables">The table definitions.</param>
+/// <param name="Local">Opens this node's replica.</param>
+/// <param name="Gossip">The members, and the progress of tombstone sweeps.</param>
+/// <param name="Guard">Detects a folder that was rolled back or belongs to another history.</param>
+/// <param name="Peers">The connections to the other replicas.</param>
+/// <param name="Layouts">Which members own the partitions of placed tables.</param>
+/// <param name="Time">The clock.</param>
+/// <param name="Logger">Where operators are warned.</param>
+internal sealed record LeaderlessServices(
+    LeaderlessOptions Options,
+    TableRouter Tables,
+    LocalReplicaManager Local,
+    Gossip Gossip,
+    FolderGuard Guard,
+    ReplicaPeers Peers,
+    LayoutCache Layouts,
+    TimeProvider Time,
+    ILogger Logger
+)
+{
+    /// <summary>The counters of requests and repairs.</summary>
+    public ReplicaMetrics Metrics { get; } = new();
+
+    /// <summary>Assigns timestamps to writes.</summary>
+    public ReplicaClock Clock { get; } = new(Time, Options.MaxClockSkew);
+
+    /// <summary>The memory budget for large records.</summary>
+    public MemoryBudget Memory => Options.RecordMemory;
+
+    /// <summary>The rate limit of comparisons and sweeps.</summary>
+    public TokenBucket CompareRateLimit { get; } = TokenBucket.PerSecond(Options.CompareRate, capacity: 0, Time);
+
+    /// <summary>The rate limit of partition moves.</summary>
+    public TokenBucket MoveRateLimit { get; } = TokenBucket.PerSecond(Options.MoveRate, capacity: 0, Time);
+
+    /// <summary>Detects a rollback of this node's folder, with the help of other members.</summary>
+    public Witnesses Witnesses { get; } = new(Options.Node, Local, Gossip, Peers, Time);
+
+    /// <summary>
+    /// Blocks and sets aside this node's rows of a table that has continued without its disk (<c>--accept-loss</c>).
+    /// </summary>
+    public AbandonedRows Abandoned { get; } = new(Options, Tables, Local, Gossip, Layouts);
+
+    /// <summary>
+    /// Tracks acknowledged writes that reached no majority, so that their rows are saved if the table turns out to be
+    /// dropped.
+    /// </summary>
+    public IsolatedWrites Isolated { get; } = new(Local, Logger);
+
+    /// <summary>Opens this node's replica of a table for a client's request.</summary>
+    public async ValueTask<LocalReplica> OpenAsync(Table table, CancellationToken cancellation)
+    {
+        // Another member must first have had the chance to detect that this node's folder was rolled back.
+        await Witnesses.WaitForGreetingAsync(cancellation).ConfigureAwait(false);
+        var replica = await Local.OpenAsync(table.Created).ConfigureAwait(false);
+        await Gossip.PersistHistoryAsync().ConfigureAwait(false);
+        return replica;
+    }
+
+    /// <summary>
+    /// The nodes that store a partition: the owners in its layout for a placed table, and otherwise all voters.
+    /// </summary>
+    public ReplicaSet ReplicasOf(long partition) =>
+        StorageKeys.IsPlaced(partition) ? Layouts.ReplicasOf(partition) : Gossip.Voters;
+
+    /// <summary>
+    /// Rejects a request if this node can't serve the table yet, or the quorum sizes don't fit the table; otherwise
+    /// null.
+    /// </summary>
+    public RowOutcome? CheckRequest(Table table, RowOptions options)
+    {
+        // The folder is from before a recovery, and it is not known yet which of its tables belong to this cluster.
+        if (Gossip.FormerHistory is not null)
+        {
+            return new RowOutcome.FormerHistory();
+        }
+
+        if (Abandoned.Blocks(table.Created))
+        {
+            return new RowOutcome.DiskAbandoned();
+        }
+
+        // A table that is not placed has one replica on each voter.
+        if (table.Definition.Leaderless is not { Partitions: > 0, N: { } n })
+        {
+            return options.CheckAgainst(Gossip.Voters.Replicas);
+        }
+
+        // A placed table has n replicas. It rejects requests while a restore has yet to load its rows.
+        return Layouts.Of(table.Created) is { IsLoading: true } ? new RowOutcome.NotLoaded() : options.CheckAgainst(n);
+    }
+
+    /// <summary>Prepares the merge of a record into this node's replica.</summary>
+    public IncomingMerge PrepareMerge(in ReplicaRequest write) => new(write, this);
+
+    /// <summary>
+    /// Rejects a request for a table that was dropped, or has abandoned this disk. Called after the other replicas have
+    /// responded, because they may be the first to know.
+    /// </summary>
+    public RowOutcome? RejectIfDropped(Table table)
+    {
+        if (Tables.IsDropped(table.Created))
+        {
+            return new RowOutcome.TableDropped();
+        }
+
+        return Abandoned.Blocks(table.Created) ? new RowOutcome.DiskAbandoned() : null;
+    }
+}

@@ -1,0 +1,59 @@
+using System.Collections.Immutable;
+using System.Numerics;
+using RaftCluster.Node.Consensus;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>
+/// The nodes that store the replicas of a partition of a table without a leader. Subsets are bit masks, with one bit
+/// for each index in <paramref name="Nodes"/>.
+/// </summary>
+/// <param name="Version">
+/// A number that rises when the set changes. A response counts only for the version of the set under which it was
+/// requested.
+/// </param>
+/// <param name="Nodes">Their names.</param>
+/// <param name="LocalIndex">This node's index among them; -1 when it is none of them.</param>
+/// <param name="Current">The mask of those that own the partition now.</param>
+/// <param name="Next">The mask of those that own it after its move; 0 when it is not moving.</param>
+internal sealed record ReplicaSet(long Version, ImmutableArray<string> Nodes, int LocalIndex, ulong Current, ulong Next = 0)
+{
+    /// <summary>The disk id that each node must respond with; default when any disk counts.</summary>
+    public ImmutableArray<ulong> Disks { get; init; }
+
+    /// <summary>
+    /// Whether the partition belongs to a placed table, whose rows are each stored on only some of the members.
+    /// </summary>
+    public bool IsPlaced => !Disks.IsDefault;
+
+    /// <summary>Whether the partition is moving to other owners.</summary>
+    public bool IsMoving => Next != 0;
+
+    /// <summary>How many replicas a row has now.</summary>
+    public int Replicas => BitOperations.PopCount(Current);
+
+    /// <summary>The size of a majority of them.</summary>
+    public int Majority => (Replicas / 2) + 1;
+
+    /// <summary>The replica set of a table that all voters store.</summary>
+    public static ReplicaSet Of(ReplicaNodes members) =>
+        new(members.Configuration, members.Nodes, members.LocalIndex, MaskOfFirst(members.Nodes.Length));
+
+    /// <summary>The mask of the first <paramref name="count"/> nodes.</summary>
+    public static ulong MaskOfFirst(int count) => count == 0 ? 0 : ulong.MaxValue >> (64 - count);
+
+    /// <summary>
+    /// Whether a response comes from the disk that the layout names. A node that has lost its disk responds with
+    /// another id, and must not count.
+    /// </summary>
+    public bool IsFromExpectedDisk(int replicaIndex, in ReplicaResponse response)
+    {
+#if CHAOS
+        if (StateMachine.Mutant.Is(StateMachine.PlacementMutants.DiskByName))
+        {
+            return true;
+        }
+#endif
+        return !IsPlaced || Disks[replicaIndex] == response.Disk;
+    }
+}

@@ -1,0 +1,144 @@
+using System.Globalization;
+using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Versions;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>Whether a write had earlier attempts.</summary>
+internal enum RetryKind
+{
+    /// <summary>This is the first attempt.</summary>
+    First,
+
+    /// <summary>
+    /// The client can't tell, and marks every attempt this way. A browser may retry a request by itself.
+    /// </summary>
+    Maybe,
+
+    /// <summary>This is a retry, and an earlier attempt may have been applied.</summary>
+    Repeat,
+}
+
+/// <summary>
+/// What is known about the earlier attempts of a write, from the client's <c>Idempotency-Repeat</c> header and from the
+/// replicas. Tables without a leader store no idempotency keys, so only this prevents a retry from replacing a write
+/// that followed the first attempt.
+/// </summary>
+/// <param name="Kind">Whether there were any.</param>
+internal sealed record RetryInfo(RetryKind Kind)
+{
+    private const long MaxAgeMs = 365L * 24 * 3600 * 1000;
+
+    /// <summary>How many milliseconds ago the first attempt started; null if not specified.</summary>
+    public long? AgeMs { get; init; }
+
+    /// <summary>The row's revision before the first attempt; 0 for none; null if not specified.</summary>
+    public long? Revision { get; init; }
+
+    /// <summary>Whether all earlier attempts had the idempotency key of this one.</summary>
+    public bool HasSameKey { get; init; }
+
+    /// <summary>
+    /// For each replica at which an earlier attempt read the row, the row's state then: a number that each write
+    /// changes (<see cref="ReplicaRecord.StateOf"/>).
+    /// </summary>
+    public IReadOnlyList<long> StatesBefore { get; init; } = [];
+
+    /// <summary>Whether <see cref="StatesBefore"/> comes from a majority of the replicas.</summary>
+    public bool AreStatesFromMajority { get; init; }
+
+    /// <summary>Whether an earlier attempt may have been applied.</summary>
+    public bool MayBeRetry => Kind != RetryKind.First;
+
+    /// <summary>
+    /// Parses <c>false</c>, <c>true; age=MS; same-key</c> or <c>maybe; revision=N</c>. The parameters are optional.
+    /// Other words count as <c>true</c>, as they do on nodes before 0.4.0.
+    /// </summary>
+    public static RetryInfo Parse(string text)
+    {
+        var parameters = text.Split(';', StringSplitOptions.TrimEntries);
+        var kind = parameters[0].ToUpperInvariant() switch
+        {
+            "FALSE" => RetryKind.First,
+            "MAYBE" => RetryKind.Maybe,
+            _ => RetryKind.Repeat,
+        };
+        return kind == RetryKind.First
+            ? new RetryInfo(kind)
+            : new RetryInfo(kind)
+            {
+                AgeMs = NumberOf(parameters, "age="),
+                Revision = NumberOf(parameters, "revision="),
+                HasSameKey = parameters.Contains("same-key", StringComparer.OrdinalIgnoreCase),
+            };
+    }
+
+    /// <summary>When the first attempt started, in microseconds since 1970; null if not specified.</summary>
+    public long? FirstAttemptAt(long now) => AgeMs is { } age ? now - (1000 * Math.Min(age, MaxAgeMs)) : null;
+
+    /// <summary>Whether a row may have been written or deleted since the first attempt started.</summary>
+    /// <param name="row">The row.</param>
+    /// <param name="record">Its record.</param>
+    /// <param name="clock">The clock. The clock of another writer may be behind it by the allowed skew.</param>
+    /// <param name="floor">The latest time of a forgotten tombstone.</param>
+    public bool MayBeOvertaken(RowVersions row, ReadOnlySpan<byte> record, ReplicaClock clock, long floor)
+    {
+        var now = clock.Now;
+        var latest = Tombstones.Latest(row.Seen);
+        // The client knows the row's revision from before its first attempt.
+        if (Revision is { } revision)
+        {
+            return latest > revision;
+        }
+
+        // The age excludes the retry's time in transit, so it decides only what the replicas' states can't.
+        if (StatesBefore.Count > 0)
+        {
+            var isUnchanged = StatesBefore.Contains(ReplicaRecord.StateOf(record));
+            // A row that is still missing proves nothing: a tombstone may have been written and forgotten meanwhile.
+            if (!isUnchanged || latest > 0)
+            {
+                return !isUnchanged;
+            }
+        }
+
+        if (FirstAttemptAt(now) is not { } first)
+        {
+            return false;
+        }
+
+        // For a missing row, only the forgotten tombstones can be later than the first attempt.
+        return latest == 0 ? floor >= first : latest >= first - clock.Skew;
+    }
+
+    /// <summary>
+    /// Whether a row of a table with <c>newest</c> is known to have been written since the first attempt. This write
+    /// then counts as replaced by that one, whether or not an earlier attempt was applied.
+    /// </summary>
+    public bool IsOvertaken(RowVersions row, long now)
+    {
+        var latest = Tombstones.Latest(row.Seen);
+
+        // A single replica may have lacked an earlier write when it was read, so without a majority the row's time must
+        // also be after the first attempt.
+        return StatesBefore.Count > 0
+            && latest > StatesBefore.Max()
+            && (AreStatesFromMajority || latest >= FirstAttemptAt(now));
+    }
+
+    /// <summary>Reads a parameter. A malformed number becomes the value that lets the fewest retries through.</summary>
+    private static long? NumberOf(string[] parameters, string name)
+    {
+        if (Array.Find(parameters, part => part.StartsWith(name, StringComparison.OrdinalIgnoreCase)) is not { } found)
+        {
+            return null;
+        }
+
+        if (long.TryParse(found.AsSpan(name.Length), NumberStyles.None, CultureInfo.InvariantCulture, out var number))
+        {
+            return number;
+        }
+
+        return name == "age=" ? MaxAgeMs : 0;
+    }
+}

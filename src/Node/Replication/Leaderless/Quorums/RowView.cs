@@ -1,0 +1,91 @@
+using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Versions;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>
+/// A row of a table without a leader, or one of its versions, decoded into the form that clients see.
+/// </summary>
+/// <param name="Revision">
+/// The time of its last write, in microseconds since 1970: it rises with each write of the row.
+/// </param>
+/// <param name="Created">The time of the write that created the row.</param>
+/// <param name="Version">How often it was written since, as far as its last writer knew.</param>
+/// <param name="Value">The row as JSON.</param>
+/// <param name="Expires">When it expires, in microseconds since 1970; null for never.</param>
+/// <param name="Origin">The id of the replica that stamped it.</param>
+internal sealed record RowView(
+    long Revision,
+    long Created,
+    long Version,
+    ReadOnlyMemory<byte> Value,
+    long? Expires,
+    ulong Origin
+)
+{
+    /// <summary>The milliseconds that were left when it was read, rounded up; null if it never expires.</summary>
+    public long? TtlMs { get; private init; }
+
+    /// <summary>How many other concurrent versions the row has; set only on the version that reads return.</summary>
+    public int Conflicts { get; init; }
+
+    /// <summary>Decodes a version that is no delete.</summary>
+    public static RowView Of(RowVersion version)
+    {
+        var value = ReplicaValue.Read(version.Content);
+        var (time, origin, _) = version.Stamp;
+        return new RowView(
+            time,
+            value.Created == 0 ? time : value.Created,
+            value.Writes,
+            value.Value,
+            value.ExpiryOf(time),
+            origin
+        );
+    }
+
+    /// <summary>
+    /// Returns the versions that are neither deleted nor expired at a time, the newest first. Versions with equal
+    /// values count as one: the newest, with the latest expiry among them.
+    /// </summary>
+    public static List<RowView> Live(RowVersions row, long now)
+    {
+        // A row whose columns merge concurrent writes always shows as a single version.
+        if (row.Merged is { } merged)
+        {
+            return MergedRowExpiry.At(merged, now) is { Exists: true } current
+                ? [Of(MergedRowExpiry.VersionOf(current)).WithTtlAt(now)]
+                : [];
+        }
+
+        var live = new List<RowView>(row.Versions.Length);
+        foreach (var version in row.Versions)
+        {
+            if (!Tombstones.IsLive(version, now))
+            {
+                continue;
+            }
+
+            var view = Of(version);
+            var same = live.FindIndex(other => other.Value.Span.SequenceEqual(view.Value.Span));
+            if (same < 0)
+            {
+                live.Add(view.WithTtlAt(now));
+            }
+            else if ((view.Expires ?? long.MaxValue) > live[same].Expires)
+            {
+                live[same] = (live[same] with { Expires = view.Expires, TtlMs = null }).WithTtlAt(now);
+            }
+        }
+
+        if (live.Count > 1)
+        {
+            live[0] = live[0] with { Conflicts = live.Count - 1 };
+        }
+
+        return live;
+    }
+
+    /// <summary>Returns a copy whose <see cref="TtlMs"/> counts from a time.</summary>
+    private RowView WithTtlAt(long now) => Expires is { } expires ? this with { TtlMs = (expires - now + 999) / 1000 } : this;
+}

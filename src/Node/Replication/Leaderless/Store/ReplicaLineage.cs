@@ -1,0 +1,153 @@
+using System.Collections.Immutable;
+using RaftCluster.Node.Consensus.Transport;
+using RaftCluster.Node.Platform.Configuration;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>
+/// The chain of histories from which a cluster was recovered; each recovery starts a new history. A replica's folder
+/// identifies a table by the revision that created it, and a recovered cluster reuses revisions. So a table in a folder
+/// from an earlier history belongs to this cluster only if it was created no later than the fork: the last revision
+/// that both histories share.
+/// </summary>
+/// <param name="History">The history whose ancestors these are.</param>
+/// <param name="Ancestors">The newest first. A restored cluster has none, since its rows come from the backup.</param>
+internal sealed record ReplicaLineage(ulong History, ImmutableArray<Ancestor> Ancestors)
+{
+    private const string FileName = LocalReplica.FolderName + ".history";
+
+    /// <summary>The limit of ancestors, because every frame between replicas carries them.</summary>
+    private const int MaxAncestors = 8;
+
+    /// <summary>Represents the histories before a recovery by an older version, which recorded no lineage.</summary>
+    private const ulong Unrecorded = ulong.MaxValue;
+
+    /// <summary>
+    /// The last revision that a folder has in common with this history; 0 for none, and <see cref="long.MaxValue"/> for
+    /// all.
+    /// </summary>
+    /// <param name="metadata">The folder's metadata.</param>
+    /// <param name="hasRunHere">
+    /// Whether a version before 0.4.0 may have run the folder in this node's data folder.
+    /// </param>
+    public long LastSharedRevision(FolderMetadata metadata, bool hasRunHere)
+    {
+        if (metadata.History == History)
+        {
+            return long.MaxValue;
+        }
+
+        var at = IndexOf(metadata.History);
+        if (at < 0)
+        {
+            at = IndexOf(Unrecorded);
+        }
+
+        // The folder's history can be taken as it is named: it is reliable, or it is no ancestor and the folder has
+        // never run here.
+        if (metadata.IsHistoryReliable || (at < 0 && !hasRunHere))
+        {
+            return at < 0 ? 0 : Ancestors[at].Revision;
+        }
+
+        // Version 0.3.0 kept naming a former history after a recovery, so the stored configuration decides. The folder
+        // has run past every fork that is not later than that configuration, and ends at the oldest fork that is.
+        var candidates = at < 0 ? Ancestors : Ancestors[..(at + 1)];
+        var laterForks = candidates.Where(ancestor => ancestor.Index > metadata.GossipState.Members.Configuration).ToList();
+        if (laterForks.Count > 0)
+        {
+            return laterForks[^1].Revision;
+        }
+
+        // The folder seems to have run past every fork. But the lost end of the former log may have had such a
+        // configuration too, so that counts only if the folder has run here.
+        return hasRunHere ? long.MaxValue : Ancestors[0].Revision;
+    }
+
+    /// <summary>Builds the lineage of a history that continues from a parent history.</summary>
+    /// <param name="history">The new history.</param>
+    /// <param name="parent">The parent history.</param>
+    /// <param name="index">The index of the new history's first configuration.</param>
+    /// <param name="parentEpoch">The parent's epoch.</param>
+    /// <param name="earlier">The lineage that the folder knows already.</param>
+    public static ReplicaLineage Of(ulong history, ulong parent, long index, int parentEpoch, ReplicaLineage? earlier)
+    {
+        // The caller sets the fork's revision with ForkedAt.
+        List<Ancestor> ancestors = [new Ancestor(parent, long.MaxValue, index)];
+        // The parent was itself recovered, and no lineage of that is known.
+        if (parentEpoch > 1 && earlier?.History != parent)
+        {
+            ancestors.Add(new Ancestor(Unrecorded, long.MaxValue, Index: 0));
+        }
+
+        ancestors.AddRange(earlier?.Ancestors ?? []);
+        return new ReplicaLineage(history, [.. ancestors.Take(MaxAncestors)]);
+    }
+
+    /// <summary>Returns a copy in which no ancestor shares anything after a revision.</summary>
+    public ReplicaLineage ForkedAt(long revision) =>
+        this with
+        {
+            Ancestors = [.. Ancestors.Select(one => one with { Revision = Math.Min(one.Revision, revision) })],
+        };
+
+    /// <summary>Reads the lineage in a data folder; null when it has none.</summary>
+    public static ReplicaLineage? Load(string dataFolder)
+    {
+        var path = Path.Combine(dataFolder, FileName);
+        try
+        {
+            var reader = new FrameReader(File.ReadAllBytes(path));
+            return Read(ref reader);
+        }
+        catch (Exception missing) when (missing is FileNotFoundException or InvalidDataException)
+        {
+            // The other nodes will send it again.
+            return null;
+        }
+    }
+
+    /// <summary>Replaces the lineage in a data folder.</summary>
+    public void Save(string dataFolder)
+    {
+        using var bytes = new MemoryStream();
+        using var writer = new BinaryWriter(bytes);
+        Write(writer);
+        DurableFile.Replace(Path.Combine(dataFolder, FileName), bytes.ToArray());
+    }
+
+    /// <summary>Encodes the lineage, as docs/internals/formats/copies.md describes.</summary>
+    public void Write(BinaryWriter writer)
+    {
+        writer.Write(History);
+        writer.Write((byte)Ancestors.Length);
+        foreach (var (history, revision, index) in Ancestors)
+        {
+            writer.Write(history);
+            writer.Write(revision);
+            writer.Write(index);
+        }
+    }
+
+    /// <summary>Reads what <see cref="Write"/> wrote.</summary>
+    /// <exception cref="InvalidDataException">The bytes end too early.</exception>
+    public static ReplicaLineage Read(ref FrameReader reader)
+    {
+        var history = reader.UInt64();
+        var ancestors = ImmutableArray.CreateBuilder<Ancestor>(reader.Byte());
+        while (ancestors.Count < ancestors.Capacity)
+        {
+            ancestors.Add(new Ancestor(reader.UInt64(), reader.Int64(), reader.Int64()));
+        }
+
+        return new ReplicaLineage(history, ancestors.MoveToImmutable());
+    }
+
+    private int IndexOf(ulong history) => Ancestors.Select(ancestor => ancestor.History).ToList().IndexOf(history);
+}
+
+/// <summary>A history from which a cluster was recovered.</summary>
+/// <param name="History">Its id.</param>
+/// <param name="Revision">The last revision that the cluster has of it.</param>
+/// <param name="Index">The log index of the first configuration after it.</param>
+internal readonly record struct Ancestor(ulong History, long Revision, long Index);

@@ -1,0 +1,139 @@
+using System.IO.Hashing;
+using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Storage.Copies;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>
+/// A range of storage keys (a partition's id followed by a row's key), from inclusive to exclusive, with the direction
+/// of a scan.
+/// </summary>
+internal readonly record struct StorageKeyRange(byte[] From, byte[] To, bool Descending = false)
+{
+    /// <summary>Whether it contains no key.</summary>
+    public bool IsEmpty => From.AsSpan().SequenceCompareTo(To) >= 0;
+
+    /// <summary>All keys of a partition.</summary>
+    public static StorageKeyRange Of(long partition) =>
+        new(StorageKeys.Of(partition, []), StorageKeys.Of(partition + 1, []));
+
+    /// <summary>Whether it contains a key.</summary>
+    public bool Contains(byte[] storageKey) =>
+        storageKey.AsSpan().SequenceCompareTo(From) >= 0 && storageKey.AsSpan().SequenceCompareTo(To) < 0;
+
+    /// <summary>The part that a scan has covered once it has read the key <paramref name="last"/>.</summary>
+    public StorageKeyRange UpTo(byte[] last) => Descending ? this with { From = last } : this with { To = [.. last, 0] };
+
+    /// <summary>The part that remains after <paramref name="first"/> was scanned.</summary>
+    public StorageKeyRange After(StorageKeyRange first) =>
+        Descending ? this with { To = first.From } : this with { From = first.To };
+}
+
+/// <summary>
+/// All records that a replica has in a key range, few enough to fit in memory. Scans read replicas in such pages, and
+/// two replicas compare a page by its hash.
+/// </summary>
+internal sealed record ReplicaPage(StorageKeyRange Range, IReadOnlyList<StoredReplicaRow> Rows)
+{
+    /// <summary>The maximum number of rows in a page.</summary>
+    public const int MaxRows = 1000;
+
+    /// <summary>A page ends with the row that brings it to this many bytes.</summary>
+    public const long MaxBytes = 1 << 20;
+
+    /// <summary>The total length of its keys and records.</summary>
+    public long Bytes => Rows.Sum(row => (long)row.StorageKey.Length + row.Record.Length);
+
+    /// <summary>Reads the first page of a range.</summary>
+    public static ReplicaPage Read(LocalReplica replica, StorageKeyRange range)
+    {
+        var page = new ReplicaPage(
+            range,
+            range.IsEmpty ? [] : replica.Read(range.From, range.To, MaxRows, MaxBytes, range.Descending)
+        );
+        // A full page covers the range only up to its last row.
+        return page.Rows.Count < MaxRows && page.Bytes < MaxBytes
+            ? page
+            : page with
+            {
+                Range = range.UpTo(page.Rows[^1].StorageKey),
+            };
+    }
+
+    /// <summary>Reads all pages of a range lazily.</summary>
+    public static IEnumerable<ReplicaPage> ReadAll(LocalReplica replica, StorageKeyRange range)
+    {
+        while (!range.IsEmpty)
+        {
+            var page = Read(replica, range);
+            yield return page;
+            range = range.After(page.Range);
+        }
+    }
+
+    /// <summary>The length of the first page of a range.</summary>
+    public static long LengthOf(LocalReplica replica, StorageKeyRange range) =>
+        range.IsEmpty ? 0 : replica.LengthOf(range.From, range.To, MaxRows, MaxBytes, range.Descending);
+
+    /// <summary>
+    /// Serves another node's request to compare a page. It responds that the page is the same, or with the hash of each
+    /// row.
+    /// </summary>
+    public static ReplicaResponse RespondToCompare(LocalReplica replica, in ReplicaRequest request)
+    {
+        var range = new StorageKeyRange(
+            request.StorageKey,
+            request.Record.ToArray(),
+            request.Kind == ReplicaRequestKind.CompareDescending
+        );
+        var page = Read(replica, range);
+        var isComplete = range.After(page.Range).IsEmpty;
+        return isComplete && page.Hash() == request.Argument
+            ? ReplicaResponse.Same
+            : ReplicaResponse.WithRecord(RowHashes.Write(page.Rows, isComplete));
+    }
+
+    /// <summary>Builds the request that compares this page with another replica's.</summary>
+    public ReplicaRequest ToCompareRequest() =>
+        new(
+            Range.Descending ? ReplicaRequestKind.CompareDescending : ReplicaRequestKind.Compare,
+            Range.From,
+            Hash(),
+            Range.To
+        );
+
+    /// <summary>Evaluates another replica's response to <see cref="ToCompareRequest"/>.</summary>
+    /// <returns>
+    /// The part of this page that the response covers; the keys whose records differ or exist only there; and the rows
+    /// that the other replica lacks.
+    /// </returns>
+    public (ReplicaPage Covered, List<byte[]> Differing, List<StoredReplicaRow> Lacking) Diff(ReplicaResponse response)
+    {
+        if (response.Kind == ReplicaResponseKind.Same)
+        {
+            return (this, [], []);
+        }
+
+        var remote = RowHashes.Read(response.Record, out var isComplete);
+        var range = isComplete ? Range : Range.UpTo(remote[^1].StorageKey);
+        var covered = new ReplicaPage(range, [.. Rows.Where(row => range.Contains(row.StorageKey))]);
+        var local = covered.Rows.ToDictionary(row => row.StorageKey, StorageKeyComparer.Instance);
+        var differing = new List<byte[]>();
+        foreach (var (storageKey, hash) in remote)
+        {
+            if (!local.Remove(storageKey, out var row) || ReplicaRecord.HashOf(row.Record) != hash)
+            {
+                differing.Add(storageKey);
+            }
+        }
+
+        return (covered, differing, [.. local.Values]);
+    }
+
+    /// <summary>The hash of a row's key and record.</summary>
+    public static ulong HashOf(StoredReplicaRow row) =>
+        XxHash3.HashToUInt64(row.StorageKey, (long)ReplicaRecord.HashOf(row.Record));
+
+    /// <summary>The sum of its rows' hashes.</summary>
+    public ulong Hash() => Rows.Aggregate(0ul, static (sum, row) => unchecked(sum + HashOf(row)));
+}

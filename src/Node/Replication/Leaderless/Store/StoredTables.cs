@@ -1,0 +1,88 @@
+using System.Buffers.Binary;
+using System.Collections.Immutable;
+using RaftCluster.StateMachine.Copies;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>How far reads can trust a node's replica of a table.</summary>
+internal enum Completeness : byte
+{
+    /// <summary>
+    /// It may have lost writes that it acknowledged. It accepts writes, but counts for no read until the others have
+    /// refilled it.
+    /// </summary>
+    Incomplete = 0,
+
+    /// <summary>
+    /// It has lost nothing, but received no writes while it had no vote. It counts in majorities, but not as a source
+    /// that makes an incomplete replica complete.
+    /// </summary>
+    Newcomer = 1,
+
+    /// <summary>It has every write that it acknowledged.</summary>
+    Complete = 2,
+}
+
+/// <summary>
+/// The tables that this node's replica stores, with the completeness of each. A table's id is the revision that created
+/// it.
+/// </summary>
+internal sealed record StoredTables(ImmutableSortedDictionary<long, Completeness> States)
+{
+    private const int Length = 8 + 1;
+
+    /// <summary>No tables.</summary>
+    public static StoredTables None { get; } = new(ImmutableSortedDictionary<long, Completeness>.Empty);
+
+    /// <summary>Whether the replica stores a table at all.</summary>
+    public bool Has(long table) => States.ContainsKey(table);
+
+    /// <summary>
+    /// How far reads can trust a partition. A placed partition is always complete here, because its layout names the
+    /// disks that count.
+    /// </summary>
+    public Completeness CompletenessOf(long partition)
+    {
+#if CHAOS
+        if (StateMachine.Mutant.Is(StateMachine.Mutant.IncompleteCopyResponses))
+        {
+            return Completeness.Complete;
+        }
+
+#endif
+        return StorageKeys.IsPlaced(partition) ? Completeness.Complete : States.GetValueOrDefault(partition);
+    }
+
+    /// <summary>Returns a copy in which a table has this completeness.</summary>
+    public StoredTables With(long table, Completeness completeness) => new(States.SetItem(table, completeness));
+
+    /// <summary>Returns a copy without a table.</summary>
+    public StoredTables Without(long table) => new(States.Remove(table));
+
+    /// <summary>Writes them: <c>(table:i64, completeness:u8) × n</c>.</summary>
+    public byte[] Encode()
+    {
+        var bytes = new byte[Length * States.Count];
+        var rest = bytes.AsSpan();
+        foreach (var (table, completeness) in States)
+        {
+            BinaryPrimitives.WriteInt64LittleEndian(rest, table);
+            rest[8] = (byte)completeness;
+            rest = rest[Length..];
+        }
+
+        return bytes;
+    }
+
+    /// <summary>Reads what <see cref="Encode"/> wrote.</summary>
+    public static StoredTables Read(ReadOnlySpan<byte> bytes)
+    {
+        var tables = None;
+        for (; bytes.Length >= Length; bytes = bytes[Length..])
+        {
+            tables = tables.With(BinaryPrimitives.ReadInt64LittleEndian(bytes), (Completeness)bytes[8]);
+        }
+
+        return tables;
+    }
+}

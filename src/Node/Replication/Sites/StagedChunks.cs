@@ -1,0 +1,45 @@
+using System.Collections.Immutable;
+using System.Text;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Replication.Sites;
+
+/// <summary>
+/// The first chunks of a list of changes that is too long for one log entry. They wait in
+/// <see cref="SystemTables.Staged"/> until the last chunk arrives, and the list is applied atomically.
+/// </summary>
+/// <param name="Count">How many chunks are staged.</param>
+/// <param name="Weight">The bytes of the list as far as it is known, and of the rows that it replaces.</param>
+internal readonly record struct StagedChunks(int Count, long Weight)
+{
+    /// <summary>The maximum bytes of changes in one entry.</summary>
+    public const int MaxChunkBytes = 4 << 20;
+
+    /// <summary>The prefix of the keys of a site's chunks.</summary>
+    public static byte[] PrefixOf(string site) => Encoding.UTF8.GetBytes($"{site}/");
+
+    /// <summary>Removes the chunks that a link has staged.</summary>
+    public static Operation Drop(string site) =>
+        new Operation.DeleteRange(SystemTables.Staged, PrefixOf(site), KeyRange.Prefix(PrefixOf(site)).End);
+
+    /// <summary>Whether a link has staged chunks.</summary>
+    public static bool ExistFor(IRowReader rows, string site) =>
+        rows.SizeOf(SystemTables.Staged).Rows > 0
+        && rows.Range(SystemTables.Staged, KeyRange.Prefix(PrefixOf(site)), rows.Position.Revision).Any();
+
+    /// <summary>
+    /// Stages the next chunk. It also rewrites the site's row unchanged, so that the chunks of two attempts can't mix.
+    /// </summary>
+    public Transaction StageNext(SiteRow site, ReadOnlyMemory<byte> chunk)
+    {
+        // The chunk's number is two bytes of seven bits each, so that the keys sort in order.
+        byte[] key = [.. PrefixOf(site.Name), (byte)(Count >> 7), (byte)(Count & 127)];
+        ImmutableArray<Operation> stage =
+        [
+            new Operation.Put(SystemTables.Staged, key, chunk, null),
+            new Operation.Rewrite(SystemTables.Sites, Encoding.UTF8.GetBytes(site.Name), null, null),
+        ];
+        // The first chunk removes those of an earlier attempt.
+        return new Transaction([], [site.Unchanged()], Count == 0 ? stage.Insert(0, Drop(site.Name)) : stage, []);
+    }
+}

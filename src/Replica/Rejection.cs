@@ -1,0 +1,59 @@
+using System.Text.Json;
+
+namespace RaftCluster.Replica;
+
+/// <summary>
+/// The reason why a write was rejected. The device stores it in the same JSON format as the cluster's response. "Out of
+/// step" means that the device and the cluster disagree about which uploads were applied.
+/// </summary>
+internal sealed record Rejection(string Code, string? Detail, ReplicaKey? Row, IReadOnlyList<string> Columns)
+{
+    public const string OutOfStepCode = "out-of-step";
+
+    private const string UndoneDetail = "the cluster was restored to a time before this write";
+
+    public static Rejection Undone { get; } = new(OutOfStepCode, UndoneDetail, null, []);
+
+    public static Rejection Uncertain { get; } =
+        new(
+            OutOfStepCode,
+            "the cluster may have this write: it was restored, is another site or has forgotten the device, or the "
+                + "device's file was copied",
+            null,
+            []
+        );
+
+    /// <summary>Files of release 0.3.0 have one text for both cases, which counts as uncertain.</summary>
+    public bool MayBeApplied => Code == OutOfStepCode && Detail != UndoneDetail;
+
+    public static Rejection Read(JsonElement json) =>
+        new(
+            TextOf(json, "code")!,
+            TextOf(json, "detail"),
+            TextOf(json, "table") is { } table ? new ReplicaKey(table, TextOf(json, "key")!) : null,
+            json.TryGetProperty("columns", out var columns)
+                ? [.. columns.EnumerateArray().Select(static column => column.GetString()!)]
+                : []
+        );
+
+    public byte[] ToBytes() =>
+        RowJson.Write(json =>
+        {
+            json.WriteStartObject();
+            json.WriteString("code", Code);
+            json.WriteString("detail", Detail);
+            json.WriteString("table", Row?.Table);
+            json.WriteString("key", Row?.Key);
+            json.WriteStartArray("columns");
+            foreach (var column in Columns)
+            {
+                json.WriteStringValue(column);
+            }
+
+            json.WriteEndArray();
+            json.WriteEndObject();
+        });
+
+    private static string? TextOf(JsonElement json, string name) =>
+        json.TryGetProperty(name, out var text) ? text.GetString() : null;
+}

@@ -1,0 +1,68 @@
+using System.Text;
+using System.Text.Json;
+
+namespace RaftCluster.Replica.Storage;
+
+/// <summary>
+/// The combined effect of the device's local edits on one row, which reads overlay on the cluster's row.
+/// </summary>
+/// <param name="Changed">
+/// The changed columns as a JSON array; null if the edits replace the cluster's row entirely.
+/// </param>
+/// <param name="Value">The complete row after the edits; null if they deleted it.</param>
+internal sealed record RowOverlay(string? Changed, byte[]? Value)
+{
+    public static RowOverlay Of(ReplicaChange change)
+    {
+        if (change.Value is null)
+        {
+            return new RowOverlay(null, null);
+        }
+
+        // An insert's null columns don't count as changes, so they don't erase values of a row that the cluster already
+        // has.
+        var value = new RowJson(change.Value);
+        var changed = new RowJson(change.Base)
+            .Differences(value)
+            .Where(name => change.Base is not null || !value[name].AsSpan().SequenceEqual("null"u8));
+        return new RowOverlay(TextOf(changed), change.Value);
+    }
+
+    /// <summary>Combines this overlay with a later edit.</summary>
+    public RowOverlay Then(RowOverlay later)
+    {
+        if (Value is null || later.Changed is null)
+        {
+            return later with { Changed = null };
+        }
+
+        var changed = Changed is null ? null : TextOf(NamesIn(Changed).Union(NamesIn(later.Changed)));
+        return new RowOverlay(changed, later.ApplyTo(Value));
+    }
+
+    /// <summary>Applies the overlay to the cluster's row.</summary>
+    public byte[]? ApplyTo(byte[]? row) =>
+        row is null || Changed is null
+            ? Value
+            : new RowJson(row).CopyColumns(NamesIn(Changed), new RowJson(Value)).ToBytes();
+
+    private static List<string> NamesIn(string text)
+    {
+        using var json = JsonDocument.Parse(text);
+        return [.. json.RootElement.EnumerateArray().Select(static name => name.GetString()!)];
+    }
+
+    private static string TextOf(IEnumerable<string> names) =>
+        Encoding.UTF8.GetString(
+            RowJson.Write(json =>
+            {
+                json.WriteStartArray();
+                foreach (var name in names)
+                {
+                    json.WriteStringValue(name);
+                }
+
+                json.WriteEndArray();
+            })
+        );
+}

@@ -1,0 +1,66 @@
+namespace RaftCluster.StateMachine;
+
+/// <summary>A store's statistics, for metrics. Collecting them reads no files.</summary>
+public sealed record StoreStatistics
+{
+    /// <summary>Empty statistics.</summary>
+    public static StoreStatistics None { get; } = new();
+
+    /// <summary>The statistics of each column family.</summary>
+    public IReadOnlyList<FamilyStatistics> Families { get; init; } = [];
+
+    /// <summary>The number of running RocksDB compactions.</summary>
+    public long RunningCompactions { get; init; }
+
+    /// <summary>The number of running flushes.</summary>
+    public long RunningFlushes { get; init; }
+
+    /// <summary>Whether writes are stalled until a flush or a compaction finishes.</summary>
+    public bool IsWriteStopped { get; init; }
+
+    /// <summary>The rate in bytes per second to which writes are throttled; 0 if they are not.</summary>
+    public long DelayedWriteRate { get; init; }
+
+    /// <summary>How often writes were slowed down, since the folder was opened.</summary>
+    public long WriteDelays { get; init; }
+
+    /// <summary>How often writes were stopped, since the folder was opened.</summary>
+    public long WriteStops { get; init; }
+
+    /// <summary>The bytes in the block cache.</summary>
+    public long BlockCacheBytes { get; init; }
+
+    /// <summary>The capacity of the block cache, in bytes.</summary>
+    public long BlockCacheCapacity { get; init; }
+
+    /// <summary>Bytes of memory for indexes and filters outside the cache.</summary>
+    public long TableReaderBytes { get; init; }
+
+    /// <summary>The number of background failures since the folder was opened.</summary>
+    public long BackgroundErrors { get; init; }
+
+    /// <summary>How many outcomes are stored under idempotency keys.</summary>
+    public long StoredOutcomes { get; init; }
+
+    /// <summary>The bytes of those outcomes.</summary>
+    public long StoredOutcomeBytes { get; init; }
+
+    /// <summary>How many range deletes have rows that are not moved into history yet.</summary>
+    public long UnsettledRanges { get; init; }
+}
+
+/// <summary>The statistics of one column family.</summary>
+/// <param name="Name">Its name, one of a few.</param>
+/// <param name="FileBytes">The bytes of its files.</param>
+/// <param name="MemoryBytes">The bytes in its memtables.</param>
+/// <param name="Keys">About how many keys it has.</param>
+/// <param name="NewestFiles">The number of level 0 files, each of which a lookup must check.</param>
+/// <param name="PendingCompactionBytes">The estimated bytes that compactions have yet to rewrite.</param>
+public sealed record FamilyStatistics(
+    string Name,
+    long FileBytes,
+    long MemoryBytes,
+    long Keys,
+    long NewestFiles,
+    long PendingCompactionBytes
+);
