@@ -98,7 +98,7 @@ public sealed class WireTests
     [InlineData("pairs", "'--before' is required")]
     [InlineData("pairs --before old --pairs 5", "'5' is not a number from 6 to 1000")]
     [InlineData("run --work get", "no work is called 'get'")]
-    public void A_command_line_is_taken_or_refused_with_a_reason(string line, string? error)
+    public void A_command_line_is_taken_or_rejected_with_a_reason(string line, string? error)
     {
         var errors = BenchCommand.Create().Parse(line).Errors.Select(found => found.Message).ToList();
 

@@ -11,7 +11,7 @@ public sealed class DialogueCheckTests
     [InlineData(null, null, 4, 0)]
     [InlineData("a", null, 2, 0)]
     [InlineData("a", null, 4, 1)]
-    public void A_question_is_found_once_its_answer_was_seen(string? answer, string? question, long at, int found) =>
+    public void A_question_is_found_once_its_response_was_seen(string? answer, string? question, long at, int found) =>
         Assert.Equal(
             found,
             DialogueChecks

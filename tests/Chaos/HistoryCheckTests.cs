@@ -129,7 +129,7 @@ public sealed class HistoryCheckTests
     }
 
     [Fact]
-    public void The_ledger_has_what_was_acknowledged_and_nothing_that_was_refused()
+    public void The_ledger_has_what_was_acknowledged_and_nothing_that_was_rejected()
     {
         Operation[] writes =
         [

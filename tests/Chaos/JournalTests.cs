@@ -75,7 +75,7 @@ public sealed class JournalTests : IDisposable
     [InlineData("{\"record\":\"op\"}")]
     [InlineData("{\"record\":\"weather\"}")]
     [InlineData("not json")]
-    public void File_that_is_no_history_is_refused(string text)
+    public void File_that_is_no_history_is_rejected(string text)
     {
         System.IO.File.WriteAllText(File, text);
 

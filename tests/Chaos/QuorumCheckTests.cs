@@ -102,7 +102,7 @@ public sealed class QuorumCheckTests
         );
 
     [Fact]
-    public void A_side_of_a_partition_that_refuses_w_1_is_a_violation()
+    public void A_side_of_a_partition_that_rejects_w_1_is_a_violation()
     {
         var write = Write("k", "a", 2, 3) with { Quorum = CopyClient.ToOne };
         var history = new RunHistory([

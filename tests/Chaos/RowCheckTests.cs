@@ -69,7 +69,7 @@ public sealed class RowCheckTests
     [InlineData("a", "4")]
     [InlineData("a", "never written")]
     [InlineData("never written", "1")]
-    public void Refused_or_unwritten_row_must_not_exist(string key, string value) =>
+    public void Rejected_or_unwritten_row_must_not_exist(string key, string value) =>
         Assert.Contains(
             RowCheck.Judge([Refused("a", "4")], Rows(1, (key, value, 1, 1))),
             each => each.Promise == Promise.NothingComesFromNowhere

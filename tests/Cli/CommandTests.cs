@@ -157,7 +157,7 @@ public sealed class CommandTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task No_leader_is_4_and_an_unknown_outcome_5_and_a_refusal_6()
+    public async Task No_leader_is_4_and_an_unknown_outcome_5_and_a_rejection_6()
     {
         _ = _node
             .Problem("PUT", "/v1/kv/none", 503, "no-leader", "not-applied", ""","retryable":true""")

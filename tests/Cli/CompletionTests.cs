@@ -19,7 +19,7 @@ public sealed class CompletionTests
     }
 
     [Fact]
-    public async Task Another_shell_is_refused()
+    public async Task Another_shell_is_rejected()
     {
         var prompt = new Prompt();
         Assert.Equal(ExitCodes.Usage, await prompt.RunAsync("completion", "csh"));

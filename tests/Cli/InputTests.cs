@@ -15,7 +15,7 @@ public sealed class InputTests : IAsyncLifetime
     public ValueTask DisposeAsync() => _node.DisposeAsync();
 
     [Fact]
-    public async Task Token_is_shown_without_its_line_end_and_curly_quotes_are_refused()
+    public async Task Token_is_shown_without_its_line_end_and_curly_quotes_are_rejected()
     {
         _ = _node.On("PUT", "/v1/kv/a", 201, """{"revision":7,"version":1}""");
         var wrong = new Prompt { Endpoints = _node.Url, Token = "“abc”" };
@@ -56,7 +56,7 @@ public sealed class InputTests : IAsyncLifetime
     [InlineData("put \uFFFD v", "dotnet\0raftctl.dll\0put\0k\xfe\0v\0", "word 2 of the command line is not UTF-8")]
     [InlineData("get \uFFFD", "raftctl\0get\0\xef\xbf\xbd\0", null)]
     [InlineData("get é", "raftctl\0get\0\xff\0", null)]
-    public void A_word_that_is_not_UTF8_is_refused_and_not_changed(string words, string given, string? fault)
+    public void A_word_that_is_not_UTF8_is_rejected_and_not_changed(string words, string given, string? fault)
     {
         var found = CommandWords.Validate(words.Split(' '), () => Encoding.Latin1.GetBytes(given));
 
@@ -71,7 +71,7 @@ public sealed class InputTests : IAsyncLifetime
     [InlineData("http://h:1/ui#/rows", "", "write http://h:1.")]
     [InlineData("http://proxy/raft", null, null)]
     [InlineData("http://proxy/v1/raft", null, null)]
-    public void Endpoint_with_an_API_path_is_refused_and_its_earlier_rows_are_found(
+    public void Endpoint_with_an_API_path_is_rejected_and_its_earlier_rows_are_found(
         string endpoint,
         string? kind,
         string? said

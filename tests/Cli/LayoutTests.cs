@@ -40,7 +40,7 @@ public sealed class LayoutTests : IDisposable
     [InlineData(4, null, null, "holds a cluster of 3 nodes, not 4")]
     [InlineData(null, 9_001, null, "HTTP from port 8001")]
     [InlineData(null, null, 9_001, "peers from port 7001")]
-    public void Another_layout_than_the_folders_is_refused(int? nodes, int? http, int? peer, string said)
+    public void Another_layout_than_the_folders_is_rejected(int? nodes, int? http, int? peer, string said)
     {
         ClusterLayout.Open(new LayoutOptions(_folder, null, null, null)).Save();
 
@@ -51,7 +51,7 @@ public sealed class LayoutTests : IDisposable
     }
 
     [Fact]
-    public void A_folder_of_something_else_is_refused_and_left_alone()
+    public void A_folder_of_something_else_is_rejected_and_left_alone()
     {
         File.WriteAllText(Path.Combine(_folder, "thesis.tex"), "");
 
@@ -66,7 +66,7 @@ public sealed class LayoutTests : IDisposable
         """{"format":2,"cluster":"c","nodes":[{"id":"n1","http":"http://127.0.0.1:1","peer":"127.0.0.1:2"}]}"""
     )]
     [InlineData("""{"format":1,"cluster":"c","nodes":[{"id":"n1","http":"?","peer":"127.0.0.1:2"}]}""")]
-    public void A_layout_that_can_not_be_read_is_refused(string content)
+    public void A_layout_that_can_not_be_read_is_rejected(string content)
     {
         File.WriteAllText(Path.Combine(_folder, "raftctl.json"), content);
 

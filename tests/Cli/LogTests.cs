@@ -1,7 +1,7 @@
 using System.Diagnostics;
 using RaftCluster.Node;
 using RaftCluster.Node.Consensus.Log;
-using RaftCluster.Tests.Node.Log;
+using RaftCluster.Tests.Consensus.Log;
 
 namespace RaftCluster.Tests.Cli;
 

@@ -71,7 +71,7 @@ public sealed class MemberTests
     [InlineData(409, "too-many-members", ExitCodes.Rejected)]
     [InlineData(400, "malformed", ExitCodes.Rejected)]
     [InlineData(404, "no-such-member", ExitCodes.NotFound)]
-    public async Task A_refusal_has_its_name_and_its_exit_code(int status, string code, int exitCode)
+    public async Task A_rejection_has_its_name_and_its_exit_code(int status, string code, int exitCode)
     {
         await using var node = await NodeAsync();
         _ = node.Problem("DELETE", "/v1/members/n2", status, code, "not-applied");
@@ -134,7 +134,7 @@ public sealed class MemberTests
     [InlineData("n2", "n2", "n2 can't replace itself")]
     [InlineData("n1", "n2", "n2 is a member with a vote already")]
     [InlineData("n9", "n4", "There is no member n9")]
-    public async Task Replacing_a_member_by_another_member_is_refused_and_changes_nothing(
+    public async Task Replacing_a_member_by_another_member_is_rejected_and_changes_nothing(
         string old,
         string replacement,
         string why

@@ -27,7 +27,7 @@ public sealed class PatternTests
         "--on",
         "kv/web/,orders"
     )]
-    public async Task Pattern_that_would_guard_or_allow_nothing_is_refused(string said, params string[] words)
+    public async Task Pattern_that_would_guard_or_allow_nothing_is_rejected(string said, params string[] words)
     {
         await using var node = await FakeNode.StartAsync();
         var prompt = new Prompt { Endpoints = node.Url };

@@ -42,7 +42,7 @@ public sealed class QuorumCommandTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Copies_that_the_cluster_does_not_have_are_refused_with_the_reason()
+    public async Task Copies_that_the_cluster_does_not_have_are_rejected_with_the_reason()
     {
         Assert.NotEqual(ExitCodes.Ok, await _prompt.RunAsync("row", "list", "carts", "--r", "2"));
         Assert.Contains("r requests more replicas than there are", _prompt.Error, StringComparison.Ordinal);

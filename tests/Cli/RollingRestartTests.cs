@@ -195,7 +195,7 @@ public sealed class RollingRestartTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_refused_drain_restarts_nothing()
+    public async Task A_rejected_drain_restarts_nothing()
     {
         foreach (var scripted in _nodes.Values)
         {

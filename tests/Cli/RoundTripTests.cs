@@ -85,7 +85,7 @@ public sealed class RoundTripTests
     }
 
     [Fact]
-    public async Task Key_that_a_later_insert_could_get_is_refused_with_the_way_out()
+    public async Task Key_that_a_later_insert_could_get_is_rejected_with_the_way_out()
     {
         await using var node = await TestNode.LeaderAsync();
         await DefineAsync(node, "t", "\"key\":\"revision\"", columns: null);

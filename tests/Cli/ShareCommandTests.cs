@@ -12,7 +12,7 @@ public sealed class ShareCommandTests
     [InlineData(Sum, 3, ExitCodes.Rejected, "the column n is a sum")]
     [InlineData("[]", 0, ExitCodes.Ok, null)]
     [InlineData("[]", 3, ExitCodes.Ok, "the rows of t have no times yet")]
-    public async Task One_list_of_tables_decides_refusal_and_warning(string columns, int rows, int code, string? said)
+    public async Task One_list_of_tables_decides_rejection_and_warning(string columns, int rows, int code, string? said)
     {
         await using var node = await FakeNode.StartAsync();
         _ = node.On("GET", "/v1/sites", 200, """{"name":"eu","items":[{"name":"us"}]}""")

@@ -75,7 +75,7 @@ public sealed class SiteReportTests
     }
 
     [Fact]
-    public void Nothing_is_green_while_the_other_site_refuses_a_table()
+    public void Nothing_is_green_while_the_other_site_rejects_a_table()
     {
         var sites = new SiteList { Items = [new SiteInfo { Name = "us", Refused = ["orders"] }] };
         Assert.Equal(ExitCodes.ReplicasDiffer, SiteCommand.ExitCodeOf(sites));

@@ -90,7 +90,7 @@ public sealed class UpTests : IDisposable
     }
 
     [Fact]
-    public async Task Node_that_refuses_its_folder_is_quoted_and_the_others_are_stopped()
+    public async Task Node_that_rejects_its_folder_is_quoted_and_the_others_are_stopped()
     {
         var ports = FreePorts.FindRow(6);
         RaftCluster.Cli.Up.ClusterLayout.Open(new(_folder, 3, ports, ports + 3)).Save();

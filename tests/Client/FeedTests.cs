@@ -187,7 +187,7 @@ public sealed class FeedTests : IDisposable
     }
 
     [Fact]
-    public async Task A_refusal_of_the_request_itself_is_not_repeated()
+    public async Task A_rejection_of_the_request_itself_is_not_repeated()
     {
         _script.Problem(400, "malformed", "not-applied", retryable: false);
         var refused = await Assert.ThrowsAsync<RaftClusterException>(() => TakeAsync(new FeedQuery { Table = "" }, 1));

@@ -88,7 +88,7 @@ public sealed class GatherTests : IDisposable
     }
 
     [Fact]
-    public async Task Put_that_is_refused_is_refused_alone_and_one_that_is_absent_is_so()
+    public async Task Put_that_is_rejected_is_rejected_alone_and_one_that_is_absent_is_so()
     {
         using var client = Client(
             Blocked(
@@ -207,7 +207,7 @@ public sealed class GatherTests : IDisposable
     }
 
     [Fact]
-    public async Task Call_that_has_a_whole_batch_refused_fails_alone()
+    public async Task Call_that_has_a_whole_batch_rejected_fails_alone()
     {
         using var client = Client(
             _script

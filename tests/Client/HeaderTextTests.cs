@@ -36,7 +36,7 @@ public sealed class HeaderTextTests : IDisposable
     [InlineData("a\nb", "a line end as character 2")]
     [InlineData("“abc”", "'“' (U+201C) as character 1")]
     [InlineData("ab\0", "the control character U+0000 as character 3")]
-    public async Task Text_that_no_header_can_carry_is_refused_before_sending(string text, string said)
+    public async Task Text_that_no_header_can_carry_is_rejected_before_sending(string text, string said)
     {
         Assert.Contains(said, Assert.Throws<ArgumentException>(() => Client(text)).Message, StringComparison.Ordinal);
         using var client = Client("abc");

@@ -45,7 +45,7 @@ public sealed class IdempotencyTests : IDisposable
     }
 
     [Fact]
-    public async Task A_node_that_keeps_silent_does_not_use_up_all_patience()
+    public async Task A_node_that_keeps_silent_does_not_use_up_all_timeout()
     {
         using var client = _script
             .FallSilent(_time, _timeLimit / 2)
@@ -59,7 +59,7 @@ public sealed class IdempotencyTests : IDisposable
     }
 
     [Fact]
-    public async Task Write_that_may_be_applied_is_unknown_when_the_patience_ends()
+    public async Task Write_that_may_be_applied_is_unknown_when_the_timeout_ends()
     {
         _ = _script
             .Break()
@@ -76,7 +76,7 @@ public sealed class IdempotencyTests : IDisposable
     }
 
     [Fact]
-    public async Task Refusal_that_ignores_the_key_leaves_an_earlier_attempt_unknown()
+    public async Task Rejection_that_ignores_the_key_leaves_an_earlier_attempt_unknown()
     {
         using var client = _script.Break().Problem(413, "too-large", "not-applied", retryable: false).Client(_time);
 
@@ -93,7 +93,7 @@ public sealed class IdempotencyTests : IDisposable
     [InlineData(409, "too-many-versions", "not-applied", "")]
     [InlineData(412, "precondition-failed", "not-applied", "Raft-Resolve")]
     [InlineData(404, "absent", "unknown", "")]
-    public async Task Refusal_without_a_leader_leaves_an_earlier_attempt_unknown(
+    public async Task Rejection_without_a_leader_leaves_an_earlier_attempt_unknown(
         int status,
         string code,
         string outcome,
@@ -146,7 +146,7 @@ public sealed class IdempotencyTests : IDisposable
     }
 
     [Fact]
-    public async Task A_refusal_by_precondition_is_what_became_of_the_key()
+    public async Task A_rejection_by_precondition_is_what_became_of_the_key()
     {
         using var client = _script
             .Break()

@@ -20,7 +20,7 @@ public sealed class KeyTextTests
     }
 
     [Fact]
-    public void Half_a_pair_that_stands_for_no_byte_is_refused()
+    public void Half_a_pair_that_stands_for_no_byte_is_rejected()
     {
         Assert.Throws<ArgumentException>(() => KeyText.ToBytes("a\uD800"));
         Assert.Throws<ArgumentException>(() => KeyText.ToBytes("\uDC00"));

@@ -33,7 +33,7 @@ public sealed class LeaderTests : IDisposable
     }
 
     [Fact]
-    public async Task The_leader_is_learned_from_an_answers_header()
+    public async Task The_leader_is_learned_from_a_responses_header()
     {
         using var client = _script
             .Json(200, Written, ("Raft-Leader", "http://n3:8003"))

@@ -42,7 +42,7 @@ public sealed class RestoredClusterTests : IDisposable
     }
 
     [Fact]
-    public async Task Token_that_the_caller_set_is_refused()
+    public async Task Token_that_the_caller_set_is_rejected()
     {
         using var client = Refuses(_script).Client(_time);
         client.SessionToken = _old;

@@ -62,7 +62,7 @@ public sealed class RetryTests : IDisposable
     [InlineData(9_990)]
     [InlineData(10_000)]
     [InlineData(11_000)]
-    public async Task A_pause_that_outlasts_the_patience_ends_the_call_as_any_other_does(int lateness)
+    public async Task A_pause_that_outlasts_the_timeout_ends_the_call_as_any_other_does(int lateness)
     {
         var late = new VirtualTime { Lateness = TimeSpan.FromMilliseconds(lateness) };
         using var client = _script
@@ -100,7 +100,7 @@ public sealed class RetryTests : IDisposable
     }
 
     [Fact]
-    public async Task A_write_without_a_key_and_without_an_answer_in_time_is_unknown()
+    public async Task A_write_without_a_key_and_without_a_response_in_time_is_unknown()
     {
         using var client = _script.FallSilent(_time, _timeLimit).Client(_time);
 
@@ -135,7 +135,7 @@ public sealed class RetryTests : IDisposable
     }
 
     [Fact]
-    public async Task A_node_that_takes_too_long_with_a_read_does_not_use_up_all_patience()
+    public async Task A_node_that_takes_too_long_with_a_read_does_not_use_up_all_timeout()
     {
         using var client = _script
             .FallSilent(_time, _timeLimit / 2)
@@ -150,7 +150,7 @@ public sealed class RetryTests : IDisposable
     }
 
     [Fact]
-    public async Task Client_that_reaches_no_node_names_them_all_within_the_patience()
+    public async Task Client_that_reaches_no_node_names_them_all_within_the_timeout()
     {
         for (var i = 0; i < 1_000; i++)
         {
@@ -172,7 +172,7 @@ public sealed class RetryTests : IDisposable
     }
 
     [Fact]
-    public async Task No_leader_within_the_patience_is_told_with_the_nodes_own_words()
+    public async Task No_leader_within_the_timeout_is_told_with_the_nodes_own_words()
     {
         for (var i = 0; i < 1_000; i++)
         {
@@ -204,7 +204,7 @@ public sealed class RetryTests : IDisposable
     }
 
     [Fact]
-    public async Task A_refusal_of_the_request_is_thrown_with_its_code_and_not_repeated()
+    public async Task A_rejection_of_the_request_is_thrown_with_its_code_and_not_repeated()
     {
         using var client = _script.Problem(413, "too-large", "not-applied", retryable: false).Client(_time);
 

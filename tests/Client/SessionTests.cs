@@ -48,7 +48,7 @@ public sealed class SessionTests : IDisposable
     }
 
     [Fact]
-    public async Task A_token_from_elsewhere_stays_until_an_answer_is_certainly_newer()
+    public async Task A_token_from_elsewhere_stays_until_a_response_is_certainly_newer()
     {
         using var client = _script
             .Answer(

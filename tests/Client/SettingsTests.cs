@@ -25,7 +25,7 @@ public sealed class SettingsTests
     [InlineData("RaftCluster:Timeout=00:00:00", "Timeout (Patience) is")]
     [InlineData("RaftCluster:Token=a\nb", "Token: The token has a line end")]
     [InlineData("RaftCluster:KeyFile=client.key", "KeyFile needs CertificateFile")]
-    public void Wrong_setting_is_refused_by_its_name(string configuration, string message) =>
+    public void Wrong_setting_is_rejected_by_its_name(string configuration, string message) =>
         Assert.Contains(
             message,
             Assert.Throws<OptionsValidationException>(() => Read(configuration)).Message,
@@ -33,12 +33,12 @@ public sealed class SettingsTests
         );
 
     [Theory, InlineData("AuthoritiesFile"), InlineData("CertificateFile"), InlineData("TokenFile")]
-    public void File_without_its_content_is_refused_by_the_settings_name(string setting)
+    public void File_without_its_content_is_rejected_by_the_settings_name(string setting)
     {
         var empty = Path.GetTempFileName();
         try
         {
-            Wrong_setting_is_refused_by_its_name($"RaftCluster:{setting}={empty}", $"{setting}: {empty}");
+            Wrong_setting_is_rejected_by_its_name($"RaftCluster:{setting}={empty}", $"{setting}: {empty}");
         }
         finally
         {

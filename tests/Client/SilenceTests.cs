@@ -97,7 +97,7 @@ public sealed class SilenceTests : NodeTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Slow_download_outlasts_only_the_default_patience(bool isStated)
+    public async Task Slow_download_outlasts_only_the_default_timeout(bool isStated)
     {
         var time = new VirtualTime();
         using var script = new Script().Then(_ =>

@@ -165,7 +165,7 @@ public sealed class SubscriptionTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Loop_on_a_missing_subscription_ends_with_the_refusal()
+    public async Task Loop_on_a_missing_subscription_ends_with_the_rejection()
     {
         var refused = await Assert.ThrowsAsync<RaftClusterException>(async () =>
             await Jobs.Take(cancellationToken: Cancellation).FirstAsync(Cancellation)
@@ -196,7 +196,7 @@ public sealed class SubscriptionTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Slow_job_extends_its_claim_and_is_told_when_that_is_refused()
+    public async Task Slow_job_extends_its_claim_and_is_told_when_that_is_rejected()
     {
         var time = new VirtualTime(jumps: false);
         var script = new Script()

@@ -220,7 +220,7 @@ public sealed partial class TableTests : IDisposable
     }
 
     [Fact]
-    public async Task A_definition_that_rows_contradict_is_refused_with_the_nodes_words()
+    public async Task A_definition_that_rows_contradict_is_rejected_with_the_nodes_words()
     {
         using var client = _script
             .Json(200, """{"key":"revision"}""", ("ETag", "\"5\""))

@@ -150,7 +150,7 @@ public sealed class TransactionTests : IDisposable
     }
 
     [Fact]
-    public async Task Adding_is_a_transaction_of_one_and_a_text_is_refused_by_the_node()
+    public async Task Adding_is_a_transaction_of_one_and_a_text_is_rejected_by_the_node()
     {
         using var client = _script
             .Json(

@@ -11,7 +11,7 @@ using RaftCluster.Node.Http.Access;
 using RaftCluster.Node.Http.SignIn;
 using RaftCluster.Node.Replication.Leaderless;
 using RaftCluster.StateMachine;
-using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Replicas;
 using RaftCluster.StateMachine.Json;
 using RaftCluster.StateMachine.Leases;
 using RaftCluster.StateMachine.Locks;

@@ -13,7 +13,7 @@ public sealed class CutOffTests : ClusterTests
     private static readonly (string, string) Wait = ("Raft-Wait", "1s");
 
     [Fact]
-    public async Task A_follower_cut_off_answers_what_it_can_and_refuses_the_rest()
+    public async Task A_follower_cut_off_answers_what_it_can_and_rejects_the_rest()
     {
         var leader = await Cluster.LeaderAsync();
         var cutOff = Cluster.Others(leader).First();

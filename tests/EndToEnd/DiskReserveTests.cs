@@ -24,7 +24,7 @@ public sealed class DiskReserveTests : ClusterTests
         ["--snapshot-log", "16MiB", "--keep-log", "0", "--disk-reserve", "160MiB", "--sweep-rate", "20000"];
 
     [Fact]
-    public async Task Full_disks_refuse_growth_let_deletes_through_and_clear_by_themselves()
+    public async Task Full_disks_reject_growth_let_deletes_through_and_clear_by_themselves()
     {
         await using var disks = await SmallDisks.MountAsync(Cluster, "500m");
         var ledger = new Ledger();

@@ -44,7 +44,7 @@ public sealed class LeadershipTests : ClusterTests
     }
 
     [Fact]
-    public async Task A_paused_node_is_refused_by_name_and_the_leader_goes_on()
+    public async Task A_paused_node_is_rejected_by_name_and_the_leader_goes_on()
     {
         var leader = await Cluster.LeaderAsync();
         var paused = Cluster.Others(leader).First();

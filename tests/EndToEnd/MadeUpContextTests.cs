@@ -1,6 +1,6 @@
 using System.Buffers.Text;
 using System.IO.Hashing;
-using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Replicas;
 using RaftCluster.Tests.EndToEnd.Cluster;
 
 namespace RaftCluster.Tests.EndToEnd;
@@ -12,7 +12,7 @@ public sealed class MadeUpContextTests : ClusterTests
     private const string Row = "/v1/tables/carts/rows/k";
 
     [Fact]
-    public async Task Context_that_is_cut_short_under_a_right_check_is_refused()
+    public async Task Context_that_is_cut_short_under_a_right_check_is_rejected()
     {
         var client = Cluster.Nodes[0].Client;
         const string Table = """{"leaderless":{},"conflicts":"merge"}""";

@@ -5,7 +5,7 @@ using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.StateMachine;
 using RaftCluster.Tests.EndToEnd.Cluster;
-using Consensus = RaftCluster.Tests.Node.Consensus.TestCluster;
+using Consensus = RaftCluster.Tests.Consensus.TestCluster;
 using ExitCode = RaftCluster.Node.ExitCode;
 
 namespace RaftCluster.Tests.EndToEnd;
@@ -17,7 +17,7 @@ public sealed class StartTests(SharedCluster shared) : SharedClusterTests(shared
     private protected override int Count => 1;
 
     [Fact]
-    public async Task A_data_folder_of_another_node_is_refused()
+    public async Task A_data_folder_of_another_node_is_rejected()
     {
         var one = Cluster.Nodes[0];
         await one.StopAsync();
@@ -26,7 +26,7 @@ public sealed class StartTests(SharedCluster shared) : SharedClusterTests(shared
     }
 
     [Fact]
-    public async Task A_data_folder_of_another_cluster_is_refused()
+    public async Task A_data_folder_of_another_cluster_is_rejected()
     {
         var one = Cluster.Nodes[0];
         await one.StopAsync();
@@ -41,10 +41,10 @@ public sealed class StartTests(SharedCluster shared) : SharedClusterTests(shared
     }
 
     [Fact]
-    public Task A_data_folder_in_use_is_refused() => RefusesAsync(Cluster.Nodes[0].Settings, ExitCode.DataFolder);
+    public Task A_data_folder_in_use_is_rejected() => RefusesAsync(Cluster.Nodes[0].Settings, ExitCode.DataFolder);
 
     [Fact]
-    public async Task A_data_folder_that_is_a_file_is_refused()
+    public async Task A_data_folder_that_is_a_file_is_rejected()
     {
         var file = Path.Combine(Cluster.Folder, "file");
         await File.WriteAllTextAsync(file, "", TestContext.Current.CancellationToken);
@@ -55,7 +55,7 @@ public sealed class StartTests(SharedCluster shared) : SharedClusterTests(shared
     [Theory]
     [InlineData(0)]
     [InlineData(1)]
-    public async Task A_port_that_is_taken_is_refused(int taken)
+    public async Task A_port_that_is_taken_is_rejected(int taken)
     {
         var ports = FreePorts.Find(2);
         using var other = new TcpListener(IPAddress.Loopback, ports[taken]);
@@ -111,11 +111,11 @@ public sealed class StartTests(SharedCluster shared) : SharedClusterTests(shared
     }
 
     [Fact]
-    public Task An_option_that_does_not_exist_is_refused() =>
+    public Task An_option_that_does_not_exist_is_rejected() =>
         RefusesAsync(Alone("x1", FreePorts.Find(2)) with { Options = ["--no-such-option", "1"] }, ExitCode.Usage);
 
     [Fact]
-    public Task An_address_beyond_this_machine_is_refused()
+    public Task An_address_beyond_this_machine_is_rejected()
     {
         var settings = Alone("x1", FreePorts.Find(2));
 

@@ -99,7 +99,7 @@ public sealed class CacheTests : NodeTests
     }
 
     [Fact]
-    public async Task Wrong_options_are_refused_by_name()
+    public async Task Wrong_options_are_rejected_by_name()
     {
         await Client.Tables.DefineAsync("led", new TableDefinition(), cancellation: Cancellation);
 

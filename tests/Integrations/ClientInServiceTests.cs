@@ -50,7 +50,7 @@ public sealed class ClientInServiceTests : NodeTests
     }
 
     [Fact]
-    public async Task Refusals_are_exceptions_for_a_client_that_asks_for_that()
+    public async Task Rejections_are_exceptions_for_a_client_that_asks_for_that()
     {
         using var strict = new RaftClusterClient(ClientOptions with { ThrowOnRefusal = true });
         await strict.Tables.DefineAsync("users", new TableDefinition(), cancellation: Cancellation);

@@ -2,7 +2,7 @@ using System.Text;
 using CsCheck;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Replication.Leaderless;
-using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Replicas;
 using RaftCluster.StateMachine.Versions.Merging;
 
 namespace RaftCluster.Tests.Merging;

@@ -27,7 +27,7 @@ public sealed class OwnWriteTests : DeviceTests
     }
 
     [Fact]
-    public async Task Refused_write_says_whether_the_cluster_may_have_it()
+    public async Task Rejected_write_says_whether_the_cluster_may_have_it()
     {
         var ada = await DeviceAsync();
         await ada.Tasks.InsertAsync("a", new Job("tea"));

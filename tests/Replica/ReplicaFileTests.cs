@@ -9,7 +9,7 @@ public sealed class ReplicaFileTests : DeviceTests
     [InlineData("PRAGMA user_version = 2", "has format 2")]
     [InlineData("PRAGMA application_id = 7", "another program's database")]
     [InlineData("", "can't be opened as a replica")]
-    public async Task File_that_is_no_free_replica_is_refused_with_the_cause(string? change, string cause)
+    public async Task File_that_is_no_free_replica_is_rejected_with_the_cause(string? change, string cause)
     {
         var ada = await DeviceAsync();
         if (change is not null)

@@ -21,7 +21,7 @@ public sealed class ReplicaModelTests : DeviceTests
     [InlineData(2)]
     [InlineData(3)]
     [InlineData(4)]
-    public async Task Each_write_is_applied_once_or_kept_as_refused(uint stream)
+    public async Task Each_write_is_applied_once_or_kept_as_rejected(uint stream)
     {
         _ = ulong.TryParse(Environment.GetEnvironmentVariable("RAFT_TEST_SEED"), out var seed);
         var random = new PCG(stream, seed);

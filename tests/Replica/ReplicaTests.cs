@@ -101,7 +101,7 @@ public sealed class ReplicaTests : DeviceTests
     }
 
     [Fact]
-    public async Task Restore_refuses_exactly_the_writes_that_it_undid()
+    public async Task Restore_rejects_exactly_the_writes_that_it_undid()
     {
         var (ada, bob) = (await DeviceAsync(), await DeviceAsync());
         await ada.Tasks.InsertAsync("kept", new Job("Tea"));
@@ -178,7 +178,7 @@ public sealed class ReplicaTests : DeviceTests
     }
 
     [Fact]
-    public async Task Dropped_table_empties_its_scope_and_refuses_writes()
+    public async Task Dropped_table_empties_its_scope_and_rejects_writes()
     {
         await PutAsync("a", "Tea");
         var ada = await DeviceAsync();
@@ -262,7 +262,7 @@ public sealed class ReplicaTests : DeviceTests
     }
 
     [Fact]
-    public async Task Writes_and_scopes_beyond_the_limits_are_refused_at_once()
+    public async Task Writes_and_scopes_beyond_the_limits_are_rejected_at_once()
     {
         var ada = await DeviceAsync();
         var (tasks, job) = (ada.Tasks, new Job("Tea"));
@@ -289,7 +289,7 @@ public sealed class ReplicaTests : DeviceTests
     }
 
     [Fact]
-    public async Task Feed_cursor_goes_on_in_its_history_and_is_refused_in_another()
+    public async Task Feed_cursor_goes_on_in_its_history_and_is_rejected_in_another()
     {
         await PutAsync("a", "Tea");
         await PutAsync("b", "Jam");

@@ -42,7 +42,7 @@ public sealed class SampleTests
     }
 
     [Fact]
-    public Task RxDB_syncs_over_a_lost_answer_a_conflict_and_a_compaction() => RunRxDbAsync("stories.js");
+    public Task RxDB_syncs_over_a_lost_response_a_conflict_and_a_compaction() => RunRxDbAsync("stories.js");
 
     [Fact]
     public Task RxDB_loses_no_edit_that_nobody_contradicts() => RunRxDbAsync("model.js");

@@ -30,7 +30,7 @@ public sealed class SharedUploadTests
     [Theory]
     [InlineData(""" "conflicts":"home","home":{"":"eu","r":"us"} """, "not-home")]
     [InlineData(""" "conflicts":"prompt" """, "conflict-open")]
-    public async Task Row_that_this_site_may_not_write_refuses_only_its_write(string rule, string code)
+    public async Task Row_that_this_site_may_not_write_rejects_only_its_write(string rule, string code)
     {
         await using var eu = await StartAsync("eu");
         await using var us = await StartAsync("us");

@@ -1,7 +1,7 @@
 using System.Numerics;
 using System.Text;
 using RaftCluster.Node.Replication.Leaderless;
-using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Replicas;
 
 namespace RaftCluster.Tests.Simulation;
 

@@ -3,8 +3,8 @@ using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Replication.Leaderless;
 using RaftCluster.StateMachine;
-using RaftCluster.StateMachine.Copies;
-using RaftCluster.StateMachine.Storage.Copies;
+using RaftCluster.StateMachine.Replicas;
+using RaftCluster.StateMachine.Storage.Replicas;
 using RaftCluster.Tests.StateMachine;
 
 namespace RaftCluster.Tests.Simulation;

@@ -1,7 +1,7 @@
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Replication.Leaderless;
 using RaftCluster.StateMachine.Storage;
-using RaftCluster.StateMachine.Storage.Copies;
+using RaftCluster.StateMachine.Storage.Replicas;
 
 namespace RaftCluster.Tests.Simulation;
 

@@ -76,7 +76,7 @@ public sealed class EntryCodecTests
         Assert.Throws<InvariantException>(() => Decode([.. Entry(5, OneOfEach), 0]));
 
     [Fact]
-    public void A_newer_format_is_refused()
+    public void A_newer_format_is_rejected()
     {
         var entry = Entry(5, OneOfEach);
         entry[0] = EntryCodec.Format + 1;

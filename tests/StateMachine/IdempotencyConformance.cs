@@ -45,7 +45,7 @@ public abstract class IdempotencyConformance : IDisposable
     }
 
     [Fact]
-    public void Another_request_under_the_same_key_is_refused()
+    public void Another_request_under_the_same_key_is_rejected()
     {
         Store.DoEncoded(Keyed("k", Put("a"), hash: 1));
         Assert.Equal(new Outcome.KeyReused(1), Store.DoEncoded(Keyed("k", Put("b"), hash: 2)));
@@ -54,7 +54,7 @@ public abstract class IdempotencyConformance : IDisposable
     }
 
     [Fact]
-    public void Refusals_and_failures_are_kept_as_well()
+    public void Rejections_and_failures_are_kept_as_well()
     {
         var refused = Store.DoEncoded(Keyed("k", Put("a", when: Precondition.Exists)));
         var absent = Store.DoEncoded(Keyed("l", Delete("a")));

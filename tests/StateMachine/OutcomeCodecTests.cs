@@ -75,7 +75,7 @@ public sealed class OutcomeCodecTests
     }
 
     [Fact]
-    public void A_newer_format_and_an_unknown_kind_are_refused()
+    public void A_newer_format_and_an_unknown_kind_are_rejected()
     {
         var bytes = OutcomeCodec.Encode(new Outcome.Absent(1));
         Assert.Throws<InvariantException>(() => OutcomeCodec.Decode([2, .. bytes.AsSpan(1)]));

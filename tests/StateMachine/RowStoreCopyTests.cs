@@ -132,7 +132,7 @@ public sealed class RowStoreCopyTests : IDisposable
     }
 
     [Fact]
-    public void A_missing_parent_is_refused_and_not_made()
+    public void A_missing_parent_is_rejected_and_not_made()
     {
         using var store = Open("store");
         Refused(store, Path.Combine(Copy, "below"), "its parent folder is missing");

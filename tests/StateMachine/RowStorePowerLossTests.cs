@@ -2,7 +2,7 @@ using System.IO.Hashing;
 using System.Text;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
-using RaftCluster.Tests.Node.Log.Simulation;
+using RaftCluster.Tests.Consensus.Log.Simulation;
 using RaftCluster.Tests.StateMachine.Recording;
 using static RaftCluster.Tests.StateMachine.Entries;
 

@@ -14,14 +14,14 @@ public sealed class RowStoreRefusalTests : IDisposable
     public void Dispose() => _folder.Dispose();
 
     [Fact]
-    public void A_folder_in_use_is_refused()
+    public void A_folder_in_use_is_rejected()
     {
         using var store = RowStore.Open(Store);
         Refused(StorageFault.Locked);
     }
 
     [Fact]
-    public void A_folder_of_a_newer_format_is_refused()
+    public void A_folder_of_a_newer_format_is_rejected()
     {
         RowStore.Open(Store).Dispose();
         Rewrite(MetaRecords.FormatKey, [StoreFormat.Current + 1]);
@@ -31,7 +31,7 @@ public sealed class RowStoreRefusalTests : IDisposable
     }
 
     [Fact]
-    public void A_folder_with_an_unknown_column_family_is_refused()
+    public void A_folder_with_an_unknown_column_family_is_rejected()
     {
         RowStore.Open(Store).Dispose();
         StoreFiles.Make(Store, [.. StoreFiles.FamiliesOf(Store), "leases"], static (_, _) => { });
@@ -40,7 +40,7 @@ public sealed class RowStoreRefusalTests : IDisposable
     }
 
     [Fact]
-    public void A_damaged_format_is_refused()
+    public void A_damaged_format_is_rejected()
     {
         RowStore.Open(Store).Dispose();
         Rewrite(MetaRecords.FormatKey, [1, 1]);
@@ -48,7 +48,7 @@ public sealed class RowStoreRefusalTests : IDisposable
     }
 
     [Fact]
-    public void A_path_that_is_a_file_is_refused()
+    public void A_path_that_is_a_file_is_rejected()
     {
         File.WriteAllText(Store, "");
         Refused(StorageFault.Disk);

@@ -101,7 +101,7 @@ public sealed class RowStoreSwitchTests : IDisposable
     }
 
     [Fact]
-    public void A_copy_that_is_behind_is_refused()
+    public void A_copy_that_is_behind_is_rejected()
     {
         using var store = Open("old");
         store.Do(Put("a"));
@@ -131,7 +131,7 @@ public sealed class RowStoreSwitchTests : IDisposable
     [InlineData("CURRENT", Damage.Flipped)]
     [InlineData("CURRENT", Damage.Cut)]
     [InlineData("CURRENT", Damage.Missing)]
-    public void A_damaged_copy_is_refused_and_the_old_rows_stay(string files, Damage damage)
+    public void A_damaged_copy_is_rejected_and_the_old_rows_stay(string files, Damage damage)
     {
         using var store = Open("old");
         MakeCopy(store => store.Do(Put("a", new string('x', 3_000)), Put("a")));
@@ -156,7 +156,7 @@ public sealed class RowStoreSwitchTests : IDisposable
     }
 
     [Fact]
-    public void A_folder_without_a_store_is_refused_and_none_is_made_in_it()
+    public void A_folder_without_a_store_is_rejected_and_none_is_made_in_it()
     {
         using var store = Open("old");
         Assert.Equal(StorageFault.Disk, Assert.Throws<StorageException>(() => store.SwitchTo(Copy)).Fault);
@@ -170,7 +170,7 @@ public sealed class RowStoreSwitchTests : IDisposable
     }
 
     [Fact]
-    public void A_copy_of_a_newer_format_is_refused()
+    public void A_copy_of_a_newer_format_is_rejected()
     {
         MakeCopy(store => store.Do(Put("a")));
         StoreFiles.Rewrite(Copy, MetaRecords.FormatKey, [StoreFormat.Current + 1]);
@@ -181,7 +181,7 @@ public sealed class RowStoreSwitchTests : IDisposable
     }
 
     [Fact]
-    public void A_copy_with_a_damaged_position_is_refused()
+    public void A_copy_with_a_damaged_position_is_rejected()
     {
         MakeCopy(store => store.Do(Put("a")));
         StoreFiles.Rewrite(Copy, MetaRecords.AppliedKey, [MetaRecords.Format, 1, 2]);

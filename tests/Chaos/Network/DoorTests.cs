@@ -123,7 +123,7 @@ public sealed class DoorTests : IDisposable
     }
 
     [Fact]
-    public async Task A_closed_door_refuses_and_an_open_one_has_the_same_port_again()
+    public async Task A_closed_door_rejects_and_an_open_one_has_the_same_port_again()
     {
         _door.Close();
         using var refused = new Socket(SocketType.Stream, ProtocolType.Tcp);

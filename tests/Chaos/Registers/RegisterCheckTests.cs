@@ -40,7 +40,7 @@ public sealed class RegisterCheckTests
     }
 
     [Fact]
-    public void Failed_comparison_is_evidence_and_a_refused_one_is_not()
+    public void Failed_comparison_is_evidence_and_a_rejected_one_is_not()
     {
         Assert.Single(Judge([Ops.Write("a", "1", 0, 1), Ops.Mismatch("a", "1", "2", 2, 3)]));
         Assert.Empty(Judge([Ops.Write("a", "1", 0, 1), Ops.Swap("a", "1", "2", 2, 3).Failed()]));

@@ -83,7 +83,7 @@ public sealed class ScheduleTests
     [InlineData("25h")]
     [InlineData("-5m")]
     [InlineData("soon")]
-    public void Schedule_with_a_malformed_time_is_refused(string text) => Assert.Null(RunCommand.Time(text));
+    public void Schedule_with_a_malformed_time_is_rejected(string text) => Assert.Null(RunCommand.Time(text));
 
     [Fact]
     public void Row_is_left_after_its_limit_of_operations_or_unknown_outcomes()
@@ -133,7 +133,7 @@ public sealed class ScenarioTests : IDisposable
     [InlineData("""{"steps":[{"at":1,"fault":"kill-all"}],"colour":"red"}""")]
     [InlineData("[]")]
     [InlineData("nothing")]
-    public void Unknown_scenario_is_refused(string text) => Assert.Throws<HarnessException>(() => Read(text).Plan());
+    public void Unknown_scenario_is_rejected(string text) => Assert.Throws<HarnessException>(() => Read(text).Plan());
 
     private Scenario Read(string text)
     {

@@ -101,7 +101,7 @@ public sealed class SecureClusterTests : IAsyncLifetime
     }
 
     [Fact, Long]
-    public async Task Peer_with_a_certificate_of_another_authority_is_refused()
+    public async Task Peer_with_a_certificate_of_another_authority_is_rejected()
     {
         Make(3, secure: true);
         var strange = Path.Combine(_folder, "strange");

@@ -92,7 +92,7 @@ public sealed class TracingTests
     }
 
     [Fact]
-    public async Task Refusal_names_its_trace_and_an_admin_action_is_in_both_audit_logs()
+    public async Task Rejection_names_its_trace_and_an_admin_action_is_in_both_audit_logs()
     {
         await using var cluster = await TestCluster.StartAsync(3, "--election-timeout", "5s");
         var leader = await cluster.LeaderAsync();

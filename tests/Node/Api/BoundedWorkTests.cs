@@ -202,7 +202,7 @@ public sealed class BoundedWorkTests
     }
 
     [Fact]
-    public async Task New_leases_are_refused_while_the_others_fill_their_memory()
+    public async Task New_leases_are_rejected_while_the_others_fill_their_memory()
     {
         await using var node = await StartAsync();
         node.Node.Services.WriteMemoryLimits.MaxLeases = 2;
@@ -222,7 +222,7 @@ public sealed class BoundedWorkTests
     [InlineData("PUT /v1/kv/b?ttl=1h v")]
     [InlineData("POST /v1/txn {'then':[{'op':'put','key':'b','value':'v','ttl':'1h'}]}")]
     [InlineData("PUT /v1/tables/sessions/rows/b?ttl=1h {}")]
-    public async Task Rows_with_a_ttl_are_refused_while_leases_fill_their_memory(string request)
+    public async Task Rows_with_a_ttl_are_rejected_while_leases_fill_their_memory(string request)
     {
         await using var node = await StartAsync();
         await node.DoAsync("PUT /v1/tables/sessions {}");

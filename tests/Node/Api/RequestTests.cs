@@ -31,7 +31,7 @@ public sealed class RequestTests
     }
 
     [Fact]
-    public async Task Write_with_a_fence_that_nobody_holds_is_refused()
+    public async Task Write_with_a_fence_that_nobody_holds_is_rejected()
     {
         await using var node = await TestNode.LeaderAsync();
 

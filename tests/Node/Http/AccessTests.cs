@@ -331,7 +331,7 @@ public sealed partial class AccessTests : IDisposable
     }
 
     [Fact]
-    public async Task The_audit_log_has_who_was_refused_and_nobody_elses_name()
+    public async Task The_audit_log_has_who_was_rejected_and_nobody_elses_name()
     {
         var file = Path.GetTempFileName();
         using var audit = new AuditLog(file, 1 << 20, "n1", TimeProvider.System);
@@ -513,7 +513,7 @@ public sealed partial class AccessTests : IDisposable
         };
 
     [Theory, MemberData(nameof(Wrong))]
-    public async Task A_token_that_is_none_is_refused_by_the_place_that_is_wrong(string body, string place)
+    public async Task A_token_that_is_none_is_rejected_by_the_place_that_is_wrong(string body, string place)
     {
         await using var node = await TestNode.LeaderAsync(Asking);
         var answer = await node.SendAsync("PUT", "/v1/tokens/x", body, Showing(Admin));

@@ -102,7 +102,7 @@ public sealed class BadInputTests
 
     [Theory, Long]
     [MemberData(nameof(Malformed))]
-    public async Task Bad_input_is_refused_by_name_and_nothing_changes(
+    public async Task Bad_input_is_rejected_by_name_and_nothing_changes(
         string verb,
         string target,
         string[] headers,
@@ -166,7 +166,7 @@ public sealed class BadInputTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task A_value_over_the_limit_is_refused(bool withLength)
+    public async Task A_value_over_the_limit_is_rejected(bool withLength)
     {
         await using var node = await TestNode.LeaderAsync(options => options with { MaxValue = 1000 });
         Assert.Equal(201, (await node.PutAsync("fits", new string('v', 1000))).Status);

@@ -80,7 +80,7 @@ public sealed class CompactTests
     [InlineData("""{"revision":1.5}""", "revision")]
     [InlineData("""{"revision":3}""", "revision")]
     [InlineData("""{"revision":1,"keep":2}""", "keep")]
-    public async Task Malformed_compaction_is_refused_by_name_and_drops_nothing(string body, string field)
+    public async Task Malformed_compaction_is_rejected_by_name_and_drops_nothing(string body, string field)
     {
         await using var node = await TestNode.LeaderAsync();
         await node.PutAsync("a", "1");

@@ -63,7 +63,7 @@ public sealed class CrossingTests
     [InlineData("PUT", Table, """{"leaderless":{},"maxBytes":500}""", "Accept: */*")]
     [InlineData("DELETE", $"{Rows}?prefix=a", null, "Accept: */*")]
     [InlineData("GET", "/v1/changes?from=0&table=t", null, "Accept: application/json")]
-    public async Task Table_without_a_leader_refuses_what_needs_one(
+    public async Task Table_without_a_leader_rejects_what_needs_one(
         string verb,
         string target,
         string? body,
@@ -193,7 +193,7 @@ public sealed class CrossingTests
     [InlineData(OneLeader)]
     [InlineData(Shared)]
     [InlineData(NoLeader)]
-    public async Task Row_that_is_too_long_as_it_would_be_kept_is_refused(string definition)
+    public async Task Row_that_is_too_long_as_it_would_be_kept_is_rejected(string definition)
     {
         await using var node = await WithRowAsync(definition);
         // The character has 2 bytes in the request, and 6 as an escape.

@@ -11,7 +11,7 @@ public sealed class DescribedParameterTests
     private static readonly string[] _explained = ["conflicts is about the replicas", "conflicts is of reads"];
 
     [Fact, Long]
-    public async Task Parameter_that_is_not_described_is_refused_as_unknown()
+    public async Task Parameter_that_is_not_described_is_rejected_as_unknown()
     {
         var names = NamesInSources().Except(RequestOptionNames.Parameters.Keys).ToList();
         Assert.Superset(new HashSet<string> { "n", "since", "where", "accept-loss" }, names.ToHashSet());

@@ -45,7 +45,7 @@ public sealed class DiskFullTests
         };
 
     [Theory, MemberData(nameof(Growing))]
-    public async Task A_write_that_grows_is_refused_by_node_folder_and_bytes(string verb, string target, string body)
+    public async Task A_write_that_grows_is_rejected_by_node_folder_and_bytes(string verb, string target, string body)
     {
         var volume = new TestVolume(100_000, Enough);
         await using var node = await StartAsync(volume);

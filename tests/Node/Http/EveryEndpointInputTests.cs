@@ -408,7 +408,7 @@ public sealed partial class EveryEndpointInputTests
 
     [Theory, Long]
     [MemberData(nameof(Operations))]
-    public async Task An_operation_refuses_each_wrong_value_of_each_parameter_by_name(string operation)
+    public async Task An_operation_rejects_each_wrong_value_of_each_parameter_by_name(string operation)
     {
         await using var node = await FilledAsync();
         var (verb, path) = (operation[..operation.IndexOf(' ')], operation[(operation.IndexOf(' ') + 1)..]);
@@ -435,7 +435,7 @@ public sealed partial class EveryEndpointInputTests
 
     [Theory, Long]
     [MemberData(nameof(Operations))]
-    public async Task An_operation_refuses_each_wrong_body_and_says_where_it_is_wrong(string operation)
+    public async Task An_operation_rejects_each_wrong_body_and_says_where_it_is_wrong(string operation)
     {
         var hasBody = Of(operation).TryGetProperty("requestBody", out _);
         Assert.True(
@@ -457,7 +457,7 @@ public sealed partial class EveryEndpointInputTests
     }
 
     [Fact]
-    public async Task Conflicting_inputs_are_refused_by_the_name_of_one()
+    public async Task Conflicting_inputs_are_rejected_by_the_name_of_one()
     {
         await using var node = await FilledAsync();
         foreach (var (verb, target, headers, body, field) in _together)

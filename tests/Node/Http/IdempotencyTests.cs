@@ -160,7 +160,7 @@ public sealed class IdempotencyTests
 
     [Theory]
     [MemberData(nameof(Others))]
-    public async Task Another_request_under_the_same_key_is_refused(
+    public async Task Another_request_under_the_same_key_is_rejected(
         string verb,
         string target,
         string body,
@@ -283,7 +283,7 @@ public sealed class IdempotencyTests
     )]
     [InlineData("a%00b")]
     [InlineData("%C3%A9")]
-    public async Task A_key_that_is_none_is_refused(string key)
+    public async Task A_key_that_is_none_is_rejected(string key)
     {
         await using var node = await TestNode.LeaderAsync();
 
@@ -301,7 +301,7 @@ public sealed class IdempotencyTests
     [InlineData(";4")]
     [InlineData("%zz;4")]
     [InlineData("lock;4,")]
-    public async Task A_fence_that_is_none_is_refused(string fence)
+    public async Task A_fence_that_is_none_is_rejected(string fence)
     {
         await using var node = await TestNode.LeaderAsync();
 

@@ -67,7 +67,7 @@ public sealed class LeadershipTests
     [InlineData("/v1/cluster/drain", "{\"to\":\"n2\"}", "to")]
     [InlineData("/v1/cluster/undrain", "no", "body")]
     [InlineData("/v1/cluster/failover", "{\"node\":\"n2\"}", "node")]
-    public async Task A_body_that_means_something_else_is_refused(string target, string body, string field)
+    public async Task A_body_that_means_something_else_is_rejected(string target, string body, string field)
     {
         await using var node = await TestNode.LeaderAsync();
 

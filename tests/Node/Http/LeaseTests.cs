@@ -42,7 +42,7 @@ public sealed class LeaseTests
 
     [Theory, Long]
     [MemberData(nameof(Malformed))]
-    public async Task Malformed_lease_request_is_refused_by_name_and_changes_nothing(
+    public async Task Malformed_lease_request_is_rejected_by_name_and_changes_nothing(
         string verb,
         string target,
         string? body,

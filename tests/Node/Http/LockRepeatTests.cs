@@ -51,7 +51,7 @@ public sealed class LockRepeatTests
     [Theory]
     [InlineData("/v1/locks/a?owner=y")]
     [InlineData("/v1/locks/a?owner=y&wait=30ms")]
-    public async Task Refused_lock_request_succeeds_under_its_key_once_the_lock_is_free(string target)
+    public async Task Rejected_lock_request_succeeds_under_its_key_once_the_lock_is_free(string target)
     {
         await using var node = await TestNode.LeaderAsync();
         await AcquireAsync(node, "x");
@@ -67,7 +67,7 @@ public sealed class LockRepeatTests
     }
 
     [Fact]
-    public async Task Refused_guards_are_taken_under_the_same_key_once_there_is_room()
+    public async Task Rejected_guards_are_taken_under_the_same_key_once_there_is_room()
     {
         await using var node = await TestNode.LeaderAsync();
         for (var from = 0; from < 64; from += 16)

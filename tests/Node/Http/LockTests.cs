@@ -48,7 +48,7 @@ public sealed class LockTests
 
     [Theory]
     [MemberData(nameof(Malformed))]
-    public async Task Malformed_lock_request_is_refused_by_name_and_changes_nothing(
+    public async Task Malformed_lock_request_is_rejected_by_name_and_changes_nothing(
         string verb,
         string target,
         string[] headers,
@@ -69,7 +69,7 @@ public sealed class LockTests
     }
 
     [Fact]
-    public async Task New_guards_are_refused_while_the_others_fill_their_memory()
+    public async Task New_guards_are_rejected_while_the_others_fill_their_memory()
     {
         await using var node = await TestNode.LeaderAsync();
         node.Services.WriteMemoryLimits.MaxGuardBytes = 1;
@@ -182,7 +182,7 @@ public sealed class LockTests
     }
 
     [Fact]
-    public async Task A_write_with_the_fence_of_a_holding_that_is_over_is_refused()
+    public async Task A_write_with_the_fence_of_a_holding_that_is_over_is_rejected()
     {
         await using var node = await TestNode.LeaderAsync();
         var stale = await AcquireAsync(node, "x", ttl: "100ms");
@@ -299,7 +299,7 @@ public sealed class LockTests
     }
 
     [Fact]
-    public async Task More_guards_than_a_lock_may_have_are_refused()
+    public async Task More_guards_than_a_lock_may_have_are_rejected()
     {
         await using var node = await TestNode.LeaderAsync();
         for (var from = 0; from < LockRow.MaximumGuards; from += 16)

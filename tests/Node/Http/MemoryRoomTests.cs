@@ -39,7 +39,7 @@ public sealed class MemoryRoomTests
     }
 
     [Fact]
-    public async Task Transaction_that_defaults_make_too_long_is_refused()
+    public async Task Transaction_that_defaults_make_too_long_is_rejected()
     {
         await using var node = await TestNode.LeaderAsync();
         var columns = Enumerable
@@ -83,7 +83,7 @@ public sealed class MemoryRoomTests
     }
 
     [Fact]
-    public async Task Long_bodies_are_refused_while_others_take_the_room()
+    public async Task Long_bodies_are_rejected_while_others_take_the_room()
     {
         await using var node = await TestNode.LeaderAsync();
         var room = node.Services.Budgets.Bodies;
@@ -130,7 +130,7 @@ public sealed class MemoryRoomTests
     }
 
     [Fact]
-    public async Task Long_reads_are_refused_and_answers_of_writes_wait_for_room()
+    public async Task Long_reads_are_rejected_and_answers_of_writes_wait_for_room()
     {
         await using var node = await TestNode.LeaderAsync();
         await node.PutAsync("long", _long);

@@ -61,7 +61,7 @@ public sealed class NodeViewTests
     [InlineData("/v1/node/log?lines=2001", "lines")]
     [InlineData("/v1/node/log?lines=x", "lines")]
     [InlineData("/v1/node/log?line=1", "line")]
-    public async Task Malformed_request_for_the_node_view_is_refused_by_name(string target, string field)
+    public async Task Malformed_request_for_the_node_view_is_rejected_by_name(string target, string field)
     {
         await using var node = await TestNode.LeaderAsync();
         var answer = await node.GetAsync(target);

@@ -194,7 +194,7 @@ public sealed class OpenApiTests
     }
 
     [Fact]
-    public void Command_with_an_argument_is_refused()
+    public void Command_with_an_argument_is_rejected()
     {
         using var error = new StringWriter();
 
@@ -251,7 +251,7 @@ public sealed class OpenApiTests
     }
 
     [Fact]
-    public void Description_that_does_not_fit_its_route_is_refused()
+    public void Description_that_does_not_fit_its_route_is_rejected()
     {
         var spec = new EndpointSpec("getThing", "A thing.") { Responses = [] };
         var limit = Parameter.InQuery("limit", Schema.Int, "The most things.");

@@ -21,7 +21,7 @@ public sealed class QuotaTests
         };
 
     [Theory, MemberData(nameof(TooMuch))]
-    public async Task Write_beyond_the_quota_is_refused_by_name_and_changes_nothing(
+    public async Task Write_beyond_the_quota_is_rejected_by_name_and_changes_nothing(
         string verb,
         string target,
         string body
@@ -58,7 +58,7 @@ public sealed class QuotaTests
     }
 
     [Fact]
-    public async Task Refusal_repeats_under_its_key_and_quota_and_use_are_shown()
+    public async Task Rejection_repeats_under_its_key_and_quota_and_use_are_shown()
     {
         await using var node = await StartAsync("""{"maxRows":2,"maxBytes":1000}""");
         var first = await node.SendAsync("PUT", "/v1/tables/t/rows/c", """{"n":1}""", "Idempotency-Key: q");

@@ -16,7 +16,7 @@ public sealed class TableTests
         """;
 
     [Fact]
-    public void Refusal_to_place_an_existing_table_says_how_to_copy_it()
+    public void Rejection_to_place_an_existing_table_says_how_to_copy_it()
     {
         var wanted = new LeaderlessSettings(N: 2);
 
@@ -149,7 +149,7 @@ public sealed class TableTests
 
     [Theory]
     [MemberData(nameof(Conflicts))]
-    public async Task A_definition_that_old_rows_could_not_be_shown_by_is_refused(
+    public async Task A_definition_that_old_rows_could_not_be_shown_by_is_rejected(
         string before,
         string after,
         string field

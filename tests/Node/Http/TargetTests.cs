@@ -73,7 +73,7 @@ public sealed class TargetTests
     [InlineData("zz\r\nhalf\r\n0\r\n\r\n")]
     [InlineData("4\r\nhalfx\r\n0\r\n\r\n")]
     [InlineData("-4\r\nhalf\r\n0\r\n\r\n")]
-    public async Task A_body_that_is_cut_wrongly_is_refused_and_nothing_changes(string chunks)
+    public async Task A_body_that_is_cut_wrongly_is_rejected_and_nothing_changes(string chunks)
     {
         await using var node = await TestNode.LeaderAsync();
 
@@ -89,7 +89,7 @@ public sealed class TargetTests
     }
 
     [Fact]
-    public async Task A_body_over_the_limit_is_refused_before_it_is_sent()
+    public async Task A_body_over_the_limit_is_rejected_before_it_is_sent()
     {
         await using var node = await TestNode.LeaderAsync();
 
@@ -110,7 +110,7 @@ public sealed class TargetTests
     [InlineData("GET /v1/kv/a HTTP/1.1\r\nHost: x\r\nRaft-Wait : 5s\r\n\r\n", 400)]
     [InlineData("GET /v1/kv/a HTTP/1.1\r\n\r\n", 400)]
     [InlineData("PRI * HTTP/1.1\r\nHost: x\r\n\r\n", 405)]
-    public async Task Request_that_is_not_HTTP_is_refused(string request, int status)
+    public async Task Request_that_is_not_HTTP_is_rejected(string request, int status)
     {
         await using var node = await TestNode.LeaderAsync();
 
@@ -119,7 +119,7 @@ public sealed class TargetTests
     }
 
     [Fact]
-    public async Task Too_long_a_target_and_too_many_headers_are_refused()
+    public async Task Too_long_a_target_and_too_many_headers_are_rejected()
     {
         await using var node = await TestNode.LeaderAsync();
 

@@ -327,7 +327,7 @@ public sealed class TransactionTests
 
     [Theory, Long]
     [MemberData(nameof(Malformed))]
-    public async Task Malformed_transaction_is_refused_by_place_and_changes_nothing(string transaction, string field)
+    public async Task Malformed_transaction_is_rejected_by_place_and_changes_nothing(string transaction, string field)
     {
         await using var node = await SomeRowsAsync();
         await node.SendAsync("PUT", "/v1/tables/f", "{}");

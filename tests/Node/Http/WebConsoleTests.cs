@@ -101,7 +101,7 @@ public sealed partial class WebConsoleTests
     }
 
     [Fact]
-    public async Task Write_to_the_console_is_refused()
+    public async Task Write_to_the_console_is_rejected()
     {
         await using var node = await TestNode.LeaderAsync();
         var answer = await node.SendAsync("PUT", "/ui/app.js", "x");

@@ -1,7 +1,7 @@
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
 
-namespace RaftCluster.Tests.StateMachine.Copies;
+namespace RaftCluster.Tests.StateMachine.Replicas;
 
 /// <summary>
 /// What decides requests without a leader survives a crash, though nobody says then what is committed.

@@ -1,11 +1,11 @@
 using System.Text;
 using CsCheck;
 using RaftCluster.StateMachine;
-using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Replicas;
 using RaftCluster.StateMachine.Versions;
 using RaftCluster.StateMachine.Versions.Merging;
 
-namespace RaftCluster.Tests.StateMachine.Copies;
+namespace RaftCluster.Tests.StateMachine.Replicas;
 
 /// <summary>What a copy of a leaderless table keeps on its disk, and tells the others.</summary>
 public sealed class CopyFormatTests

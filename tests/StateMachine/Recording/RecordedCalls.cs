@@ -5,7 +5,7 @@ using System.Text;
 using RaftCluster.Chaos;
 using RaftCluster.Chaos.Faults;
 using RaftCluster.Node.Consensus.Log.Disk;
-using RaftCluster.Tests.Node.Log.Simulation;
+using RaftCluster.Tests.Consensus.Log.Simulation;
 
 namespace RaftCluster.Tests.StateMachine.Recording;
 

@@ -42,7 +42,7 @@ public sealed class ContextTokenTests
     [InlineData("?")]
     [InlineData("AQAA")]
     [InlineData("AQE")]
-    public void Text_that_is_no_token_is_refused(string text) => Assert.Null(ContextToken.Read(text, "a"u8));
+    public void Text_that_is_no_token_is_rejected(string text) => Assert.Null(ContextToken.Read(text, "a"u8));
 
     [Fact]
     public void The_text_stays_the_same() =>

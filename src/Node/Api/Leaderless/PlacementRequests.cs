@@ -3,7 +3,7 @@ using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Replication.Leaderless;
 using RaftCluster.StateMachine;
-using RaftCluster.StateMachine.Storage.Copies;
+using RaftCluster.StateMachine.Storage.Replicas;
 
 namespace RaftCluster.Node.Api;
 

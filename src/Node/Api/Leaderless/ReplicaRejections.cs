@@ -1,7 +1,7 @@
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Replication.Leaderless;
 using RaftCluster.StateMachine;
-using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Replicas;
 
 namespace RaftCluster.Node.Api;
 

@@ -5,7 +5,7 @@ using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Replication.Leaderless;
 using RaftCluster.Node.Replication.Sites;
 using RaftCluster.StateMachine;
-using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Replicas;
 using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.Node.Api;

@@ -2,7 +2,7 @@ using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Routing;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Platform.Budgets;
-using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Replicas;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 

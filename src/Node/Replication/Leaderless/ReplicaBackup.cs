@@ -4,7 +4,7 @@ using System.Runtime.CompilerServices;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Backups;
 using RaftCluster.Node.Core.Tables;
-using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Replicas;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 

@@ -1,8 +1,8 @@
 using System.Buffers;
 using RaftCluster.Node.Core.Backups;
 using RaftCluster.Node.Replication.Leaderless;
-using RaftCluster.StateMachine.Copies;
-using RaftCluster.StateMachine.Storage.Copies;
+using RaftCluster.StateMachine.Replicas;
+using RaftCluster.StateMachine.Storage.Replicas;
 
 namespace RaftCluster.Node.Tools.Offline;
 

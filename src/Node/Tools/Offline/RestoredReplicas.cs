@@ -4,7 +4,7 @@ using RaftCluster.Node.Core.Routing;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Replication.Leaderless;
 using RaftCluster.Shared;
-using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Replicas;
 using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Tools.Offline;

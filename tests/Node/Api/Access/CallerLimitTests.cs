@@ -15,7 +15,7 @@ public sealed class CallerLimitTests : LimitedPair
     [InlineData(false, false, 25)]
     [InlineData(true, false, 25)]
     [Long]
-    public async Task Flood_gets_its_rate_and_others_are_never_refused(bool atFollower, bool proposes, int batch)
+    public async Task Flood_gets_its_rate_and_others_are_never_rejected(bool atFollower, bool proposes, int batch)
     {
         Follower.Node.Consensus.ForwardsProposals = proposes;
         var node = NodeAt(atFollower);
@@ -206,7 +206,7 @@ public sealed class CallerLimitTests : LimitedPair
     }
 
     [Fact]
-    public async Task Refusal_comes_before_the_body()
+    public async Task Rejection_comes_before_the_body()
     {
         var token = await TokenAsync("'requests':1");
         await Leader.DoAsync("PUT /v1/kv/a x", token);
@@ -288,7 +288,7 @@ public sealed class CallerLimitTests : LimitedPair
         );
 
     [Fact]
-    public async Task Metric_counts_refusals_by_limit_and_names_no_caller()
+    public async Task Metric_counts_rejections_by_limit_and_names_no_caller()
     {
         await using var node = await GuardedNode.StartAsync();
         var token = await node.MakeTokenAsync("web", "{'role':'write','limits':{'writeBytes':1}}");

@@ -40,7 +40,7 @@ public sealed class LimitedStreamTests : LimitedPair
     }
 
     [Fact]
-    public async Task Feed_beyond_open_is_refused_until_another_ends()
+    public async Task Feed_beyond_open_is_rejected_until_another_ends()
     {
         var token = await TokenAsync("'open':1");
 
@@ -70,7 +70,7 @@ public sealed class LimitedStreamTests : LimitedPair
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Etcd_client_at_its_limit_is_refused_and_renews_its_lease(bool atFollower)
+    public async Task Etcd_client_at_its_limit_is_rejected_and_renews_its_lease(bool atFollower)
     {
         var node = NodeAt(atFollower);
         var token = await TokenAsync("'requests':5");

@@ -86,7 +86,7 @@ public sealed class AuditLogTests : IDisposable
     [InlineData("PUT", "/v1/tables/t", "{}")]
     [InlineData("POST", "/v1/members", """{"id":"n9","url":"http://127.0.0.1:9","peer":"127.0.0.1:10"}""")]
     [InlineData("GET", "/v1/snapshot", null)]
-    public async Task Action_that_cannot_be_audited_is_refused_and_not_done(string verb, string path, string? body)
+    public async Task Action_that_cannot_be_audited_is_rejected_and_not_done(string verb, string path, string? body)
     {
         Assert.SkipUnless(System.IO.File.Exists("/dev/full"), "needs a disk that is always full");
         using var full = new AuditLog("/dev/full", 1 << 20, "n1", TimeProvider.System);

@@ -1,7 +1,7 @@
 using RaftCluster.Node.Core.Backups;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Replay;
-using RaftCluster.Tests.Node.Log;
+using RaftCluster.Tests.Consensus.Log;
 using TemporaryFolder = RaftCluster.Tests.StateMachine.TemporaryFolder;
 
 namespace RaftCluster.Tests.Node.Core.Backups;
@@ -78,7 +78,7 @@ public sealed class BackupFormatTests : IDisposable
     }
 
     [Theory, InlineData(true), InlineData(false)]
-    public async Task A_backup_cut_anywhere_or_with_more_behind_it_is_refused(bool full)
+    public async Task A_backup_cut_anywhere_or_with_more_behind_it_is_rejected(bool full)
     {
         var whole = full ? await FullAsync() : await IncrementAsync();
         for (var length = 0; length < whole.Length; length++)
@@ -117,7 +117,7 @@ public sealed class BackupFormatTests : IDisposable
     [InlineData("")]
     [InlineData("..")]
     [InlineData("nul\0")]
-    public async Task A_file_that_would_leave_its_folder_is_refused(string name)
+    public async Task A_file_that_would_leave_its_folder_is_rejected(string name)
     {
         var written = new MemoryStream();
         using (var writer = new BackupWriter(written))

@@ -107,7 +107,7 @@ public sealed class IncrementTests : IDisposable
     }
 
     [Fact]
-    public async Task Increment_that_does_not_follow_its_base_is_refused()
+    public async Task Increment_that_does_not_follow_its_base_is_rejected()
     {
         using var store = RowStore.Open(_folder.Sub("store"));
         store.Do(Entries.Put("a"));

@@ -115,7 +115,7 @@ public sealed class UploadTests
     [InlineData("""{"writes":[],"device":"d","number":-1}""", "number")]
     [InlineData("""{"writes":[{"rows":[]}]}""", "writes[0].id")]
     [InlineData("""{"writes":[{"id":"a","rows":[{"table":"t","key":"k"}]}]}""", "writes[0].rows[0].value")]
-    public async Task Upload_of_a_wrong_form_is_refused_whole_with_the_place(string body, string field)
+    public async Task Upload_of_a_wrong_form_is_rejected_whole_with_the_place(string body, string field)
     {
         await using var node = await TestNode.LeaderAsync();
 
@@ -125,7 +125,7 @@ public sealed class UploadTests
     }
 
     [Fact]
-    public async Task Upload_beyond_its_rows_or_bytes_is_refused_whole()
+    public async Task Upload_beyond_its_rows_or_bytes_is_rejected_whole()
     {
         await using var node = await TestNode.LeaderAsync();
         var rows = Enumerable.Range(0, 501).Select(at => Row($"{at}", "null", "{}")).ToArray();

@@ -129,7 +129,7 @@ public sealed class DocumentAccessTests : IAsyncLifetime
     [Theory]
     [InlineData("\"ttl\":\"2h\"")]
     [InlineData("\"expires\":\"2030-01-01T04:00:00+02:00\"")]
-    public async Task Token_is_refused_from_its_end_date_by_both_protocols(string end)
+    public async Task Token_is_rejected_from_its_end_date_by_both_protocols(string end)
     {
         var token = await MakeAsync("ada", $$"""{"role":"write",{{end}}}""");
         var shown = $"Authorization: Bearer {token}";
@@ -178,7 +178,7 @@ public sealed class DocumentAccessTests : IAsyncLifetime
     [InlineData("\"expires\":\"2029-12-31T00:00:00Z\"", "expires")]
     [InlineData("\"expires\":\"2031-01-01T00:00:00\"", "expires")]
     [InlineData("\"expires\":\"2031-01-01T00:00:00Z\",\"ttl\":\"1h\"", "ttl")]
-    public async Task Wrong_end_date_is_refused(string end, string field)
+    public async Task Wrong_end_date_is_rejected(string end, string field)
     {
         var answer = await _leader.SendAsync("PUT", "/v1/tokens/a", $$"""{"role":"read",{{end}}}""", AsAdmin);
 

@@ -64,7 +64,7 @@ public sealed class EtcdInputTests : IAsyncLifetime
         };
 
     [Theory, MemberData(nameof(Bodies))]
-    public async Task A_message_that_is_none_is_refused(string what, byte[] body, int code, string text)
+    public async Task A_message_that_is_none_is_rejected(string what, byte[] body, int code, string text)
     {
         var (_, status) = await new EtcdClient(_node).SendAsync(
             what.StartsWith("trans", StringComparison.Ordinal) ? "KV/Txn" : "KV/Put",
@@ -155,7 +155,7 @@ public sealed class EtcdInputTests : IAsyncLifetime
         };
 
     [Theory, MemberData(nameof(Json))]
-    public async Task Json_that_is_wrong_is_refused_as_the_gateway_does(string path, string body, int status, int code)
+    public async Task Json_that_is_wrong_is_rejected_as_the_gateway_does(string path, string body, int status, int code)
     {
         var answer = await _node.SendAsync("POST", path, body);
         Assert.Equal(status, answer.Status);

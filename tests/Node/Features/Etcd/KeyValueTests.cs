@@ -312,7 +312,7 @@ public sealed class KeyValueTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task History_that_was_compacted_is_refused_once_and_for_all()
+    public async Task History_that_was_compacted_is_rejected_once_and_for_all()
     {
         for (var number = 0; number < 4; number++)
         {

@@ -90,7 +90,7 @@ public sealed class LargeAnswerTests : IAsyncLifetime
     }
 
     [Fact]
-    public void An_answer_beyond_all_memory_is_refused_with_the_limit()
+    public void An_answer_beyond_all_memory_is_rejected_with_the_limit()
     {
         var room = new MemoryBudget("responses", 16 * MiB);
         var budget = new ResponseMeter(room.Open("first"), isJson: false);

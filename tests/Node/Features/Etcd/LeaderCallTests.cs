@@ -67,7 +67,7 @@ public sealed class LeaderCallTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_call_that_needs_a_leader_is_refused_at_once_long_after_the_last()
+    public async Task A_call_that_needs_a_leader_is_rejected_at_once_long_after_the_last()
     {
         _follower.Consensus.IsCutOff = true;
         _follower.Consensus.LoseLeader();

@@ -211,7 +211,7 @@ public sealed class RoleTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Permissions_are_replaced_revoked_and_refused_as_in_etcd()
+    public async Task Permissions_are_replaced_revoked_and_rejected_as_in_etcd()
     {
         await GiveAsync(
             "app",

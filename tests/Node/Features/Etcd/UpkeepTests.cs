@@ -36,7 +36,7 @@ public sealed class UpkeepTests
     }
 
     [Fact]
-    public async Task A_quota_that_refuses_a_write_is_an_alarm_until_there_is_room()
+    public async Task A_quota_that_rejects_a_write_is_an_alarm_until_there_is_room()
     {
         var (leader, follower) = await TestNode.PairAsync();
         await using var first = leader;
@@ -142,7 +142,7 @@ public sealed class UpkeepTests
     [InlineData("unix://127.0.0.1:7009")]
     [InlineData("http://127.0.0.1")]
     [InlineData("http://127.0.0.1:7009/path")]
-    public async Task A_member_with_a_malformed_peer_address_is_refused(string url)
+    public async Task A_member_with_a_malformed_peer_address_is_rejected(string url)
     {
         await using var node = await TestNode.LeaderAsync();
         node.Consensus.AnswerToChange = _ => new MembershipResponse.Unknown("it must not come so far");

@@ -62,7 +62,7 @@ public sealed class WireTests
     }
 
     [Fact]
-    public void A_damaged_stream_ends_with_messages_or_a_refusal() =>
+    public void A_damaged_stream_ends_with_messages_or_a_rejection() =>
         Gen.Select(
                 _puts.Array[1, 3],
                 Gen.Select(Gen.Int[0, int.MaxValue], Gen.Byte).Array[1, 4],
@@ -105,7 +105,7 @@ public sealed class WireTests
     );
 
     [Fact]
-    public void Any_text_is_a_message_or_refused() =>
+    public void Any_text_is_a_message_or_rejected() =>
         _json
             .Seeded()
             .Sample(

@@ -84,7 +84,7 @@ public sealed class FailingKeyTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Done_for_an_event_that_became_a_dead_letter_is_refused()
+    public async Task Done_for_an_event_that_became_a_dead_letter_is_rejected()
     {
         await _node.SubscribeAsync("""{"retries":[]}""");
         await _node.PutAsync("a", "1");

@@ -55,7 +55,7 @@ public sealed class SubscriptionCrossingTests : IDisposable
     }
 
     [Fact]
-    public async Task Table_without_a_leader_is_refused_and_pauses_a_subscription()
+    public async Task Table_without_a_leader_is_rejected_and_pauses_a_subscription()
     {
         await using var node = await TestNode.LeaderAsync();
         await node.ExpectAsync(201, "PUT", "/v1/tables/t", "{}");

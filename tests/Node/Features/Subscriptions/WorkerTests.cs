@@ -179,7 +179,7 @@ public sealed class WorkerTests
     }
 
     [Fact]
-    public async Task Wrong_claim_or_id_is_refused_with_its_cause()
+    public async Task Wrong_claim_or_id_is_rejected_with_its_cause()
     {
         await using var node = await TestNode.LeaderAsync();
         await node.SubscribeAsync();

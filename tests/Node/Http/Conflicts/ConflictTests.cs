@@ -89,7 +89,7 @@ public sealed class ConflictTests
     }
 
     [Fact]
-    public async Task Pages_follow_each_other_and_a_table_without_conflicts_is_refused()
+    public async Task Pages_follow_each_other_and_a_table_without_conflicts_is_rejected()
     {
         await using var node = await TestNode.LeaderAsync();
         await ConflictAsync(node, isShared: true, "newest");

@@ -14,7 +14,7 @@ public sealed class SupervisorTests
     [InlineData("soon", null, null)]
     [InlineData("99999999999999999", null, null)]
     [InlineData(null, null, null)]
-    public void The_watchdogs_patience_is_read_where_it_is_meant_for_this_process(
+    public void The_watchdogs_timeout_is_read_where_it_is_meant_for_this_process(
         string? microseconds,
         string? process,
         double? seconds

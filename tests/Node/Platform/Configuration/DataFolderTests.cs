@@ -86,7 +86,7 @@ public sealed class DataFolderTests : IDisposable
     }
 
     [Fact]
-    public void A_second_process_is_refused_and_told_who_holds_it()
+    public void A_second_process_is_rejected_and_told_who_holds_it()
     {
         Assert.Null(DataFolder.Open(Data, out var held));
         using (held)
@@ -106,7 +106,7 @@ public sealed class DataFolderTests : IDisposable
 
     [Theory]
     [MemberData(nameof(Conflicts))]
-    public void A_folder_of_another_is_refused_by_name_and_stays_as_it_was(string what, string refusal)
+    public void A_folder_of_another_is_rejected_by_name_and_stays_as_it_was(string what, string refusal)
     {
         Open(Identity());
         var before = File.ReadAllText(Path.Combine(Data, "identity.json"));
@@ -150,7 +150,7 @@ public sealed class DataFolderTests : IDisposable
     [InlineData("{}")]
     [InlineData("{\"format\":1")]
     [InlineData("null")]
-    public void A_damaged_identity_is_refused(string json)
+    public void A_damaged_identity_is_rejected(string json)
     {
         Open(Identity());
         File.WriteAllText(Path.Combine(Data, "identity.json"), json);
@@ -159,7 +159,7 @@ public sealed class DataFolderTests : IDisposable
     }
 
     [Fact]
-    public void A_newer_format_is_refused()
+    public void A_newer_format_is_rejected()
     {
         Open(Identity() with { Format = 2 });
 
@@ -167,7 +167,7 @@ public sealed class DataFolderTests : IDisposable
     }
 
     [Fact]
-    public void A_log_without_an_identity_is_refused()
+    public void A_log_without_an_identity_is_rejected()
     {
         Directory.CreateDirectory(Path.Combine(Data, "log"));
 
@@ -175,7 +175,7 @@ public sealed class DataFolderTests : IDisposable
     }
 
     [Fact]
-    public void A_folder_that_can_not_be_made_is_refused_in_one_line()
+    public void A_folder_that_can_not_be_made_is_rejected_in_one_line()
     {
         var file = Path.Combine(_temporary.Path, "file");
         File.WriteAllText(file, "");

@@ -46,7 +46,7 @@ public sealed class MeasureTests
     [InlineData("9999999h")]
     [InlineData("99999999999999999999s")]
     [InlineData("٥s")]
-    public void Malformed_duration_is_refused(string text) => Assert.False(Duration.TryParse(text, out _));
+    public void Malformed_duration_is_rejected(string text) => Assert.False(Duration.TryParse(text, out _));
 
     [Fact]
     public void A_time_reads_back_as_it_was_written() =>
@@ -86,5 +86,5 @@ public sealed class MeasureTests
     [InlineData("1,000")]
     [InlineData("1PiB")]
     [InlineData("99999999TiB")]
-    public void Malformed_size_is_refused(string text) => Assert.False(ByteSize.TryParse(text, out _));
+    public void Malformed_size_is_rejected(string text) => Assert.False(ByteSize.TryParse(text, out _));
 }

@@ -68,7 +68,7 @@ public sealed class CertificateTests : IDisposable
     }
 
     [Fact]
-    public async Task Foreign_or_expired_certificate_is_refused_with_the_reason()
+    public async Task Foreign_or_expired_certificate_is_rejected_with_the_reason()
     {
         var elsewhere = Directory.CreateDirectory(Path.Combine(_folder, "other")).FullName;
         CertificateFiles.MakeAuthority(elsewhere, TimeSpan.FromDays(30), _now);
@@ -196,7 +196,7 @@ public sealed class CertificateTests : IDisposable
     }
 
     [Fact]
-    public void New_certificate_that_others_would_refuse_is_logged_and_not_taken()
+    public void New_certificate_that_others_would_reject_is_logged_and_not_taken()
     {
         var (time, log) = (new VirtualTime(jumps: false), new LogLines());
         CertificateFiles.MakeNode(_folder, "n1", [], TimeSpan.FromDays(10), _now);

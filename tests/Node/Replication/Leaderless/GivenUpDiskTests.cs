@@ -1,5 +1,5 @@
 using RaftCluster.Node.Replication.Leaderless;
-using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Replicas;
 using RaftCluster.StateMachine.Versions;
 using RaftCluster.Tests.EndToEnd.Cluster;
 

@@ -1,8 +1,8 @@
 using System.Text;
 using RaftCluster.Node.Replication.Leaderless;
-using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Replicas;
 using RaftCluster.StateMachine.Storage;
-using RaftCluster.StateMachine.Storage.Copies;
+using RaftCluster.StateMachine.Storage.Replicas;
 using RaftCluster.Tests.StateMachine;
 
 namespace RaftCluster.Tests.Node.Replication.Leaderless;

@@ -173,7 +173,7 @@ public sealed class LaggingNodeTests
     }
 
     [Fact]
-    public async Task Range_delete_overtaken_by_the_definition_is_refused()
+    public async Task Range_delete_overtaken_by_the_definition_is_rejected()
     {
         await using var node = await TestNode.LeaderAsync(options => options with { Wait = TimeSpan.FromMinutes(5) });
         node.Consensus.BeforeProposal = () =>
@@ -186,7 +186,7 @@ public sealed class LaggingNodeTests
     }
 
     [Fact]
-    public async Task Read_at_a_revision_when_the_table_had_no_leader_is_refused()
+    public async Task Read_at_a_revision_when_the_table_had_no_leader_is_rejected()
     {
         await using var node = await TestNode.LeaderAsync();
         var revision = (await node.SendAsync("PUT", Table, """{"leaderless":{}}""")).Revision;

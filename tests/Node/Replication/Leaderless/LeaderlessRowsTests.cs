@@ -1,7 +1,7 @@
 using System.Text;
 using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.Node.Replication.Leaderless;
-using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Replicas;
 using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.Tests.Node.Replication.Leaderless;
@@ -32,7 +32,7 @@ public sealed class LeaderlessRowsTests
     }
 
     [Fact]
-    public async Task Refusal_of_a_write_to_all_says_that_all_are_needed()
+    public async Task Rejection_of_a_write_to_all_says_that_all_are_needed()
     {
         await using var copies = TestCopies.Start(3);
         var all = new RowOptions(W: RowOptions.All);
@@ -236,7 +236,7 @@ public sealed class LeaderlessRowsTests
     }
 
     [Fact]
-    public async Task A_context_from_the_future_is_refused()
+    public async Task A_context_from_the_future_is_rejected()
     {
         await using var copies = TestCopies.Start(1, Recording);
         var context = ContextToken.Write(
@@ -264,7 +264,7 @@ public sealed class LeaderlessRowsTests
     }
 
     [Fact]
-    public async Task A_merged_row_with_too_many_columns_is_refused()
+    public async Task A_merged_row_with_too_many_columns_is_rejected()
     {
         await using var copies = TestCopies.Start(1, """{"key":"given","leaderless":{},"conflicts":"merge"}""");
         var columns = string.Join(',', Enumerable.Range(0, ReplicaRecord.MaxColumns + 1).Select(at => $"\"c{at}\":1"));
@@ -287,7 +287,7 @@ public sealed class LeaderlessRowsTests
     }
 
     [Fact]
-    public async Task Request_for_more_copies_than_exist_is_refused()
+    public async Task Request_for_more_copies_than_exist_is_rejected()
     {
         await using var copies = TestCopies.Start(3);
         Assert.Equal(new RowOutcome.QuorumTooLarge("w", 3), await copies[1].PutAsync("42", "1", new RowOptions(W: 4)));

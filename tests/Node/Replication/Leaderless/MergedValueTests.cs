@@ -1,6 +1,6 @@
 using System.Text;
 using RaftCluster.Node.Replication.Leaderless;
-using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Replicas;
 
 namespace RaftCluster.Tests.Node.Replication.Leaderless;
 

@@ -34,7 +34,7 @@ public sealed class PlacedTableTests
     [InlineData("""{"n":1,"w":2}""", "leaderless.w")]
     [InlineData("""{"partitions":3}""", "leaderless.partitions")]
     [InlineData("""{"partitions":8}""", "leaderless.partitions")]
-    public async Task Numbers_that_a_placed_table_cannot_have_are_refused(string terms, string field)
+    public async Task Numbers_that_a_placed_table_cannot_have_are_rejected(string terms, string field)
     {
         await using var node = await TestNode.LeaderAsync();
         await node.SendAsync("PUT", "/v1/tables/t", Placed);

@@ -1,6 +1,6 @@
 using System.Text;
 using RaftCluster.Node.Replication.Leaderless;
-using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Replicas;
 using RaftCluster.StateMachine.Versions;
 using RaftCluster.Tests.EndToEnd.Cluster;
 

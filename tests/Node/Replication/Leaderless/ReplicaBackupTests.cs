@@ -3,8 +3,8 @@ using RaftCluster.Node.Core.Backups;
 using RaftCluster.Node.Replication.Leaderless;
 using RaftCluster.Node.Tools.Offline;
 using RaftCluster.StateMachine;
-using RaftCluster.StateMachine.Copies;
-using RaftCluster.StateMachine.Storage.Copies;
+using RaftCluster.StateMachine.Replicas;
+using RaftCluster.StateMachine.Storage.Replicas;
 using RaftCluster.Tests.Node.Http;
 using RaftCluster.Tests.StateMachine;
 

@@ -3,7 +3,7 @@ using System.Text.Json;
 using RaftCluster.Node.Platform.Budgets;
 using RaftCluster.Node.Replication.Leaderless;
 using RaftCluster.StateMachine;
-using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Replicas;
 using RaftCluster.StateMachine.Versions;
 using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Http;

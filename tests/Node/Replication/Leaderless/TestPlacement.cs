@@ -2,7 +2,7 @@ using System.Text;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Replication.Leaderless;
 using RaftCluster.StateMachine;
-using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Replicas;
 using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.StateMachine;
 

@@ -2,7 +2,7 @@ using System.Collections.Concurrent;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.Node.Replication.Leaderless;
-using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Replicas;
 using RaftCluster.StateMachine.Versions;
 using RaftCluster.StateMachine.Versions.Merging;
 
@@ -54,7 +54,7 @@ public sealed class TombstoneSweepTests
     }
 
     [Fact]
-    public async Task A_frame_from_before_the_delete_is_refused_even_after_a_restart()
+    public async Task A_frame_from_before_the_delete_is_rejected_even_after_a_restart()
     {
         await using var copies = TestCopies.Start(3);
         var frames = new ConcurrentQueue<byte[]>();

@@ -162,7 +162,7 @@ public sealed class HomeRequestTests
     }
 
     [Fact]
-    public async Task Write_refused_while_its_home_moves_is_applied_under_the_same_key()
+    public async Task Write_rejected_while_its_home_moves_is_applied_under_the_same_key()
     {
         await using var eu = await StartAsync("eu");
         await using var us = await StartAsync("us");

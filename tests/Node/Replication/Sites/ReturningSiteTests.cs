@@ -102,7 +102,7 @@ public sealed class ReturningSiteTests
     [InlineData("""{"join":"t"}""", "eu", "conflict")]
     [InlineData("""{"join":"$tables"}""", "eu", "malformed")]
     [InlineData("""{"join":1}""", "eu", "malformed")]
-    public async Task Join_of_a_table_that_does_not_wait_is_refused(string body, string name, string code)
+    public async Task Join_of_a_table_that_does_not_wait_is_rejected(string body, string name, string code)
     {
         await using var eu = await StartAsync("eu");
         await eu.WriteAsync("PUT", Table, "{}");

@@ -16,7 +16,7 @@ public sealed class SharedLimitsTests
     [Theory]
     [InlineData("""{"s":[1,2],"m":{"a":1,"b":2}}""", false)]
     [InlineData("""{"s":[1,2,3],"m":{"a":1,"b":2}}""", true)]
-    public void Row_with_too_many_items_is_refused(string row, bool isRefused)
+    public void Row_with_too_many_items_is_rejected(string row, bool isRefused)
     {
         using var json = JsonDocument.Parse(row);
         Assert.Equal(isRefused, SharedLimits.CheckRow(Definition(), json.RootElement, Most) is not null);

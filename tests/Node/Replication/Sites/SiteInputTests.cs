@@ -15,7 +15,7 @@ public sealed class SiteInputTests
     private const string Path = TestSites.Table;
 
     [Fact]
-    public async Task Wrong_sites_and_definitions_are_refused()
+    public async Task Wrong_sites_and_definitions_are_rejected()
     {
         await using var node = await TestNode.LeaderAsync();
         Assert.Contains(

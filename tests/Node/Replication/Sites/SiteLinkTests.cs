@@ -85,7 +85,7 @@ public sealed class SiteLinkTests
     }
 
     [Fact]
-    public async Task Quota_refuses_clients_and_not_other_sites()
+    public async Task Quota_rejects_clients_and_not_other_sites()
     {
         await using var eu = await StartAsync("eu");
         await using var us = await StartAsync("us");

@@ -156,7 +156,7 @@ public sealed class BackupCommandTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Conflicting_backup_arguments_are_refused_by_name()
+    public async Task Conflicting_backup_arguments_are_rejected_by_name()
     {
         await IsRefusedAsync("is an increment since revision 2: name the full backup it builds on first", First);
         await IsRefusedAsync("revisions 3 to 4 are missing", Full, Second);

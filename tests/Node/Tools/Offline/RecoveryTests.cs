@@ -114,7 +114,7 @@ public sealed class RecoveryTests : IDisposable
     }
 
     [Fact]
-    public async Task Folders_of_different_clusters_or_in_use_are_refused()
+    public async Task Folders_of_different_clusters_or_in_use_are_rejected()
     {
         await MakeAsync("n1", 3, 5);
         await MakeAsync("n2", 3, 5);

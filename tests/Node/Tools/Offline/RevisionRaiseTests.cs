@@ -88,7 +88,7 @@ public sealed class RevisionRaiseTests : IDisposable
     }
 
     [Fact]
-    public async Task Raising_and_keeping_together_are_refused()
+    public async Task Raising_and_keeping_together_are_rejected()
     {
         using var error = new StringWriter();
         Assert.Equal(

@@ -1,7 +1,7 @@
 using RaftCluster.Node.Consensus;
 using RaftCluster.StateMachine;
-using RaftCluster.StateMachine.Copies;
-using RaftCluster.StateMachine.Storage.Copies;
+using RaftCluster.StateMachine.Replicas;
+using RaftCluster.StateMachine.Storage.Replicas;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 

@@ -3,7 +3,7 @@ using System.Collections.Immutable;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
-using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Replicas;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 

@@ -1,6 +1,6 @@
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Tables;
-using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Replicas;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 

@@ -1,8 +1,8 @@
 using System.Collections.Immutable;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Tables;
-using RaftCluster.StateMachine.Copies;
-using RaftCluster.StateMachine.Storage.Copies;
+using RaftCluster.StateMachine.Replicas;
+using RaftCluster.StateMachine.Storage.Replicas;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 

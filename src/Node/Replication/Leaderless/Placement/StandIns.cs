@@ -1,5 +1,5 @@
 using RaftCluster.Node.Consensus;
-using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Replicas;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 

@@ -1,6 +1,6 @@
 using System.Numerics;
 using RaftCluster.Node.Consensus;
-using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Replicas;
 using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.Node.Replication.Leaderless;

@@ -3,7 +3,7 @@ using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.Node.Core.Routing;
 using RaftCluster.Node.Platform.Budgets;
 using RaftCluster.StateMachine;
-using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Replicas;
 using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Replication.Leaderless;

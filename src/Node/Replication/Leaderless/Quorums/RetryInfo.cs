@@ -1,5 +1,5 @@
 using System.Globalization;
-using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Replicas;
 using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.Node.Replication.Leaderless;

@@ -1,7 +1,7 @@
 using System.Text.Json;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
-using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Replicas;
 using RaftCluster.StateMachine.Versions;
 using RaftCluster.StateMachine.Versions.Merging;
 

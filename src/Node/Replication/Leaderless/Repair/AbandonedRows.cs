@@ -1,7 +1,7 @@
 using System.Runtime.InteropServices;
 using RaftCluster.Node.Core.Routing;
 using RaftCluster.Node.Core.Tables;
-using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Replicas;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 

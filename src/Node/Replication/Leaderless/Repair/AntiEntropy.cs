@@ -1,6 +1,6 @@
 using System.Collections.Concurrent;
 using RaftCluster.Node.Consensus;
-using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Replicas;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 

@@ -1,7 +1,7 @@
 using System.Text.Json;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Shared;
-using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Replicas;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 

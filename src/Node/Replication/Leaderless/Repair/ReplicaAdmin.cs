@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 using System.Threading.Channels;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Tables;
-using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Replicas;
 using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.Node.Replication.Leaderless;

@@ -1,6 +1,6 @@
 using RaftCluster.Node.Consensus;
-using RaftCluster.StateMachine.Copies;
-using RaftCluster.StateMachine.Storage.Copies;
+using RaftCluster.StateMachine.Replicas;
+using RaftCluster.StateMachine.Storage.Replicas;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 

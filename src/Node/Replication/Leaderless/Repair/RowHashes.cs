@@ -1,7 +1,7 @@
 using System.Buffers.Binary;
 using RaftCluster.Node.Consensus.Transport;
-using RaftCluster.StateMachine.Copies;
-using RaftCluster.StateMachine.Storage.Copies;
+using RaftCluster.StateMachine.Replicas;
+using RaftCluster.StateMachine.Storage.Replicas;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 

@@ -1,5 +1,5 @@
 using System.Runtime.InteropServices;
-using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Replicas;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 

@@ -1,5 +1,5 @@
-using RaftCluster.StateMachine.Copies;
-using RaftCluster.StateMachine.Storage.Copies;
+using RaftCluster.StateMachine.Replicas;
+using RaftCluster.StateMachine.Storage.Replicas;
 using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.Node.Replication.Leaderless;

@@ -1,5 +1,5 @@
 using RaftCluster.Node.Consensus.Log;
-using RaftCluster.StateMachine.Copies;
+using RaftCluster.StateMachine.Replicas;
 using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Replication.Leaderless;

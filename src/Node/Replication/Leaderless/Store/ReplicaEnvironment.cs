@@ -1,6 +1,6 @@
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.StateMachine.Storage;
-using RaftCluster.StateMachine.Storage.Copies;
+using RaftCluster.StateMachine.Storage.Replicas;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 

@@ -1,4 +1,4 @@
-using RaftCluster.StateMachine.Storage.Copies;
+using RaftCluster.StateMachine.Storage.Replicas;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 

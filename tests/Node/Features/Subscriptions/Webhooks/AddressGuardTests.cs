@@ -96,7 +96,7 @@ public sealed class AddressGuardTests
     }
 
     [Theory, MemberData(nameof(Refused))]
-    public async Task Refusal_names_its_cause(string option, string url, string resolved, string cause)
+    public async Task Rejection_names_its_cause(string option, string url, string resolved, string cause)
     {
         var (addresses, refusal) = await AdmitAsync(option, url, resolved);
 

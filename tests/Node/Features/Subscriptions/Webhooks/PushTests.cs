@@ -46,7 +46,7 @@ public sealed class PushTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Node_without_the_option_refuses_a_push_and_names_it()
+    public async Task Node_without_the_option_rejects_a_push_and_names_it()
     {
         await using var node = await TestNode.LeaderAsync();
         var refused = await node.SendAsync("PUT", Path, $$$"""{"push":{"url":"{{{_receiver.Url}}}"}}""");

@@ -1,0 +1,102 @@
+using RaftCluster.StateMachine.Versions;
+using RaftCluster.StateMachine.Versions.Merging;
+
+namespace RaftCluster.StateMachine.Replicas;
+
+/// <summary>
+/// Handles the expiry of merged rows (those that are merged column by column) in tables without a leader. Such a row
+/// has a <see cref="Branch"/> for each concurrent write, which expires by itself. A branch's head is its metadata with
+/// the expiry: a <see cref="ReplicaValue"/> without the value. A row in the older form has no branches, and one head.
+/// </summary>
+public static class MergedRowExpiry
+{
+    /// <summary>The row at a time, without the branches that have expired.</summary>
+    public static MergedRow At(MergedRow row, long now)
+    {
+        if (!row.IsBranched)
+        {
+            return row.Exists && HeadOf(row.Head).ExpiryOf(row.Last.Time) <= now
+                ? new MergedRow(row.Seen, [], row.Last, row.Head, row.Columns)
+                : row;
+        }
+
+        return row.Branches.Any(branch => ExpiryOf(branch.Stamp, branch.Head) <= now)
+            ? row.WithHeads((stamp, head) => ExpiryOf(stamp, head) <= now ? (ReadOnlyMemory<byte>?)null : head)
+            : row;
+    }
+
+    /// <summary>An existing row as one version, which expires with its last branch.</summary>
+    public static RowVersion VersionOf(MergedRow row)
+    {
+        if (!row.IsBranched)
+        {
+            return row.Version;
+        }
+
+        var expiry = row.Branches.Max(static branch => ExpiryOf(branch.Stamp, branch.Head) ?? long.MaxValue);
+        var content = HeadOf(row.Head).WithExpiry(expiry == long.MaxValue ? null : expiry, row.Last.Time) with
+        {
+            Value = row.Json(),
+        };
+        return new RowVersion(row.Last, IsDelete: false, content.Encode());
+    }
+
+    /// <summary>Changes the heads of a row's branches.</summary>
+    public static MergedRow MapHeads(MergedRow row, Func<Stamp, ReplicaValue, ReplicaValue> change) =>
+        row.WithHeads((stamp, head) => change(stamp, HeadOf(head)).Encode());
+
+    /// <summary>When the expiry of a row was last set, by a write or by a change of the expiry.</summary>
+    public static long ExpirySetAt(MergedRow row) =>
+        row.Branches.Max(static branch =>
+            HeadOf(branch.Head).ExpiryChangedAt is > 0 and var changed ? changed : branch.Stamp.Time
+        );
+
+    /// <summary>
+    /// Preserves a change of the expiry that was concurrent with a patch. The patch's branch only inherited its expiry,
+    /// and replaces the branch that has the change, which would otherwise be lost.
+    /// </summary>
+    /// <param name="merged">The merge of two records of a row.</param>
+    /// <param name="one">The first of them.</param>
+    /// <param name="other">The second.</param>
+    public static MergedRow PreserveExpiryChanges(MergedRow merged, MergedRow one, MergedRow other)
+    {
+        // The branches whose expiry was changed after their write, and that the merge has dropped.
+        var lostChanges = one
+            .Branches.Concat(other.Branches)
+            .Where(branch =>
+                HeadOf(branch.Head).ExpiryChangedAt > branch.Stamp.Time && !merged.Writes.Contains(branch.Stamp)
+            )
+            .OrderBy(static branch => branch.Stamp)
+            .ToList();
+        return lostChanges.Count == 0 || !merged.IsBranched ? merged : MapHeads(merged, Inherit);
+
+        // A surviving branch takes the expiry of a dropped one that it was built on, if it had only inherited its own,
+        // the change is later, and both are of the same incarnation of the row.
+        ReplicaValue Inherit(Stamp stamp, ReplicaValue head)
+        {
+            var seen = merged.Branches.First(branch => branch.Stamp == stamp).Seen;
+            foreach (var branch in lostChanges.Where(branch => seen.Has(branch.Stamp)))
+            {
+                var changed = HeadOf(branch.Head);
+                if (
+                    head.ExpiryChangedAt > 0
+                    && changed.ExpiryChangedAt > head.ExpiryChangedAt
+                    && changed.Created == head.Created
+                )
+                {
+                    head = head.WithExpiry(changed.ExpiryOf(branch.Stamp.Time), stamp.Time) with
+                    {
+                        ExpiryChangedAt = changed.ExpiryChangedAt,
+                    };
+                }
+            }
+
+            return head;
+        }
+    }
+
+    private static long? ExpiryOf(in Stamp stamp, ReadOnlyMemory<byte> head) => HeadOf(head).ExpiryOf(stamp.Time);
+
+    private static ReplicaValue HeadOf(ReadOnlyMemory<byte> head) =>
+        head.IsEmpty ? new ReplicaValue(0, 1, 0, default) : ReplicaValue.Read(head);
+}

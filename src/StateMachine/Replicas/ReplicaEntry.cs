@@ -1,0 +1,80 @@
+namespace RaftCluster.StateMachine.Replicas;
+
+/// <summary>The kinds of changes to a replica's store.</summary>
+public enum ReplicaChangeKind : byte
+{
+    /// <summary>Stores a row's record.</summary>
+    Put = 1,
+
+    /// <summary>Removes a row's record.</summary>
+    Remove = 2,
+
+    /// <summary>Removes a table with all its records.</summary>
+    DropTable = 3,
+
+    /// <summary>Stores metadata about the replica itself.</summary>
+    Note = 4,
+}
+
+/// <summary>
+/// An entry in the log of a node's replica: changes that reach the disk together. All numbers are little-endian.
+/// <code>
+/// entry  = format:u8 (1), change (to the end)
+/// change = kind:u8, key length:u16, key, by kind: put (1) and note (4) = length:u32, bytes
+/// </code>
+/// </summary>
+public sealed class ReplicaEntry
+{
+    private const byte Format = 1;
+
+    private readonly ByteWriter _writer = new();
+
+    /// <summary>Starts an empty entry.</summary>
+    public ReplicaEntry() => _writer.U8(Format);
+
+    /// <summary>How many changes it has.</summary>
+    public int Count { get; private set; }
+
+    /// <summary>Adds a change.</summary>
+    /// <param name="kind">The kind of change.</param>
+    /// <param name="key">Its key; for a table, the prefix of all its keys.</param>
+    /// <param name="value">The record or the metadata; empty for the other kinds.</param>
+    public void Add(ReplicaChangeKind kind, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value = default)
+    {
+        Count++;
+        _writer.U8((byte)kind);
+        _writer.ShortBytes(key, ushort.MaxValue, "a key is within its limit");
+        if (HasValue(kind))
+        {
+            _writer.LongBytes(value);
+        }
+    }
+
+    /// <summary>Returns the encoded entry.</summary>
+    public byte[] End() => _writer.End();
+
+    /// <summary>Reads the changes one after the other.</summary>
+    /// <param name="entry">An entry.</param>
+    /// <param name="each">Called with the kind, key and value of each change.</param>
+    /// <exception cref="InvariantException">The entry is damaged, or in an unknown format.</exception>
+    public static void Read(ReadOnlySpan<byte> entry, ReplicaChangeReader each)
+    {
+        var reader = new SpanReader(entry, "entry of the copies' log");
+        reader.Require(reader.U8("format") == Format, "format is unknown: a newer version wrote it, or it is damaged");
+        while (!reader.AtEnd)
+        {
+            var kind = (ReplicaChangeKind)reader.U8("kind");
+            reader.Require(kind is >= ReplicaChangeKind.Put and <= ReplicaChangeKind.Note, "kind is unknown");
+            var key = reader.Slice(reader.U16("key length"), "key");
+            each(kind, key, HasValue(kind) ? reader.Slice(reader.U32("length"), "value") : default);
+        }
+    }
+
+    private static bool HasValue(ReplicaChangeKind kind) => kind is ReplicaChangeKind.Put or ReplicaChangeKind.Note;
+}
+
+/// <summary>Receives one change of a <see cref="ReplicaEntry"/>.</summary>
+/// <param name="kind">The kind of change.</param>
+/// <param name="key">Its key.</param>
+/// <param name="value">The record or the metadata; empty for the other kinds.</param>
+public delegate void ReplicaChangeReader(ReplicaChangeKind kind, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value);

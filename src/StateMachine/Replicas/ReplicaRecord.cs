@@ -1,0 +1,334 @@
+using System.Buffers.Binary;
+using System.Collections.Immutable;
+using System.IO.Hashing;
+using RaftCluster.StateMachine.Versions;
+using RaftCluster.StateMachine.Versions.Merging;
+
+namespace RaftCluster.StateMachine.Replicas;
+
+/// <summary>
+/// Encodes and merges records. A record is all that a replica of a table without a leader stores of one row, and what
+/// it sends to the other replicas. All numbers are little-endian.
+/// <code>
+/// record  = format:u8 (1), kind:u8, by kind:
+///   one (1)     = version (to the end)
+///   several (2) = count:u16, (origin:u64, number:i64) × count, count:u16, (length:u32, version) × count
+///   merged (3)  = the row's columns (to the end, see <see cref="MergedRowCodec"/>)
+///   branches (4) = the same, with branches
+/// version = flags:u8 (1 deleted), time:i64, origin:u64, content (to the end, see <see cref="ReplicaValue"/>)
+/// </code>
+/// Tables whose rule is <see cref="ConflictRule.Newest"/> have the first kind, those with
+/// <see cref="ConflictRule.Merge"/> the third or fourth, and the others the second.
+/// </summary>
+public static class ReplicaRecord
+{
+    /// <summary>
+    /// The maximum length that a write may give a record. The merge of several such records still fits a frame.
+    /// </summary>
+    public const int MaxBytes = 10 << 20;
+
+    /// <summary>The maximum number of columns that a write may give a merged row, including removed ones.</summary>
+    public const int MaxColumns = 1000;
+
+    /// <summary>The maximum length of such a column's name, in characters.</summary>
+    public const int MaxColumnNameLength = 1000;
+
+    /// <summary>The maximum number of origins (writer ids) that a put or a patch may give a row.</summary>
+    public const int MaxOrigins = 400;
+
+    /// <summary>
+    /// The limit of origins for a delete, which must still work on a row that has the maximum. It stays below the 1,000
+    /// that a context token holds.
+    /// </summary>
+    private const int MaxOriginsOfDelete = 2 * MaxOrigins;
+
+    private const byte Format = 1;
+    private const byte One = 1;
+    private const byte Several = 2;
+    private const byte Merged = 3;
+    private const byte Branched = 4;
+    private const byte Deleted = 1;
+    private const int HeadLength = 1 + 1;
+    private const int VersionHeadLength = 1 + 8 + 8;
+
+    /// <summary>Writes the only version of a row.</summary>
+    public static byte[] Encode(RowVersion version)
+    {
+        var record = GC.AllocateUninitializedArray<byte>(HeadLength + VersionHeadLength + version.Content.Length);
+        var writer = new SpanWriter(record);
+        writer.U8(Format);
+        writer.U8(One);
+        Write(ref writer, version);
+        writer.AssertFull();
+        return record;
+    }
+
+    /// <summary>Writes a row that may have several concurrent versions, or merged columns.</summary>
+    public static byte[] Encode(RowVersions row)
+    {
+        var writer = new ByteWriter();
+        writer.U8(Format);
+        if (row.Merged is { } merged)
+        {
+            writer.U8(merged.IsBranched ? Branched : Merged);
+            MergedRowCodec.Write(writer, merged);
+            return writer.End();
+        }
+
+        writer.U8(Several);
+        writer.U16(row.Seen.Origins.Length, "a row was written by no more origins than its limit");
+        foreach (var (origin, number) in row.Seen.Origins)
+        {
+            writer.I64((long)origin);
+            writer.I64(number);
+        }
+
+        writer.U16(row.Versions.Length, "a row has no more versions than its limit");
+        foreach (var version in row.Versions)
+        {
+            var bytes = new byte[VersionHeadLength + version.Content.Length];
+            var inner = new SpanWriter(bytes);
+            Write(ref inner, version);
+            writer.LongBytes(bytes);
+        }
+
+        return writer.End();
+    }
+
+    /// <summary>Writes a row that a write has changed.</summary>
+    /// <returns>
+    /// Null if it has grown beyond a limit. Merges between replicas are never rejected, so the format itself allows
+    /// much more.
+    /// </returns>
+    public static byte[]? EncodeWithinLimits(RowVersions row, RowVersions before, bool isDelete = false)
+    {
+        var originLimit = isDelete ? MaxOriginsOfDelete : MaxOrigins;
+        // A row that is already beyond a limit through merges can still be written, if the write adds at most one
+        // origin, no column and no bytes.
+        var allowedOrigins = Math.Max(MaxOrigins / 2, Math.Min(before.Seen.Origins.Length + 1, originLimit));
+        if (row.Seen.Origins.Length > allowedOrigins)
+        {
+            return null;
+        }
+
+        if (row.Merged is { Columns: var columns })
+        {
+            var allowedColumns = Math.Max(MaxColumns, before.Merged?.Columns.Count ?? 0);
+            if (columns.Count > allowedColumns || !columns.Keys.All(name => name.Length <= MaxColumnNameLength))
+            {
+                return null;
+            }
+        }
+
+        var record = Encode(row);
+        return record.Length <= MaxBytes || record.Length <= Encode(before).Length ? record : null;
+    }
+
+    /// <summary>Reads a record of any kind.</summary>
+    /// <param name="record">The record, of which the contents are slices. Empty for an unknown row.</param>
+    /// <exception cref="InvariantException">The record is damaged, or in an unknown format.</exception>
+    public static RowVersions Read(ReadOnlyMemory<byte> record)
+    {
+        if (record.IsEmpty)
+        {
+            return RowVersions.None;
+        }
+
+        var reader = new SpanReader(record.Span, "record of a leaderless row");
+        var kind = ReadKind(ref reader);
+        if (kind == One)
+        {
+            return RowVersions.Of(VersionVector.Empty, [ReadVersion(record[reader.Offset..])]);
+        }
+
+        if (kind is Merged or Branched)
+        {
+            return RowVersions.Of(
+                kind == Merged ? MergedRowCodec.Read(ref reader) : MergedRowCodec.ReadBranched(ref reader)
+            );
+        }
+
+        var origins = new (ulong, long)[reader.U16("origin count")];
+        for (var at = 0; at < origins.Length; at++)
+        {
+            origins[at] = ((ulong)reader.I64("origin"), reader.I64("number"));
+        }
+
+        var versions = ImmutableArray.CreateBuilder<RowVersion>(reader.U16("version count"));
+        for (var at = 0; at < versions.Capacity; at++)
+        {
+            var length = reader.U32("version length");
+            var start = reader.Offset;
+            reader.Slice(length, "version");
+            versions.Add(ReadVersion(record.Slice(start, (int)length)));
+        }
+
+        reader.Require(reader.AtEnd, "bytes follow the last version");
+        return RowVersions.Of(VersionVector.Of(origins), versions);
+    }
+
+    /// <summary>Reads a record without throwing, because a damaged one must fail only its own row.</summary>
+    /// <returns>Null when it can't be read.</returns>
+    public static RowVersions? TryRead(ReadOnlyMemory<byte> record)
+    {
+        try
+        {
+            using var tolerance = Invariant.Tolerate();
+            var row = Read(record);
+            if (row.Merged is { IsBranched: true, Exists: true } merged)
+            {
+                return row.WithContent(MergedRowExpiry.VersionOf(merged).Content);
+            }
+
+            return row.Versions.All(IsReadable) ? row : null;
+        }
+        catch (Exception damaged) when (damaged is InvariantException or InvalidOperationException or ArgumentException)
+        {
+            return null;
+        }
+    }
+
+    /// <summary>
+    /// Merges two records of a row. An unreadable one loses, so that a write or a healthy replica replaces it.
+    /// </summary>
+    /// <returns>
+    /// The same memory as one of the two, if the other adds nothing to it; the first if both are equal.
+    /// </returns>
+    public static ReadOnlyMemory<byte> Merge(ReadOnlyMemory<byte> mine, ReadOnlyMemory<byte> other)
+    {
+        if (mine.IsEmpty || other.IsEmpty)
+        {
+            return mine.IsEmpty ? other : mine;
+        }
+
+        if (mine.Span.SequenceEqual(other.Span))
+        {
+            return mine;
+        }
+
+        // The rule "newest": the later version wins.
+        if (OnlyVersionOf(mine) is { } myVersion && OnlyVersionOf(other) is { } otherVersion)
+        {
+            return myVersion >= otherVersion ? mine : other;
+        }
+
+        var left = TryRead(mine);
+        var right = TryRead(other);
+        if (left is null || right is null)
+        {
+            if (left is not null)
+            {
+                return mine;
+            }
+
+            // Of two unreadable records, all replicas keep the same one.
+            return right is null && mine.Span.SequenceCompareTo(other.Span) > 0 ? mine : other;
+        }
+
+        // In the form without branches, a record that has seen all of the other takes nothing from it, because it may
+        // have deliberately dropped a tombstone's columns.
+        if (left.Merged is { IsBranched: false } one && right.Merged is { IsBranched: false } two)
+        {
+            var coversOther = one.Seen.Covers(two.Seen);
+            var isCovered = two.Seen.Covers(one.Seen);
+            if (coversOther != isCovered)
+            {
+                return coversOther ? mine : other;
+            }
+
+            // Both have seen the same writes: the one that has dropped its columns wins.
+            if (coversOther && one.Columns.IsEmpty != two.Columns.IsEmpty)
+            {
+                return one.Columns.IsEmpty ? mine : other;
+            }
+        }
+
+        var both = left.Merge(right);
+        if (left.Merged is { } first && right.Merged is { } second && both.Merged is { IsBranched: true } joined)
+        {
+            var withExpiryChanges = MergedRowExpiry.PreserveExpiryChanges(joined, first, second);
+            if (withExpiryChanges != joined)
+            {
+                both = RowVersions.Of(withExpiryChanges);
+            }
+        }
+
+        var merged = Encode(both);
+        if (merged.AsSpan().SequenceEqual(mine.Span))
+        {
+            return mine;
+        }
+
+        if (merged.AsSpan().SequenceEqual(other.Span))
+        {
+            return other;
+        }
+
+        return merged;
+    }
+
+    /// <summary>How many versions a record has.</summary>
+    public static int CountOf(ReadOnlySpan<byte> record)
+    {
+        if (record is not [Format, Several, _, _, ..])
+        {
+            return record.IsEmpty ? 0 : 1;
+        }
+
+        // The count of versions follows the version vector, which has 16 bytes for each origin.
+        var at = HeadLength + 2 + (16 * BinaryPrimitives.ReadUInt16LittleEndian(record[HeadLength..]));
+        return record.Length < at + 2 ? 1 : BinaryPrimitives.ReadUInt16LittleEndian(record[at..]);
+    }
+
+    /// <summary>The hash by which replicas compare records; 0 for an unknown row.</summary>
+    public static ulong HashOf(ReadOnlySpan<byte> record) => record.IsEmpty ? 0 : XxHash3.HashToUInt64(record);
+
+    /// <summary>
+    /// A number that each write of a row changes: the time of a record of the first kind, and the hash of any other.
+    /// </summary>
+    public static long StateOf(ReadOnlySpan<byte> record) =>
+        record is [Format, One, _, .. { Length: >= 8 } rest]
+            ? BinaryPrimitives.ReadInt64LittleEndian(rest)
+            : (long)HashOf(record);
+
+    private static bool IsReadable(RowVersion version) =>
+        version.IsDelete || ReplicaValue.IsReadable(version.Content.Span);
+
+    /// <summary>
+    /// The version of a valid record of the first kind; null for any other record. It checks the bytes first, so that
+    /// reading them can't throw.
+    /// </summary>
+    private static RowVersion? OnlyVersionOf(ReadOnlyMemory<byte> record) =>
+        record.Span is [Format, One, <= Deleted, .. { Length: >= 16 } rest]
+        && BinaryPrimitives.ReadInt64LittleEndian(rest) > 0
+        && ReadVersion(record[HeadLength..]) is var version
+        && IsReadable(version)
+            ? version
+            : null;
+
+    private static byte ReadKind(scoped ref SpanReader reader)
+    {
+        reader.Require(reader.U8("format") == Format, "format is unknown: a newer version wrote it, or it is damaged");
+        var kind = reader.U8("kind");
+        reader.Require(kind is One or Several or Merged or Branched, "kind is unknown");
+        return kind;
+    }
+
+    private static void Write(scoped ref SpanWriter writer, RowVersion version)
+    {
+        writer.U8(version.IsDelete ? Deleted : (byte)0);
+        writer.I64(version.Stamp.Time);
+        writer.I64((long)version.Stamp.Origin);
+        writer.Bytes(version.Content.Span);
+    }
+
+    private static RowVersion ReadVersion(ReadOnlyMemory<byte> bytes)
+    {
+        var reader = new SpanReader(bytes.Span, "version of a leaderless row");
+        var flags = reader.U8("flags");
+        reader.Require(flags <= Deleted, "flags are unknown");
+        var stamp = Stamp.At(reader.I64("time"), (ulong)reader.I64("origin"));
+        reader.Require(stamp.Time > 0, "a version has a time");
+        return new RowVersion(stamp, flags == Deleted, bytes[reader.Offset..]);
+    }
+}

@@ -1,0 +1,122 @@
+using System.Buffers.Binary;
+
+namespace RaftCluster.StateMachine.Replicas;
+
+/// <summary>
+/// The content of a <see cref="Versions.RowVersion"/> in a table without a leader: the row's JSON, after a head with
+/// its creation time, write count and expiry.
+/// <code>
+/// content = kind:u8 (0 it stays, 1 it expires, 2 its expiry was moved), [moved:i64 (big-endian)], created:i64,
+/// writes:u32,
+///           [time to live:i64 (ms)], value (to the end); of a delete nothing
+/// </code>
+/// Of two contents with one stamp the greater bytes win. So the latest move of an expiry wins, and it changes no other
+/// version.
+/// </summary>
+/// <param name="Created">The time of the write that created the row; 0 when it is unknown.</param>
+/// <param name="Writes">How often the row was written since, as far as its last writer knew.</param>
+/// <param name="TtlMs">
+/// How long after its stamp it expires; 0 for never. It is negative if a wrong clock has pushed the stamp far ahead.
+/// </param>
+/// <param name="Value">The row as JSON.</param>
+public readonly record struct ReplicaValue(long Created, uint Writes, long TtlMs, ReadOnlyMemory<byte> Value)
+{
+    private const byte Expires = 1;
+    private const byte HasChangedExpiry = 2;
+    private const int HeadLength = 1 + 8 + 4;
+
+    /// <summary>
+    /// The first byte of a content without a head, which is plain JSON. Version 0.2.0 stored that for a merged row
+    /// whose update outlived a later delete.
+    /// </summary>
+    private const byte Headless = (byte)'{';
+
+    /// <summary>
+    /// When its expiry was last changed, or set by an earlier write, in microseconds since 1970; otherwise 0.
+    /// </summary>
+    public long ExpiryChangedAt { get; init; }
+
+    /// <summary>
+    /// When a version with this content and stamp time expires, in microseconds since 1970; null for never.
+    /// </summary>
+    public long? ExpiryOf(long time) => TtlMs == 0 ? null : time + (1000 * TtlMs);
+
+    /// <summary>
+    /// Returns a copy that expires at <paramref name="expiry"/> (null for never), for a version with the stamp time
+    /// <paramref name="time"/>.
+    /// </summary>
+    public ReplicaValue WithExpiry(long? expiry, long time)
+    {
+        if (expiry is not { } end)
+        {
+            return this with { TtlMs = 0 };
+        }
+
+        // A TTL of 0 would mean never.
+        var ttl = (end - time) / 1000;
+        return this with { TtlMs = ttl == 0 ? 1 : ttl };
+    }
+
+    /// <summary>Writes the content.</summary>
+    public byte[] Encode()
+    {
+        var kind =
+            ExpiryChangedAt != 0 ? HasChangedExpiry
+            : TtlMs != 0 ? Expires
+            : (byte)0;
+        // The kind is also the number of optional 8-byte fields.
+        var content = GC.AllocateUninitializedArray<byte>(HeadLength + (8 * kind) + Value.Length);
+        var writer = new SpanWriter(content);
+        writer.U8(kind);
+        if (kind == HasChangedExpiry)
+        {
+            // Big-endian, so that a later change has the greater bytes.
+            writer.I64(BinaryPrimitives.ReverseEndianness(ExpiryChangedAt));
+        }
+
+        writer.I64(Created);
+        writer.U32(Writes);
+        if (kind != 0)
+        {
+            writer.I64(TtlMs);
+        }
+
+        writer.Bytes(Value.Span);
+        writer.AssertFull();
+        return content;
+    }
+
+    /// <summary>Whether <see cref="Read"/> accepts a content.</summary>
+    public static bool IsReadable(ReadOnlySpan<byte> content) =>
+        content switch
+        {
+            [Headless, ..] => true,
+            [<= HasChangedExpiry and var kind, ..] => content.Length >= HeadLength + (8 * kind),
+            _ => false,
+        };
+
+    /// <summary>Reads the content of a version that is no delete.</summary>
+    /// <exception cref="InvariantException">The content is damaged.</exception>
+    public static ReplicaValue Read(ReadOnlyMemory<byte> content)
+    {
+        var span = content.Span;
+        Invariant.Holds(IsReadable(span), "a version of a leaderless row has a head");
+        if (span[0] == Headless)
+        {
+            return new ReplicaValue(0, 1, 0, content);
+        }
+
+        var reader = new SpanReader(span, "content of a leaderless row");
+        var kind = reader.U8("kind");
+        var moved = kind == HasChangedExpiry ? (long)reader.U64BigEndian("moved") : 0;
+        return new ReplicaValue(
+            reader.I64("created"),
+            reader.U32("writes"),
+            kind == 0 ? 0 : reader.I64("time to live"),
+            content[reader.Offset..]
+        )
+        {
+            ExpiryChangedAt = moved,
+        };
+    }
+}

@@ -1,0 +1,77 @@
+using RaftCluster.StateMachine.Versions;
+using RaftCluster.StateMachine.Versions.Merging;
+
+namespace RaftCluster.StateMachine.Replicas;
+
+/// <summary>
+/// Recognizes and builds the records of deleted and expired rows in tables without a leader. Times are microseconds
+/// since 1970.
+/// </summary>
+public static class Tombstones
+{
+    /// <summary>
+    /// The value that replaces that of an expired version. Its bytes are greater than any row's, so it wins over the
+    /// original in a merge. A delete can't be used, because it would also win over a later expiry that another replica
+    /// has for that version.
+    /// </summary>
+    private static readonly byte[] _noValue = "{} "u8.ToArray();
+
+    /// <summary>Whether a version is neither a delete nor expired.</summary>
+    public static bool IsLive(RowVersion version, long now)
+    {
+        if (version.IsDelete)
+        {
+            return false;
+        }
+
+        var content = ReplicaValue.Read(version.Content);
+        var hasExpired = content.ExpiryOf(version.Stamp.Time) <= now;
+        return !hasExpired && !content.Value.Span.SequenceEqual(_noValue);
+    }
+
+    /// <summary>An expired version without its value. A delete stays as it is.</summary>
+    public static RowVersion WithoutValue(RowVersion expired) =>
+        expired.IsDelete
+            ? expired
+            : expired with
+            {
+                Content = (ReplicaValue.Read(expired.Content) with { Value = _noValue }).Encode(),
+            };
+
+    /// <summary>
+    /// Whether a row has no live version, and no stamp from the future, which a later write would have to exceed.
+    /// </summary>
+    public static bool IsDead(RowVersions row, long now) =>
+        Latest(row.Seen) <= now && !row.Versions.Any(version => IsLive(version, now));
+
+    /// <summary>The time of the latest write that was seen; 0 for none.</summary>
+    public static long Latest(VersionVector seen)
+    {
+        var latest = 0L;
+        foreach (var (_, number) in seen.Origins)
+        {
+            latest = Math.Max(latest, number);
+        }
+
+        return latest;
+    }
+
+    /// <summary>
+    /// Returns the record of a deleted or expired merged row (one that is merged column by column) without its columns.
+    /// Replicas remove a tombstone one after the other, and a row that is recreated on the first must not get old
+    /// columns from the last.
+    /// </summary>
+    /// <returns>Null when the record has no columns.</returns>
+    public static byte[]? WithoutColumns(ReadOnlyMemory<byte> record) =>
+        ReplicaRecord.Read(record).Merged switch
+        {
+            // All its branches (one for each concurrent write) have expired: remove them.
+            { IsBranched: true, Exists: true } row => ReplicaRecord.Encode(
+                RowVersions.Of(row.WithHeads(static (_, _) => null))
+            ),
+            { Columns.IsEmpty: false } row => ReplicaRecord.Encode(
+                RowVersions.Of(new MergedRow(row.Seen, [], row.Last, default, MergedRow.None.Columns))
+            ),
+            _ => null,
+        };
+}

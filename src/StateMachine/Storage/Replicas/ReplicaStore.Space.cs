@@ -1,0 +1,144 @@
+using RaftCluster.StateMachine.Storage.Rocks;
+
+namespace RaftCluster.StateMachine.Storage.Replicas;
+
+/// <content>Measuring, limiting and reclaiming the store's disk space.</content>
+public sealed unsafe partial class ReplicaStore
+{
+    /// <summary>The number of deleted keys from which rewriting a file is cheaper than scanning over them.</summary>
+    public const int DenseRemovals = 2000;
+
+    /// <summary>What RocksDB's "raw key size" counts for each entry beside its key.</summary>
+    private const int KeySuffix = 8;
+
+    /// <summary>The disk space that it needs beyond the reserve, for flushes and for rewriting files.</summary>
+    public long WorkingSpace =>
+        WhileOpen(() =>
+        {
+            var memory = MemtableBytes();
+            return Math.Min(_space.Files + memory, SpaceReclaim.MaxRewriteBytes) + memory;
+        });
+
+    /// <summary>
+    /// About how long all keys and records are before compression, replaced and removed ones included.
+    /// </summary>
+    public long RawBytes =>
+        WhileOpen(() =>
+        {
+            var files = Files();
+            return files.KeyBytes + files.ValueBytes + MemtableBytes();
+        });
+
+    /// <summary>Sets the disk space that background rewrites may use.</summary>
+    public void SetAvailableSpace(long freeSpace) =>
+        WhileOpen(() =>
+        {
+            _space.Set(freeSpace);
+            return true;
+        });
+
+    /// <summary>
+    /// Whether there is enough free space for <see cref="Flush"/>. A flush that hits a full disk is fatal to the store.
+    /// </summary>
+    /// <param name="free">How many bytes the disk has left.</param>
+    public bool CanFlush(long free) => WhileOpen(() => free > MemtableBytes());
+
+    /// <summary>
+    /// Reclaims the space of replaced and removed records by rewriting the files, if the gain is large enough. It scans
+    /// all rows to find that out.
+    /// </summary>
+    /// <param name="free">Returns the current free disk space.</param>
+    /// <param name="isLow">Whether the disk is low, so that even a small gain is worth the rewrite.</param>
+    /// <param name="stop">Cancelled before the store is closed: it ends this rewrite, and all later ones.</param>
+    /// <returns>False if there is too little free space for the rewrite.</returns>
+    public bool ReclaimSpace(Func<long> free, bool isLow, CancellationToken stop) =>
+        WhileOpen(() =>
+        {
+            var files = Files();
+            var raw = files.KeyBytes + files.ValueBytes;
+            // Rewrite only if that frees more than an eighth of the data, or a 64th on a low disk.
+            var max = raw - (raw / (isLow ? 64 : 8));
+            var (live, rows) = MeasureLiveData(max, stop);
+            if (live >= max)
+            {
+                return true;
+            }
+
+            var need = live + (rows * SpaceReclaim.EntryBytes) + SpaceReclaim.RemovalBytes(files);
+            if (free() < Math.Min(need, Math.Min(files.Bytes, SpaceReclaim.MaxRewriteBytes)) + SpaceReclaim.Margin)
+            {
+                return false;
+            }
+
+            Rewrite(isLow, stop);
+            return true;
+        });
+
+    private long MemtableBytes() => (long)_rocks.Number("rocksdb.cur-size-all-mem-tables", _rocks.Families[Rows]);
+
+    private FamilyFiles Files() => FamilyFiles.Of(_rocks, _rocks.Families[Rows]);
+
+    private (long Bytes, long Rows) MeasureLiveData(long max, CancellationToken stop)
+    {
+        var bytes = 0L;
+        var rows = 0L;
+        using var iterator = new ReplicaIterator(_folder, _rocks.Handle, _rocks.Families[Rows], [], [], isLong: true);
+        for (var isValid = iterator.Start(atEnd: false); isValid && bytes < max; isValid = iterator.Move(back: false))
+        {
+            stop.ThrowIfCancellationRequested();
+            bytes = bytes + iterator.Key.Length + KeySuffix + iterator.Value.Length;
+            rows = rows + 1;
+        }
+
+        return (bytes, rows);
+    }
+
+    private void Rewrite(bool isLow, CancellationToken stop)
+    {
+        using var ending = stop.Register(() => RocksApi.rocksdb_disable_manual_compaction(_rocks.Handle));
+        _ = _space.RunUnlimited(() =>
+        {
+            // Unless the disk is low, allow other rewrites between the steps. Otherwise writes would stall behind a
+            // long rewrite.
+            _rocks.Rewrite(_rocks.Families[Rows], isExclusive: isLow);
+            return true;
+        });
+    }
+
+    /// <summary>Deletes the files that contain only rows of a dropped table. This needs no free space.</summary>
+    private void DeleteFiles(ReadOnlySpan<byte> from, ReadOnlySpan<byte> to)
+    {
+        nint error = 0;
+        // RocksDB includes the end key. No row has that storage key, because row keys are never empty.
+        fixed (
+            byte* first = from,
+                last = to
+        )
+        {
+            RocksApi.rocksdb_delete_file_in_range_cf(
+                _rocks.Handle,
+                _rocks.Families[Rows],
+                first,
+                (nuint)from.Length,
+                last,
+                (nuint)to.Length,
+                &error
+            );
+        }
+
+        ThrowOn(error);
+    }
+
+    private T WhileOpen<T>(Func<T> act)
+    {
+        Enter();
+        try
+        {
+            return act();
+        }
+        finally
+        {
+            Leave();
+        }
+    }
+}

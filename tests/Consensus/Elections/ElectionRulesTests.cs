@@ -1,0 +1,242 @@
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consensus.Transport;
+using RaftCluster.Node.Consensus.Voting;
+
+namespace RaftCluster.Tests.Consensus.Elections;
+
+/// <summary>The rules of n2, in term 5 with ten entries. It heard its leader n1 at the start.</summary>
+public sealed class ElectionRulesTests
+{
+    private static readonly TimeSpan _timeout = TimeSpan.FromMilliseconds(600);
+
+    private static readonly NodeView _follower = new()
+    {
+        Term = 5,
+        LastIndex = 10,
+        LastTerm = 5,
+        Voters = ["n1", "n2", "n3"],
+        LastLeader = "n1",
+        LastContactAt = TimeSpan.Zero,
+    };
+
+    private static readonly NodeView _new = new() { Disk = DiskState.New, Voters = ["n1", "n2", "n3"] };
+
+    [Theory]
+    [InlineData(FailoverMode.Automatic, "", 1, true)]
+    [InlineData(FailoverMode.Automatic, "", 0.9, false)]
+    [InlineData(FailoverMode.Automatic, "rebuilding", 9, false)]
+    [InlineData(FailoverMode.Automatic, "new", 9, false)]
+    [InlineData(FailoverMode.Automatic, "learner called", 9, false)]
+    [InlineData(FailoverMode.Automatic, "drained", 3.9, false)]
+    [InlineData(FailoverMode.Automatic, "drained", 4, true)]
+    [InlineData(FailoverMode.Automatic, "drained rebuilding", 9, false)]
+    [InlineData(FailoverMode.Manual, "", 9, false)]
+    [InlineData(FailoverMode.Manual, "drained", 9, false)]
+    [InlineData(FailoverMode.Manual, "called", 0.5, true)]
+    [InlineData(FailoverMode.Manual, "called drained", 1, false)]
+    public void Mode_disk_drain_and_silence_decide_who_stands(
+        FailoverMode mode,
+        string state,
+        double timeouts,
+        bool asks
+    )
+    {
+        var words = state.Split(' ');
+        var rules = Rules(mode);
+        (rules.IsDrained, rules.IsCampaignRequested) = (words.Contains("drained"), words.Contains("called"));
+        var view = _follower with { Voters = words.Contains("learner") ? ["n1", "n3"] : _follower.Voters };
+        view = view with { Disk = words.Contains("new") ? DiskState.New : view.Disk };
+        view = view with { Disk = words.Contains("rebuilding") ? DiskState.Rebuilding : view.Disk };
+
+        Assert.Equal(asks, rules.Next(view, _timeout * timeouts) is Step.SendPoll);
+    }
+
+    [Theory]
+    [InlineData("n1", null, 0)]
+    [InlineData("n2", null, 1)]
+    [InlineData("n2", "n1", 0)]
+    [InlineData("n1", "n4", 0)]
+    [InlineData("n3", "n4", 2)]
+    [InlineData("n4", "n4", 3)]
+    public void The_nodes_after_the_leader_stand_one_after_the_other(string self, string? leader, int rank) =>
+        Assert.Equal(rank, ElectionRules.RankOf(self, leader, ["n1", "n2", "n3", "n4"]));
+
+    [Fact]
+    public void Order_counts_for_one_term_and_one_election_timeout()
+    {
+        var rules = Rules(FailoverMode.Manual);
+        Assert.Equal("is in term 5, not 4", rules.AcceptTakeOver(4, _follower, default));
+        Assert.Equal("has no vote", rules.AcceptTakeOver(5, _follower with { Voters = ["n1"] }, default));
+        Assert.Equal(
+            "is new, and has yet to catch up",
+            rules.AcceptTakeOver(5, _follower with { Disk = DiskState.New }, default)
+        );
+        Assert.False(rules.IsCleared(_follower, default));
+
+        Assert.Null(rules.AcceptTakeOver(5, _follower, default));
+
+        Assert.True(rules.IsCleared(_follower with { LastContactAt = _timeout / 4 }, _timeout / 2));
+        Assert.False(rules.IsCleared(_follower with { Term = 6 }, _timeout / 2));
+        Assert.False(rules.IsCleared(_follower, _timeout));
+    }
+
+    [Theory]
+    [InlineData(10, true)]
+    [InlineData(9, false)]
+    public void Heir_whose_log_is_behind_deposes_nobody(long lastIndex, bool isAsked) =>
+        Assert.Equal(
+            isAsked ? VoteVerdict.Vote : VoteVerdict.Refuse,
+            Rules().Respond(new VoteRequest(VoteKind.HandedOver, 6, lastIndex, 5), _follower, _timeout / 2)
+        );
+
+    [Theory]
+    [InlineData(true, 6, 6, true)]
+    [InlineData(false, 5, 6, true)]
+    [InlineData(false, 5, 5, false)]
+    public void Manual_leader_stands_again_only_if_an_election_deposed_it(bool leads, long midway, long term, bool asks)
+    {
+        var rules = Rules(FailoverMode.Manual);
+        rules.Next(_follower with { Leads = true }, _timeout);
+        rules.Next(_follower with { Leads = leads, Term = midway }, _timeout);
+        rules.Next(_follower with { Term = term }, _timeout * 2);
+
+        Assert.Equal(asks, rules.Next(_follower with { Term = term }, _timeout * 4) is Step.SendPoll);
+    }
+
+    [Fact]
+    public void One_no_is_outvoted_and_a_hanging_voter_is_given_up()
+    {
+        var (rules, view) = (Rules(), _follower with { Voters = ["n1", "n2", "n3", "n4", "n5"] });
+        var poll = Assert.IsType<Step.SendPoll>(rules.Next(view, _timeout)).Poll;
+        poll.Add("n1", Ballot.No);
+        poll.Add("n3", Ballot.Yes);
+        Assert.IsType<Step.Wait>(rules.Next(view, _timeout));
+
+        poll.Add("n4", Ballot.Yes);
+
+        Assert.IsType<Step.Campaign>(rules.Next(view, _timeout));
+        Assert.Equal("n1 disagrees, n3 agrees, n4 agrees", poll.Responses);
+    }
+
+    [Fact]
+    public void Heartbeat_after_the_pre_vote_withdraws_the_clearance()
+    {
+        var rules = Rules();
+        Assert.IsType<Step.SendPoll>(rules.Next(_follower, _timeout)).Poll.Add("n3", Ballot.Yes);
+        Assert.IsType<Step.Campaign>(rules.Next(_follower, _timeout));
+
+        Assert.True(rules.IsCleared(_follower, _timeout));
+        Assert.False(rules.IsCleared(_follower with { LastContactAt = _timeout }, _timeout));
+    }
+
+    [Fact]
+    public void Chance_parts_two_nodes_that_lose_again_and_again()
+    {
+        TimeSpan PauseAfterFailures(double chance)
+        {
+            var (rules, now, pause) = (
+                new ElectionRules("n2", default, _timeout, () => chance),
+                _timeout,
+                TimeSpan.Zero
+            );
+            for (var failures = 0; failures < 8; failures++, now += pause)
+            {
+                var poll = Assert.IsType<Step.SendPoll>(rules.Next(_follower, now)).Poll;
+                poll.Add("n1", Ballot.Unreachable);
+                poll.Add("n3", Ballot.No);
+                pause = Assert.IsType<Step.Wait>(rules.Next(_follower, now)).For;
+            }
+
+            return pause;
+        }
+
+        Assert.Equal((_timeout * 0.5, _timeout * 1.25), (PauseAfterFailures(0), PauseAfterFailures(0.75)));
+    }
+
+    [Theory]
+    [InlineData(true, 3)]
+    [InlineData(false, 0)]
+    public void Vote_of_one_who_has_lost_its_disk_since_elects_nobody(bool remembers, int votes)
+    {
+        var (rules, view) = (Rules(), _follower with { Voters = ["n1", "n2", "n3", "n4", "n5"] });
+        var election = rules.BeginElection(5, view, _timeout);
+        election.Add("n3", Ballot.Yes);
+        election.Add("n4", Ballot.Yes);
+        var again = Assert.IsType<Step.SendPoll>(rules.Next(view, _timeout)).Poll;
+        Assert.Equal(["n3", "n4"], again.Others);
+
+        again.Add("n3", remembers ? Ballot.Yes : Ballot.No);
+        again.Add("n4", Ballot.Yes);
+
+        Assert.Equal(votes, Assert.IsType<Step.Count>(rules.Next(view, _timeout)).Votes.Length);
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Empty_folders_begin_no_cluster_beside_a_voter_that_rejects(bool refuses)
+    {
+        var (rules, now) = (Rules(), _timeout * 2);
+        var poll = Assert.IsType<Step.SendPoll>(rules.Next(_new, now)).Poll;
+        poll.Add("n3", Ballot.Yes);
+        Assert.IsType<Step.Wait>(rules.Next(_new, now));
+
+        poll.Add("n1", refuses ? Ballot.No : Ballot.Unreachable);
+
+        Assert.Equal(!refuses, rules.Next(_new, now) is Step.Campaign);
+    }
+
+    [Theory]
+    [InlineData("n1", 0, true)]
+    [InlineData("n1", 0, false)]
+    [InlineData("n2", 2, true)]
+    [InlineData("n2", 2, false)]
+    public void Empty_folders_wait_for_a_far_voter_before_they_begin_a_cluster(string self, int timeouts, bool refuses)
+    {
+        var (rules, asked) = (new ElectionRules(self, default, _timeout, () => 0), _timeout * timeouts);
+        var poll = Assert.IsType<Step.SendPoll>(rules.Next(_new, asked)).Poll;
+        poll.Add(poll.Others[0], Ballot.Yes);
+        Assert.IsType<Step.Wait>(rules.Next(_new, asked + (_timeout * 1.9)));
+
+        if (refuses)
+        {
+            poll.Add("n3", Ballot.No);
+        }
+
+        Assert.Equal(!refuses, rules.Next(_new, asked + (_timeout * 2)) is Step.Campaign);
+    }
+
+    [Fact]
+    public void Empty_folder_votes_only_until_it_knows_of_entries()
+    {
+        var (rules, first) = (Rules(), new VoteRequest(VoteKind.Vote, 1, 0, 0));
+        Assert.Equal(VoteVerdict.Vote, rules.Respond(first, _new, _timeout));
+        Assert.Equal(VoteVerdict.Refuse, rules.Respond(first, _new with { LastContactAt = TimeSpan.Zero }, _timeout * 9));
+
+        Assert.Equal(VoteVerdict.Refuse, rules.Respond(first with { LastIndex = 1, LastTerm = 1 }, _new, _timeout));
+
+        Assert.Equal(VoteVerdict.Refuse, rules.Respond(first, _new, _timeout));
+    }
+
+    [Fact]
+    public void Node_that_may_not_stand_forgets_a_silent_leader() =>
+        Assert.IsType<Step.ForgetLeader>(
+            Rules(FailoverMode.Manual).Next(_follower with { KnowsLeader = true }, _timeout)
+        );
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Nobody_is_asked_while_a_leaders_first_request_is_in_progress(bool isCalled)
+    {
+        var (rules, now) = (Rules(), _timeout / 2);
+        rules.IsCampaignRequested = isCalled;
+
+        var step = rules.Next(_follower with { Voters = ["n2", "n3"], LastLeader = null, LastContactAt = now }, now);
+
+        Assert.IsType<Step.Wait>(step);
+    }
+
+    private static ElectionRules Rules(FailoverMode mode = FailoverMode.Automatic) =>
+        new("n2", mode, _timeout, () => 0.5);
+}

@@ -1,0 +1,147 @@
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consensus.Forwarding;
+using RaftCluster.Node.Consensus.Transport;
+using RaftCluster.StateMachine;
+using RaftCluster.Tests.Consensus.StockDefects.Scripted;
+
+namespace RaftCluster.Tests.Consensus.Forwarding;
+
+/// <summary>What a follower says of a write that the leader did, did not, or may have proposed.</summary>
+public sealed class ForwardingQueueTests : IDisposable
+{
+    private readonly ScriptedPeer _leader = new();
+    private readonly Queue<(
+        IReadOnlyList<ProposalBatch> Parcels,
+        TaskCompletionSource<Proposal[]?[]> Answer
+    )> _frames = [];
+
+    public ForwardingQueueTests() =>
+        _leader.OnPropose = batches =>
+        {
+            var answer = new TaskCompletionSource<Proposal[]?[]>();
+            _frames.Enqueue((batches, answer));
+            return answer.Task;
+        };
+
+    public void Dispose() => _leader.Dispose();
+
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public async Task Proposals_that_come_during_a_frame_share_the_next_frame()
+    {
+        var queue = new ForwardingQueue(_leader, 1000);
+        var first = Propose(queue, 1);
+        var others = new[] { Propose(queue, 2, 3), Propose(queue, 4) };
+        AnswerNext([1]);
+        await WrittenAsync(first, 1);
+
+        AnswerNext([2, 3], [4]);
+        await WrittenAsync(others[0], 2, 3);
+        await WrittenAsync(others[1], 4);
+        Assert.Empty(_frames);
+    }
+
+    [Fact]
+    public async Task Proposal_is_unknown_if_sent_and_may_go_another_way_if_not()
+    {
+        var queue = new ForwardingQueue(_leader, 1000);
+        var sent = Propose(queue, 1);
+        _frames.Dequeue().Answer.SetException(new PeerUnavailableException("it broke off") { IsSent = true });
+        Assert.Equal(new Proposal.Unknown("it broke off"), await OnlyAsync(sent));
+
+        var unsent = Propose(queue, 2);
+        _frames.Dequeue().Answer.SetException(new PeerUnavailableException("nobody is there"));
+        Assert.Null(await unsent);
+    }
+
+    [Fact]
+    public async Task Cancelled_proposal_tells_whether_it_was_sent_and_is_not_sent_later()
+    {
+        using var expiry = new CancellationTokenSource();
+        var queue = new ForwardingQueue(_leader, 1000);
+        var sent = queue.ProposeAsync(ParcelOf(1), expiry.Token).AsTask();
+        var waiting = queue.ProposeAsync(ParcelOf(2), expiry.Token).AsTask();
+        var patient = Propose(queue, 3);
+        await expiry.CancelAsync();
+        Assert.IsType<Proposal.Unknown>(await OnlyAsync(sent));
+        Assert.IsType<Proposal.NotLeader>(await OnlyAsync(waiting));
+
+        AnswerNext([1]);
+        AnswerNext([3]);
+        await WrittenAsync(patient, 3);
+    }
+
+    [Fact]
+    public async Task New_leader_releases_waiting_writes_and_sent_ones_are_still_answered()
+    {
+        var queue = new ForwardingQueue(_leader, 1000);
+        var sent = Propose(queue, 1);
+        var waiting = Propose(queue, 2);
+        queue.Close();
+        Assert.IsType<Proposal.NotLeader>(await OnlyAsync(waiting));
+        Assert.IsType<Proposal.NotLeader>(await OnlyAsync(Propose(queue, 3)));
+
+        AnswerNext([1]);
+        await WrittenAsync(sent, 1);
+        Assert.Empty(_frames);
+    }
+
+    [Fact]
+    public async Task More_than_may_wait_is_refused_and_there_is_room_again_once_it_was_sent()
+    {
+        var queue = new ForwardingQueue(_leader, 2);
+        var sent = Propose(queue, 1);
+        var waiting = Propose(queue, 2, 3);
+        Assert.IsType<Proposal.Overloaded>(await OnlyAsync(Propose(queue, 4)));
+
+        AnswerNext([1]);
+        var next = Propose(queue, 5);
+        AnswerNext([2, 3]);
+        AnswerNext([5]);
+        await WrittenAsync(sent, 1);
+        await WrittenAsync(waiting, 2, 3);
+        await WrittenAsync(next, 5);
+    }
+
+    [Fact]
+    public async Task Frame_to_a_replaced_leader_is_unknown_and_no_other_follows()
+    {
+        using var replaced = new CancellationTokenSource();
+        var queue = new ForwardingQueue(_leader, 1000) { WhenReplaced = () => replaced.Token };
+        var sent = Propose(queue, 1);
+        var waiting = Propose(queue, 2);
+
+        await replaced.CancelAsync();
+
+        Assert.IsType<Proposal.Unknown>(await OnlyAsync(sent));
+        Assert.Null(await waiting);
+        Assert.Single(_frames);
+    }
+
+    private static ProposalBatch ParcelOf(params byte[] transactions) =>
+        new([.. transactions.Select(one => (ReadOnlyMemory<byte>)new[] { one })], TimeSpan.FromSeconds(1));
+
+    private static Task<Proposal[]?> Propose(ForwardingQueue queue, params byte[] transactions) =>
+        queue.ProposeAsync(ParcelOf(transactions), Cancellation).AsTask();
+
+    private static async Task<Proposal> OnlyAsync(Task<Proposal[]?> answers) => Assert.Single((await answers)!);
+
+    private static async Task WrittenAsync(Task<Proposal[]?> answers, params long[] revisions) =>
+        Assert.Equal(
+            revisions,
+            (await answers)!.Select(answer => Assert.IsType<Proposal.Done>(answer).Outcome.Revision)
+        );
+
+    /// <summary>Answers the next frame, which must hold these.</summary>
+    private void AnswerNext(params byte[][] batches)
+    {
+        var (sent, answer) = _frames.Dequeue();
+        Assert.Equal(batches, sent.Select(batch => batch.Transactions.Select(one => one.Span[0]).ToArray()));
+        answer.SetResult([
+            .. batches.Select(batch =>
+                batch.Select(one => (Proposal)new Proposal.Done(new Outcome.Written(one, 1), one, 1)).ToArray()
+            ),
+        ]);
+    }
+}

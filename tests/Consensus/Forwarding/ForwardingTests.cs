@@ -1,0 +1,77 @@
+using System.Buffers;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consensus.Hosting;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Tests.Consensus.Forwarding;
+
+/// <summary>A follower has the leader propose, between real nodes.</summary>
+public sealed class ForwardingTests
+{
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public async Task The_leader_proposes_what_a_follower_was_asked_for()
+    {
+        await using var cluster = await TestCluster.StartAsync(3);
+        var (leader, follower) = await RolesAsync(cluster);
+        var answers = await follower.ProposeToAsync(
+            leader.Status.Self,
+            [Put("a"), Put("b"), Put("a")],
+            TimeSpan.FromSeconds(10),
+            Cancellation
+        );
+
+        Assert.Equal(
+            [(1, 1), (2, 1), (3, 2)],
+            answers!.Select(answer =>
+            {
+                var written = Assert.IsType<Outcome.Written>(Assert.IsType<Proposal.Done>(answer).Outcome);
+                return (written.Revision, written.Version);
+            })
+        );
+        Assert.Equal(leader.Status.Term, ((Proposal.Done)answers![0]).Term);
+    }
+
+    [Fact]
+    public async Task Forwarded_proposal_to_a_follower_is_not_proposed()
+    {
+        await using var cluster = await TestCluster.StartAsync(3);
+        var (leader, follower) = await RolesAsync(cluster);
+        // A node forwards only to the leader that it knows, so this takes the link itself.
+        var link = leader.Core.Peers.Find(follower.Status.Self.Id)!.Link!;
+        var answers = await link.ProposeAsync([new([Put("a")], TimeSpan.FromSeconds(10))], Cancellation);
+        Assert.IsType<Proposal.NotLeader>(Assert.Single(Assert.Single(answers)!));
+    }
+
+    [Fact]
+    public async Task A_leader_of_the_version_before_gets_the_request_itself()
+    {
+        await using var cluster = TestCluster.Make(3);
+        await cluster.StartAsync("n1", with: options => options with { Protocols = new ProtocolRange(4, 4) });
+        await cluster.StartAsync("n2");
+        await cluster.StartAsync("n3");
+        await cluster.LeaderAsync(Cancellation);
+        Assert.Null(
+            await cluster["n2"]
+                .ProposeToAsync(cluster["n1"].Status.Self, [Put("a")], TimeSpan.FromSeconds(10), Cancellation)
+        );
+    }
+
+    private static async Task<(ConsensusNode Leader, ConsensusNode Follower)> RolesAsync(TestCluster cluster)
+    {
+        var leader = await cluster.LeaderAsync(Cancellation);
+        var follower = cluster.Nodes.First(node => node != leader);
+        Assert.Equal(leader.Status.Self.Id, (await follower.WaitForLeaderAsync(Cancellation)).Id);
+        return (leader, follower);
+    }
+
+    private static ReadOnlyMemory<byte> Put(string key) =>
+        EntryCodec.EncodePut(
+            "kv",
+            System.Text.Encoding.UTF8.GetBytes(key),
+            new ReadOnlySequence<byte>([1]),
+            null,
+            Precondition.None
+        );
+}

@@ -1,0 +1,199 @@
+using System.Diagnostics;
+using System.Text;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consensus.Log;
+using RaftCluster.Tests.Consensus.StockDefects.Scripted;
+using RaftCluster.Tests.Consensus.Log.Simulation;
+
+namespace RaftCluster.Tests.Consensus.Simulation;
+
+/// <summary>
+/// Real cores on a network and disks in memory. The library takes no clock, so time is real: a seed repeats the faults,
+/// and not the threads.
+/// </summary>
+internal sealed class CoreCluster : ISimulatedCluster, IAsyncDisposable
+{
+    public static readonly TimeSpan Timeout = TimeSpan.FromMilliseconds(150);
+
+    /// <summary>Far more election timeouts than progress takes on a machine that stands still for seconds.</summary>
+    private const int Bound = 120;
+
+    private readonly Member[] _members;
+    private readonly CoreNode?[] _nodes;
+    private readonly (SimulatedDisk Disk, bool IsNew, string? Reason, ConfigurationAt Members)[] _folders;
+    private readonly List<Task> _background = [];
+    private readonly FailoverMode _mode;
+    private readonly Random _random;
+
+    private CoreCluster(int nodes, int voters, FailoverMode mode, Random random)
+    {
+        var clock = Stopwatch.StartNew();
+        (_members, _nodes, _mode, _random) = (Members.Of(nodes), new CoreNode[nodes], mode, random);
+        (History, Network) = (new History(() => clock.Elapsed), new Network(nodes, Timeout, random));
+        History.Note(Network.ToString());
+        var first = ConfigurationAt.Initial(_members[..voters]);
+        _folders = [.. _members.Select(_ => (new SimulatedDisk(), true, (string?)null, first))];
+    }
+
+    public Network Network { get; }
+
+    public History History { get; }
+
+    public ISimulatedNode this[int node] => _nodes[node]!;
+
+    /// <summary>Runs a seed: most have any faults, and the others hand over or change the members.</summary>
+    public static async Task<History> RunAsync(int seed)
+    {
+        var random = new Random(seed);
+        var kind = random.Next(6);
+        var voters = kind < 2 ? 3 : random.GetItems<int>([2, 3, 3, 3, 4, 5, 5], 1)[0];
+        var mode = kind == 0 ? FailoverMode.Manual : FailoverMode.Automatic;
+        await using var cluster = new CoreCluster(kind == 1 ? voters + 1 : voters, voters, mode, random);
+        foreach (var (node, state) in StartState.Draw(voters, random, cluster.History).Index())
+        {
+            await cluster.FillAsync(node, state);
+            await cluster.StartAsync(node, Loss.Nothing);
+        }
+
+        var schedule = new Schedule(cluster, voters, random, Bound);
+        await (
+            kind switch
+            {
+                0 => schedule.RunHandOversAsync(),
+                1 => cluster.GrowAsync(schedule, joiner: voters),
+                _ => schedule.RunFaultsAsync(),
+            }
+        );
+        return cluster.History;
+    }
+
+    /// <summary>The process that a node has now; null when it never had one.</summary>
+    public CoreNode? Find(int node) => _nodes[node];
+
+    public async Task PassAsync(double timeouts)
+    {
+        await Task.Delay(Timeout * timeouts);
+        History.HasLostQuorum |=
+            _nodes.All(node => node is not { Leads: true })
+            && _nodes.Any(node =>
+                node is { IsUp: true, Core.Raft.Leader.IsRemote: false, Core: var core }
+                && core.Persistent.LeaderTerm == core.Raft.Term
+            );
+    }
+
+    public void Kill(int node)
+    {
+        if (_nodes[node] is not { IsUp: true } victim)
+        {
+            return;
+        }
+
+        // The marks before the disk: a node must not count as caught up by entries that the copy lacks.
+        victim.Kill();
+        var (storage, members) = (victim.Storage, _folders[node].Members);
+        var (isNew, reason, hasEntries) = (storage.IsNew, storage.RebuildReason, storage.Log.SyncedIndex > 0);
+        _folders[node] = (storage.Disk.AfterCrash(Survival.Nothing), isNew, reason, members);
+        victim.Left = (!isNew && reason is null, hasEntries);
+        _background.Add(victim.DisposeAsync().AsTask());
+        foreach (var other in _nodes.Where(other => other is { IsUp: true } && Network.Connects(node, other.Number)))
+        {
+            other!.Core.Detector.OnDisconnected(victim.Name);
+        }
+    }
+
+    public async Task StartAsync(int node, Loss loss)
+    {
+        var (disk, isNew, reason, members) = _folders[node];
+        var storage = new SimulatedStorage(loss == Loss.Nothing ? disk : new SimulatedDisk(), members, Fail)
+        {
+            IsNew = loss == Loss.Nothing ? isNew : loss == Loss.Disk,
+            RebuildReason = loss == Loss.Nothing ? reason : null,
+        };
+        storage.RebuildReason ??= loss == Loss.Log ? "its log is gone" : null;
+        var options = new ConsensusOptions
+        {
+            Self = _members[node],
+            Members = [.. _members],
+            ClusterId = 1,
+            Failover = _mode,
+            ElectionTimeout = Timeout,
+            HeartbeatInterval = Timeout / 6,
+            PromotionAfter = TimeSpan.Zero,
+        };
+        var started = new CoreNode(this, node, options, storage, _random.Next());
+        await started.StartAsync();
+        _nodes[node] = started;
+    }
+
+    public void HandOver(int leader, int heir)
+    {
+        if (_nodes[leader] is { IsUp: true } node)
+        {
+            _background.Add(node.Core.Changes.HandOverAsync(History.NameOf(heir), node.Ended).AsTask());
+        }
+    }
+
+    public void Call(int node, bool isCalled) => _nodes[node]!.Core.Elector.RequestCampaign(isCalled);
+
+    public async ValueTask DisposeAsync()
+    {
+        Array.ForEach([.. Enumerable.Range(0, _nodes.Length)], Kill);
+        await Task.WhenAll(_background).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
+    private void Fail(int code, string why) => History.Require(false, $"a node ended with {code}: {why}");
+
+    private async Task FillAsync(int node, StartState state)
+    {
+        await using var storage = new SimulatedStorage(_folders[node].Disk, _folders[node].Members, Fail);
+        storage.Votes.Save(state.Term, state.Vote is { } vote ? Encoding.UTF8.GetBytes(History.NameOf(vote)) : []);
+        state.Log.ForEach(term => storage.Log.Append(term, LogEntryKind.Empty, default));
+        await storage.Log.SyncAsync(state.Log.Count);
+        _folders[node].IsNew = state.IsNew;
+    }
+
+    /// <summary>A deposed leader wakes while its successor adds a member, whose rows are slow at first.</summary>
+    private async Task GrowAsync(Schedule schedule, int joiner)
+    {
+        int[] voters = [.. Enumerable.Range(0, joiner)];
+        await schedule.RequireProgressAsync(voters);
+        var old = schedule.Leader;
+        schedule.Do("freezes", [old], node => this[node].IsFrozen = true);
+        schedule.Do("isolates", [old], Network.Isolate);
+        await schedule.RequireProgressAsync(voters);
+
+        var (add, leader) = (new MemberChange.Add(_members[joiner], Promotion.Auto), _nodes[schedule.Leader]!);
+        int[] slow = [.. voters.Except([old, leader.Number])];
+        schedule.Do("freezes", slow, node => this[node].IsFrozen = true);
+        Network.Heal([old, leader.Number]);
+        Network.Cut(leader.Number, old);
+        using var limit = new CancellationTokenSource(Timeout * Bound);
+        var adding = leader.Core.ChangeMembersAsync(add, limit.Token).AsTask();
+        schedule.Do("wakes", [old], node => this[node].IsFrozen = false);
+        await PassAsync(_random.NextDouble() / 2);
+        schedule.Do("wakes", slow, node => this[node].IsFrozen = false);
+        if (await adding is not MembershipResponse.Done { Now: var members })
+        {
+            await schedule.HealAsync(voters);
+            await schedule.RequireProgressAsync(voters);
+            return;
+        }
+
+        _folders[joiner].Members = members;
+        schedule.Do("cuts off", [joiner], Network.Isolate);
+        await StartAsync(joiner, Loss.Disk);
+        var joined = _nodes[joiner]!;
+        joined.IsApplyHeld = true;
+        await schedule.HealAsync([.. voters, joiner]);
+        await PassAsync(8);
+        bool HasVote() =>
+            _nodes.Any(node =>
+                node!.Storage.Configurations.Newest(node.Storage.Log).Configuration.Find(joined.Name)
+                    is { IsVoter: true }
+            );
+        History.Require(!HasVote(), $"{joined.Name} got a vote before it had caught up");
+        joined.IsApplyHeld = false;
+        await schedule.RequireAsync(HasVote, () => $"no vote for {joined.Name}");
+        await schedule.RequireProgressAsync([.. voters, joiner]);
+    }
+}

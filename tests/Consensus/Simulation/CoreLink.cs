@@ -1,0 +1,124 @@
+using System.Net.Sockets;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consensus.Transport;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Tests.Consensus.Simulation;
+
+/// <summary>
+/// A way to another core in memory, with the delays and cuts of the network and the time limits of real links.
+/// </summary>
+internal sealed class CoreLink(CoreCluster cluster, CoreNode from, int to) : IPeerLink
+{
+    private readonly AsyncLock[] _channels =
+    [
+        .. Enumerable.Range(0, (int)PeerChannel.Orders + 1).Select(_ => new AsyncLock()),
+    ];
+
+    public int StateVersion => EntryCodec.Format;
+
+    public bool AcceptsProposals => false;
+
+    public bool SupportsDnsNames => true;
+
+    public ValueTask<AppendReply> AppendAsync(AppendRequest request, CancellationToken token) =>
+        AskAsync(
+            PeerChannel.Entries,
+            other => other.Core.AppendAsync(from.Name, request, [.. request.Entries], leaderSupportsRecovery: true, other.Ended),
+            token
+        );
+
+    public async ValueTask<VoteReply> VoteAsync(VoteRequest request, CancellationToken token)
+    {
+        var reply = await AskAsync(
+            PeerChannel.Votes,
+            other => other.Core.Elector.RespondAsync(from.Name, request, other.Ended),
+            token
+        );
+        if (request.Kind != VoteKind.PreVote)
+        {
+            cluster.History.Note($"{from.Name} asks {History.NameOf(to)}: {request}, {reply}");
+        }
+
+        return reply;
+    }
+
+    public ValueTask<ReadIndexReply?> ConfirmAsync(CancellationToken token) =>
+        AskAsync(PeerChannel.Questions, other => other.Core.ReadIndexAsync(other.Ended), token);
+
+    public ValueTask<string?> TakeOverAsync(long term, CancellationToken token) =>
+        AskAsync(PeerChannel.Orders, other => other.Core.Elector.TakeOverAsync(term, other.Ended), token);
+
+    public ValueTask PrepareAsync(CancellationToken token) => ValueTask.CompletedTask;
+
+    public ValueTask<SnapshotReply> SendSnapshotAsync(
+        ReadOnlyMemory<byte> frame,
+        TimeSpan limit,
+        CancellationToken token
+    ) => throw new NotSupportedException("no log is cut in a simulation");
+
+    public ValueTask<Proposal[]?[]> ProposeAsync(IReadOnlyList<ProposalBatch> batches, CancellationToken token) =>
+        throw new NotSupportedException("the clients of a simulation write on the leader");
+
+    public void Dispose() { }
+
+    private async ValueTask<T> AskAsync<T>(
+        PeerChannel channel,
+        Func<CoreNode, ValueTask<T>> handle,
+        CancellationToken token
+    )
+    {
+        using var turn = await _channels[(int)channel].AcquireAsync(token);
+        while (true)
+        {
+            await from.Awake.WaitAsync(token);
+            var exchange = ExchangeAsync(handle);
+            await ((Task)exchange)
+                .WaitAsync(CoreCluster.Timeout * 2, token)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            token.ThrowIfCancellationRequested();
+
+            // No time passes on a frozen machine, so its request has not timed out when it wakes.
+            if (!from.IsFrozen)
+            {
+                return exchange.IsCompleted ? await exchange : throw new PeerUnavailableException("no answer in time");
+            }
+        }
+    }
+
+    /// <summary>The request goes on when its caller gives it up, as one does that waits in a connection.</summary>
+    private async Task<T> ExchangeAsync<T>(Func<CoreNode, ValueTask<T>> handle)
+    {
+        var other = cluster.Find(to);
+        await TravelAsync(from.Number, to, from);
+        if (other is not { IsUp: true })
+        {
+            await Task.Delay(CoreCluster.Timeout / 12);
+            throw new PeerUnavailableException("refused", new SocketException((int)SocketError.ConnectionRefused));
+        }
+
+        try
+        {
+            await other.Awake.WaitAsync(other.Ended);
+            var reply = await handle(other);
+            await other.Awake.WaitAsync(other.Ended);
+            await TravelAsync(to, from.Number, other);
+            return reply;
+        }
+        catch (Exception ended) when (!other.IsUp)
+        {
+            throw new PeerUnavailableException("it has ended", ended);
+        }
+    }
+
+    private async Task TravelAsync(int source, int target, CoreNode sender)
+    {
+        if (cluster.Network.IsCut(source, target) || !sender.IsUp)
+        {
+            await Task.Delay(CoreCluster.Timeout * 2);
+            throw new PeerUnavailableException("lost");
+        }
+
+        await Task.Delay(cluster.Network.Delay(source, target) + TimeSpan.FromMilliseconds(1));
+    }
+}

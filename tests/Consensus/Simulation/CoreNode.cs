@@ -1,0 +1,192 @@
+using Microsoft.Extensions.Logging.Abstractions;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consensus.Hosting;
+using RaftCluster.Node.Consensus.Log;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Tests.Consensus.Simulation;
+
+/// <summary>One process with the real core, the library included, and a client that writes and reads on it.</summary>
+internal sealed class CoreNode : ISimulatedNode, IAsyncDisposable
+{
+    private readonly History _history;
+    private readonly Lock _applying = new();
+    private readonly CancellationTokenSource _ended = new();
+    private readonly Gate _awake = new();
+    private readonly Gate _syncs = new();
+    private Task _client = Task.CompletedTask;
+    private volatile bool _isApplyHeld;
+
+    public CoreNode(CoreCluster cluster, int number, ConsensusOptions options, SimulatedStorage storage, int seed)
+    {
+        (_history, Number, Storage) = (cluster.History, number, storage);
+        Core = new RaftCore(
+            options,
+            storage,
+            to => new CoreLink(cluster, this, History.NumberOf(to.Id)),
+            TimeProvider.System,
+            new Random(seed).NextDouble,
+            (_, why) => _history.Require(!IsUp, why),
+            NullLoggerFactory.Instance
+        )
+        {
+            Committed = Apply,
+        };
+        Core.Raft.LeaderChanged += (_, leader) =>
+        {
+            if (leader is { IsRemote: false } && IsUp)
+            {
+                _history.Elected(number, Core.Persistent.LeaderTerm);
+            }
+        };
+        storage.Disk.BeforeSync = _ => _syncs.Passed.Wait();
+    }
+
+    public int Number { get; }
+
+    public string Name => History.NameOf(Number);
+
+    public RaftCore Core { get; }
+
+    public SimulatedStorage Storage { get; }
+
+    public bool IsUp { get; private set; }
+
+    public bool Leads => IsUp && Core.Raft.IsLeading;
+
+    /// <summary>What its disk had when it was killed; null before.</summary>
+    public (bool IsWhole, bool HasEntries)? Left { get; set; }
+
+    public bool IsWhole => Left?.IsWhole ?? Storage.IsWhole;
+
+    public bool HasEntries => Left?.HasEntries ?? Storage.Log.SyncedIndex > 0;
+
+    public long Term => Core.Raft.Term;
+
+    public long Applied => Core.Progress.Applied.Reached;
+
+    public bool IsFrozen
+    {
+        get => _awake.IsShut;
+        set => _awake.IsShut = value;
+    }
+
+    public bool IsHung
+    {
+        get => _syncs.IsShut;
+        set => _syncs.IsShut = value;
+    }
+
+    /// <summary>Whether its rows are too slow to apply anything.</summary>
+    public bool IsApplyHeld
+    {
+        set
+        {
+            _isApplyHeld = value;
+            Apply();
+        }
+    }
+
+    /// <summary>Completes when it is not frozen.</summary>
+    public Task Awake => _awake.Passed;
+
+    /// <summary>Cancelled when it is killed.</summary>
+    public CancellationToken Ended => _ended.Token;
+
+    public async Task StartAsync()
+    {
+        await Core.StartAsync(() => IsUp = true, CancellationToken.None);
+        _client = Task.WhenAll(RepeatAsync(WriteAsync), RepeatAsync(ReadAsync));
+    }
+
+    /// <summary>From now on nothing of it reaches the others or the history.</summary>
+    public void Kill()
+    {
+        IsUp = false;
+        _ended.Cancel();
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        Kill();
+        (IsFrozen, IsHung, IsApplyHeld) = (false, false, false);
+        await _client;
+        await Core.StopAsync(() => { }, CancellationToken.None);
+        await Core.DisposeAsync();
+        await Storage.DisposeAsync();
+    }
+
+    private async Task RepeatAsync(Func<CancellationToken, Task> request)
+    {
+        while (IsUp)
+        {
+            using var limit = CancellationTokenSource.CreateLinkedTokenSource(Ended);
+            limit.CancelAfter(CoreCluster.Timeout * 20);
+            await request(limit.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.Delay(CoreCluster.Timeout / 3, Ended).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    private async Task WriteAsync(CancellationToken token)
+    {
+        if (Leads)
+        {
+            await Core.Proposer.ProposeAsync(TestCluster.Put("k", Name), Durability.Quorum, token, deferred: false);
+        }
+    }
+
+    private async Task ReadAsync(CancellationToken token)
+    {
+        var before = _history.Committed;
+        if (await Core.ReadIndex.ConfirmLeadershipAsync(token) is { } proven && IsUp)
+        {
+            _history.Read(Number, before, proven.Index);
+        }
+    }
+
+    private void Apply()
+    {
+        lock (_applying)
+        {
+            for (var index = Applied + 1; index <= Core.Progress.Committed && !_isApplyHeld; index++)
+            {
+                var entry = Storage.Log.Read(index, index, int.MaxValue)[0];
+                if (IsUp)
+                {
+                    _history.Commit(index, entry.Term);
+                }
+
+                Core.Progress.Applied.Advance(index);
+                if (entry.Kind == LogEntryKind.Command)
+                {
+                    var count = EntryCodec.ReadHeader(entry.Payload.Span).Count;
+                    Outcome[] outcomes = [.. Enumerable.Repeat(new Outcome.Written(index, 1), count)];
+                    Core.Proposer.Applied(entry, outcomes, TimeProvider.System.GetTimestamp());
+                }
+            }
+        }
+    }
+
+    private sealed class Gate
+    {
+        private volatile TaskCompletionSource? _shut;
+
+        public Task Passed => _shut?.Task ?? Task.CompletedTask;
+
+        public bool IsShut
+        {
+            get => _shut is not null;
+            set
+            {
+                if (value)
+                {
+                    _shut ??= new(TaskCreationOptions.RunContinuationsAsynchronously);
+                }
+                else
+                {
+                    Interlocked.Exchange(ref _shut, null)?.SetResult();
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,135 @@
+using RaftCluster.Node.Consensus;
+
+namespace RaftCluster.Tests.Consensus.Simulation;
+
+/// <summary>
+/// The real election rules of several nodes on one thread, in virtual time. A seed replays a run exactly.
+/// </summary>
+internal sealed class ModelCluster : ISimulatedCluster
+{
+    public static readonly TimeSpan Timeout = TimeSpan.FromMilliseconds(600);
+
+    private readonly PriorityQueue<Action, (TimeSpan At, long Order)> _events = new();
+    private readonly ModelNode[] _nodes;
+    private long _order;
+
+    private ModelCluster(int nodes, FailoverMode mode, Random random)
+    {
+        (Mode, Random, History) = (mode, random, new History(() => Now));
+        Network = new Network(nodes, Timeout, random);
+        History.Note(Network.ToString());
+        Names = [.. Enumerable.Range(0, nodes).Select(History.NameOf)];
+        _nodes = [.. StartState.Draw(nodes, random, History).Select((state, node) => new ModelNode(this, node, state))];
+    }
+
+    public Network Network { get; }
+
+    public History History { get; }
+
+    public FailoverMode Mode { get; }
+
+    public Random Random { get; }
+
+    public string[] Names { get; }
+
+    public TimeSpan Now { get; private set; }
+
+    public ISimulatedNode this[int node] => _nodes[node];
+
+    /// <summary>Runs a seed.</summary>
+    public static async Task<History> RunAsync(int seed)
+    {
+        var random = new Random(seed);
+        var (nodes, isManual) = (random.GetItems<int>([2, 3, 3, 3, 4, 5, 5, 7], 1)[0], random.Next(8) == 0);
+        var cluster = new ModelCluster(nodes, isManual ? FailoverMode.Manual : FailoverMode.Automatic, random);
+        var schedule = new Schedule(cluster, nodes, random, bound: 40);
+        await (isManual ? schedule.RunHandOversAsync() : schedule.RunFaultsAsync());
+        return cluster.History;
+    }
+
+    public Task PassAsync(double timeouts)
+    {
+        var until = Now + (Timeout * timeouts);
+        while (_events.TryPeek(out var action, out var due) && due.At <= until)
+        {
+            _events.Dequeue();
+            Now = due.At;
+            action();
+        }
+
+        Now = until;
+        return Task.CompletedTask;
+    }
+
+    public void Kill(int node)
+    {
+        _nodes[node].IsUp = false;
+        foreach (var other in _nodes.Where(other => Network.Connects(node, other.Number)))
+        {
+            After(Network.Delay(node, other.Number) * 3, other, () => other.FindGone(node));
+        }
+    }
+
+    public Task StartAsync(int node, Loss loss)
+    {
+        _nodes[node] = _nodes[node].Restart(loss);
+        return Task.CompletedTask;
+    }
+
+    public void HandOver(int leader, int heir) => After(default, _nodes[leader], () => _nodes[leader].HandOver(heir));
+
+    public void Call(int node, bool isCalled) => _nodes[node].Call(isCalled);
+
+    /// <summary>A node does something later, if it still runs then.</summary>
+    public void After(TimeSpan delay, ModelNode node, Action action) => After(delay, () => node.Run(action));
+
+    /// <summary>A node's timer fires later, unless the node has set it anew by then.</summary>
+    public void Wake(TimeSpan delay, ModelNode node, Func<bool> isSet) =>
+        After(
+            delay,
+            () =>
+            {
+                if (isSet())
+                {
+                    node.Run(() => { });
+                }
+            }
+        );
+
+    /// <summary>Sends a request. The answer is null when none comes in time, or the other node is down.</summary>
+    public void Ask<T>(ModelNode from, int to, Func<ModelNode, T?> handle, Action<T?> answered)
+        where T : class
+    {
+        var (target, delay, isOpen) = (_nodes[to], Network.Delay(from.Number, to), true);
+        void Answer(T? reply)
+        {
+            if (isOpen)
+            {
+                isOpen = false;
+                answered(reply);
+            }
+        }
+
+        After(Timeout * 2, from, () => Answer(null));
+        if (!target.IsUp && Network.Connects(from.Number, to))
+        {
+            After(delay * 2, from, () => Answer(null));
+        }
+        else if (!Network.IsCut(from.Number, to))
+        {
+            After(
+                delay,
+                target,
+                () =>
+                {
+                    if (handle(target) is { } reply && !Network.IsCut(to, from.Number))
+                    {
+                        After(delay, from, () => Answer(reply));
+                    }
+                }
+            );
+        }
+    }
+
+    private void After(TimeSpan delay, Action action) => _events.Enqueue(action, (Now + delay, _order++));
+}
