@@ -76,7 +76,8 @@ internal sealed record Failure(
                 late.Message,
                 late.Message.Contains("at the site", StringComparison.Ordinal)
                     ? "Don't write it again; 'raftctl site list' shows how far this site lags."
-                    : "It is applied, and on the disks of a majority; 'raftctl status' shows which voter lags, or is away.",
+                    : "It is applied, and on the disks of a majority; "
+                        + "'raftctl status' shows which voter lags, or is away.",
                 late.Outcome
             ),
             RaftClusterException { Problem.Status: 404 } absent => new(
@@ -124,7 +125,8 @@ internal sealed record Failure(
                 // .NET distinguishes this case only by its message.
                 case System.Security.Authentication.AuthenticationException { Message: var message }
                     when message.Contains("corrupted frame", StringComparison.Ordinal):
-                    return $"That port speaks no TLS. If the nodes have no certificates, {addresses} begin with http://.";
+                    return $"That port speaks no TLS. If the nodes have no certificates, "
+                        + $"{addresses} begin with http://.";
                 case System.Security.Authentication.AuthenticationException { Message: var message }
                     when message.Contains("does not name", StringComparison.Ordinal):
                     return $"{addresses} must have an address that the node's certificate names.";
@@ -132,7 +134,8 @@ internal sealed record Failure(
                     return $"{authorities} names the file of the CA that signs the nodes' certificates.";
                 case HttpIOException { HttpRequestError: HttpRequestError.ResponseEnded }
                     when unreachable.Endpoint?.Scheme == Uri.UriSchemeHttp:
-                    return $"That port speaks no plain HTTP; it may be a node's --peer port. If the nodes have certificates, {addresses} begin with https://.";
+                    return $"That port speaks no plain HTTP; it may be a node's --peer port. "
+                        + $"If the nodes have certificates, {addresses} begin with https://.";
             }
         }
 

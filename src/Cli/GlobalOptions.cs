@@ -16,7 +16,8 @@ internal sealed class GlobalOptions
         new("--endpoints", "-e")
         {
             Description =
-                "Base URLs of the nodes, comma separated. Default: RAFT_ENDPOINTS, or ports 8001 to 8003 of this machine, which 'raftctl up' uses.",
+                "Base URLs of the nodes, comma separated. Default: RAFT_ENDPOINTS, "
+                + "or ports 8001 to 8003 of this machine, which 'raftctl up' uses.",
             HelpName = "urls",
             Recursive = true,
         };
@@ -25,7 +26,8 @@ internal sealed class GlobalOptions
         new("--token-file")
         {
             Description =
-                "The file with the token, if the nodes require one. Default: RAFT_TOKEN_FILE, or the token in RAFT_TOKEN.",
+                "The file with the token, if the nodes require one. Default: RAFT_TOKEN_FILE, "
+                + "or the token in RAFT_TOKEN.",
             HelpName = "file",
             Recursive = true,
         };
@@ -34,7 +36,8 @@ internal sealed class GlobalOptions
         new("--ca")
         {
             Description =
-                "The file with the CAs that signed the nodes' certificates (PEM). Default: RAFT_CA, or the CAs that this machine trusts.",
+                "The file with the CAs that signed the nodes' certificates (PEM). Default: RAFT_CA, "
+                + "or the CAs that this machine trusts.",
             HelpName = "file",
             Recursive = true,
         };
@@ -123,7 +126,12 @@ internal sealed class GlobalOptions
         var environmentToken = terminal.Environment("RAFT_TOKEN");
         var token = file.Length > 0 ? ReadToken(file, terminal) : Token("RAFT_TOKEN", environmentToken, terminal);
         var isSpecified = (tokenFile ?? parsed.GetValue(TokenFile)) is not null;
-        if (file.Length > 0 && !isSpecified && !string.IsNullOrWhiteSpace(environmentToken) && environmentToken.Trim() != token)
+        if (
+            file.Length > 0
+            && !isSpecified
+            && !string.IsNullOrWhiteSpace(environmentToken)
+            && environmentToken.Trim() != token
+        )
         {
             terminal.Error.WriteLine(
                 $"raftctl: RAFT_TOKEN is ignored, because RAFT_TOKEN_FILE names {file}. Unset one of them."
@@ -192,7 +200,8 @@ internal sealed class GlobalOptions
         if (read.Certificates.Count == 0)
         {
             throw new IOException(
-                $"{file} holds no certificate that can be read{(read.Unreadable is [var error, ..] ? $": {error}" : "")}."
+                $"{file} holds no certificate that can be "
+                    + $"read{(read.Unreadable is [var error, ..] ? $": {error}" : "")}."
             );
         }
 

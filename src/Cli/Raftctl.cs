@@ -61,7 +61,8 @@ internal static class Raftctl
         if (Pattern(parsed) is { } pattern && !args.Contains("--json"))
         {
             await terminal.Error.WriteLineAsync(
-                $"raftctl: --prefix is a key prefix, not a pattern: write '{pattern.TrimEnd('*')}'. '{pattern}' means keys that have a * there."
+                $"raftctl: --prefix is a key prefix, not a pattern: write '{pattern.TrimEnd('*')}'. "
+                    + $"'{pattern}' means keys that have a * there."
             );
         }
 

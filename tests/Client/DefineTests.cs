@@ -46,7 +46,10 @@ public sealed class DefineTests
         var table = DefinitionMerge.Of(found, wanted, onlyAdds: false) ?? found;
 
         Assert.True(JsonNode.DeepEquals(Read(terms), table["leaderless"]), table.ToJsonString());
-        Assert.Equal(kept, string.Join(' ', DefinitionMerge.DifferingSettings(table, wanted).Select(name => name.Split('.')[1])));
+        Assert.Equal(
+            kept,
+            string.Join(' ', DefinitionMerge.DifferingSettings(table, wanted).Select(name => name.Split('.')[1]))
+        );
     }
 
     [Fact]

@@ -11,10 +11,10 @@ using RaftCluster.Node.Http.Access;
 using RaftCluster.Node.Http.SignIn;
 using RaftCluster.Node.Replication.Leaderless;
 using RaftCluster.StateMachine;
-using RaftCluster.StateMachine.Replicas;
 using RaftCluster.StateMachine.Json;
 using RaftCluster.StateMachine.Leases;
 using RaftCluster.StateMachine.Locks;
+using RaftCluster.StateMachine.Replicas;
 using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Tests.Documentation;

@@ -84,7 +84,15 @@ public sealed class LeaderlessModelTests
         private void Write(int place, RequestedWrite wanted)
         {
             var read = wanted.Context is { } context ? ReadContext.Read(context, []) : null;
-            var write = new VersionedWrite(_table, wanted with { MayUseBranches = true }, _clock, MaxItems: int.MaxValue)
+            var write = new VersionedWrite(
+                _table,
+                wanted with
+                {
+                    MayUseBranches = true,
+                },
+                _clock,
+                MaxItems: int.MaxValue
+            )
             {
                 Read = read,
                 Replaced = read?.Seen,

@@ -3,8 +3,8 @@ using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Writes;
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.StateMachine.Storage;
-using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Consensus.StockDefects.Scripted;
+using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Http;
 using RaftCluster.Tests.StateMachine;
 

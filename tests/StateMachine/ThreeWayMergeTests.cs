@@ -51,7 +51,10 @@ public sealed class ThreeWayMergeTests
             RowOf(value)
         );
 
-        Assert.Equal((plain, wins), (Show(merge.MergeInto(RowOf(stored), false)), Show(merge.MergeInto(RowOf(stored), true))));
+        Assert.Equal(
+            (plain, wins),
+            (Show(merge.MergeInto(RowOf(stored), false)), Show(merge.MergeInto(RowOf(stored), true)))
+        );
     }
 
     [Theory]

@@ -20,7 +20,8 @@ internal static class BundleCommand
         var output = new Option<string?>("--output", "-o")
         {
             Description =
-                "The file, a gzipped tar. Default: raftcluster-bundle-<time>.tar.gz in the current folder. It must not exist.",
+                "The file, a gzipped tar. Default: raftcluster-bundle-<time>.tar.gz in the current folder. "
+                + "It must not exist.",
             HelpName = "file",
             Validators = { OutputPath.Check },
         };
@@ -45,7 +46,8 @@ internal static class BundleCommand
         });
         var command = new Command(
             "bundle",
-            "Collects status, options, versions, log lines and the doctor's findings of all nodes in one file, without secrets or data."
+            "Collects status, options, versions, "
+                + "log lines and the doctor's findings of all nodes in one file, without secrets or data."
         )
         {
             output,
@@ -121,8 +123,7 @@ internal static class BundleCommand
             await AddFileAsync(
                 bundle,
                 $"{folder}/log.txt",
-                async () =>
-                    Redaction.Of(await client.GetNodeLogAsync(node.View.Url, lines, _timeLimit, cancellation))
+                async () => Redaction.Of(await client.GetNodeLogAsync(node.View.Url, lines, _timeLimit, cancellation))
             );
             await AddFileAsync(
                 bundle,

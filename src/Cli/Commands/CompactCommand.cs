@@ -13,7 +13,8 @@ internal static class CompactCommand
         var keep = new Option<long?>("--keep")
         {
             Description =
-                "The oldest revision that stays readable: from 1 to the newest. Default: the newest, so that all history goes.",
+                "The oldest revision that stays readable: from 1 to the newest. Default: the newest, "
+                + "so that all history goes.",
             HelpName = "revision",
         };
         var older = new Option<TimeSpan?>("--older")
@@ -73,13 +74,15 @@ internal static class CompactCommand
                             ? JsonSerializer.Serialize(result, CliJson.Readable.CompactResult)
                             : string.Create(
                                 CultureInfo.InvariantCulture,
-                                $"history is kept from revision {result.OldestRevision} on; the cluster is at revision {result.Revision}"
+                                $"history is kept from revision {result.OldestRevision} on; "
+                                    + $"the cluster is at revision {result.Revision}"
                             )
                     );
                     if (result.HeldBy is { } holders)
                     {
                         await context.Terminal.Error.WriteLineAsync(
-                            $"raftctl: later history stays until these subscriptions deliver it: {string.Join(", ", holders)}; "
+                            $"raftctl: later history stays until these subscriptions deliver it: "
+                                + $"{string.Join(", ", holders)}; "
                                 + "--force drops it, and they lose those events."
                         );
                     }
@@ -108,7 +111,9 @@ internal static class CompactCommand
 
         var oldestRevision = revision ?? Math.Max(1, (await client.GetStatusAsync(cancellation)).Revision);
         return await (
-            isForced ? client.ForceCompactAsync(oldestRevision, cancellation) : client.CompactAsync(oldestRevision, cancellation)
+            isForced
+                ? client.ForceCompactAsync(oldestRevision, cancellation)
+                : client.CompactAsync(oldestRevision, cancellation)
         );
     }
 }

@@ -88,7 +88,8 @@ internal static class DeviceCommand
                     if (code == ExitCodes.Ok)
                     {
                         await terminal.Error.WriteLineAsync(
-                            "If a forgotten replica never received the response to its only upload, that upload is applied again when it returns."
+                            "If a forgotten replica never received the response to its only upload, "
+                                + "that upload is applied again when it returns."
                         );
                     }
 

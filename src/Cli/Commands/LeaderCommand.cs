@@ -46,7 +46,8 @@ internal static class LeaderCommand
                             ExitCodes.Unavailable,
                             "no-leader",
                             $"{status.Node} knows no leader",
-                            "A majority of the members must run and reach each other; with --failover manual, 'raftctl failover' makes one."
+                            "A majority of the members must run and reach each other; "
+                                + "with --failover manual, 'raftctl failover' makes one."
                         );
                 }
             )

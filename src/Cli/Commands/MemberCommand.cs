@@ -202,7 +202,8 @@ internal static class MemberCommand
         };
         var command = new Command(
             "replace",
-            "Adds a member, waits until it has a vote, and removes another one. Start the new node with --join meanwhile."
+            "Adds a member, waits until it has a vote, and removes another one. "
+                + "Start the new node with --join meanwhile."
         )
         {
             old,
@@ -250,7 +251,11 @@ internal static class MemberCommand
     /// the original number of voters. But if the removal would reduce fault tolerance, the two were ordinary members
     /// all along.
     /// </summary>
-    private static string? ValidateReplacement(IReadOnlyList<ListedMember> members, string oldMember, string replacement)
+    private static string? ValidateReplacement(
+        IReadOnlyList<ListedMember> members,
+        string oldMember,
+        string replacement
+    )
     {
         var voters = members.Count(member => member.Role == "voter");
         if (members.All(member => member.Id != oldMember))
@@ -260,8 +265,10 @@ internal static class MemberCommand
 
         if (oldMember == replacement)
         {
-            return $"{oldMember} can't replace itself: give the new node another name. Where only its disk was lost, 'raftctl member remove {oldMember}' "
-                + $"and 'raftctl member add {oldMember}' make room for it; then start it with an empty folder and --join.";
+            return $"{oldMember} can't replace itself: give the new node another name. "
+                + $"Where only its disk was lost, 'raftctl member remove {oldMember}' "
+                + $"and 'raftctl member add {oldMember}' make room for it; "
+                + $"then start it with an empty folder and --join.";
         }
 
         // n voters tolerate (n - 1) / 2 failures. Check whether one voter fewer would tolerate less.
@@ -270,7 +277,8 @@ internal static class MemberCommand
             && (voters - 2) / 2 < (voters - 1) / 2
         )
         {
-            return $"{replacement} is a member with a vote already, and can't be a replacement: name a new node. 'raftctl member remove {oldMember}' only removes {oldMember}.";
+            return $"{replacement} is a member with a vote already, and can't be a replacement: name a new node. "
+                + $"'raftctl member remove {oldMember}' only removes {oldMember}.";
         }
 
         return null;
@@ -286,7 +294,9 @@ internal static class MemberCommand
         var time = context.Terminal.Time;
         var started = time.GetTimestamp();
         await context.Terminal.Error.WriteLineAsync(
-            $"{id} is a member now; waiting until it has caught up and votes, {Durations.Short(within)} at most. If it does not run yet, start it with --join {context.Nodes[0].GetLeftPart(UriPartial.Authority)}."
+            $"{id} is a member now; waiting until it has caught up and votes, "
+                + $"{Durations.Short(within)} at most. If it does not run yet, "
+                + $"start it with --join {context.Nodes[0].GetLeftPart(UriPartial.Authority)}."
         );
         while (true)
         {
@@ -299,7 +309,8 @@ internal static class MemberCommand
             if (time.GetElapsedTime(started) > within)
             {
                 throw new RaftClusterException(
-                    $"{id} is a learner and did not catch up within {Durations.Short(within)}; nothing was removed, and 'raftctl member list' shows how far it is.",
+                    $"{id} is a learner and did not catch up within {Durations.Short(within)}; "
+                        + $"nothing was removed, and 'raftctl member list' shows how far it is.",
                     Outcome.NotApplied,
                     endpoint: null,
                     inner: null

@@ -37,7 +37,8 @@ internal static class NodeCommand
                                 new LeaderLine(leader?.Id, leader?.Url?.GetLeftPart(UriPartial.Authority), id, drained),
                                 CliJson.Readable.LeaderLine
                             )
-                            : $"{id} is {(drained ? "drained" : "no longer drained")}; {(leader is null ? "nobody leads" : $"{leader.Id} leads")}"
+                            : $"{id} is {(drained ? "drained" : "no longer drained")}; "
+                                + $"{(leader is null ? "nobody leads" : $"{leader.Id} leads")}"
                     );
                     return ExitCodes.Ok;
                 }

@@ -110,7 +110,8 @@ internal sealed record StatusReport(ImmutableArray<NodeView> Views, string? Lead
                     $"{status.Node} {status.Version} (applies state version {status.OwnStateVersion})"
                 )
             );
-            return $"the nodes run different versions: {nodes}; the cluster's state version is {known.Max(status => status.StateVersion)}";
+            return $"the nodes run different versions: {nodes}; "
+                + $"the cluster's state version is {known.Max(status => status.StateVersion)}";
         }
     }
 

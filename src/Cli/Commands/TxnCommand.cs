@@ -15,13 +15,18 @@ internal static class TxnCommand
         };
         var command = new Command(
             "txn",
-            "Does several operations in one revision, or none: those of 'then' if all conditions hold, otherwise those of 'else'.\n"
+            "Does several operations in one revision, or none: those of 'then' if all conditions hold, "
+                + "otherwise those of 'else'.\n"
                 + "Prints the response, a JSON object. Exit code 3 when the conditions did not hold.\n\n"
-                + "  {\"if\":   [{\"table\":\"accounts\",\"key\":\"ada\",\"column\":\"balance\",\"op\":\"ge\",\"value\":5}],\n"
-                + "   \"then\": [{\"op\":\"add\",\"table\":\"accounts\",\"key\":\"ada\",\"column\":\"balance\",\"by\":-5},\n"
-                + "            {\"op\":\"add\",\"table\":\"accounts\",\"key\":\"ben\",\"column\":\"balance\",\"by\":5}],\n"
+                + "  {\"if\":   "
+                + "[{\"table\":\"accounts\",\"key\":\"ada\",\"column\":\"balance\",\"op\":\"ge\",\"value\":5}],\n"
+                + "   \"then\": "
+                + "[{\"op\":\"add\",\"table\":\"accounts\",\"key\":\"ada\",\"column\":\"balance\",\"by\":-5},\n"
+                + "            "
+                + "{\"op\":\"add\",\"table\":\"accounts\",\"key\":\"ben\",\"column\":\"balance\",\"by\":5}],\n"
                 + "   \"else\": [{\"op\":\"get\",\"table\":\"accounts\",\"key\":\"ada\"}]}\n\n"
-                + "Operations: put, delete, deleteRange, get, range, patch, add, append. Conditions: revision, version, created, exists, value,\n"
+                + "Operations: put, delete, deleteRange, get, range, patch, add, append. Conditions: "
+                + "revision, version, created, exists, value,\n"
                 + "or a column's value; op is one of eq, ne, lt, le, gt, ge. The default table is kv."
         )
         {

@@ -36,12 +36,15 @@ internal static class UnicodeKeyHint
     internal static async Task<string?> FindAsync(string key, Func<string, Task<bool>> exists)
     {
         foreach (
-            var other in Ascii.IsValid(key) ? [] : (string[])[Normalize(key, compose: true), Normalize(key, compose: false)]
+            var other in Ascii.IsValid(key)
+                ? []
+                : (string[])[Normalize(key, compose: true), Normalize(key, compose: false)]
         )
         {
             if (other != key && await exists(other))
             {
-                return $"There is one whose key looks the same and has its accents spelt the other way (Unicode's NFC and NFD): \"$(printf '{Octal(other)}')\" names it.";
+                return $"There is one whose key looks the same and has its accents spelt the other way (Unicode's "
+                    + $"NFC and NFD): \"$(printf '{Octal(other)}')\" names it.";
             }
         }
 

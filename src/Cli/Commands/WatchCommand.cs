@@ -35,8 +35,10 @@ internal static class WatchCommand
         };
         var command = new Command(
             "watch",
-            "Follows changes until interrupted. Prints revision, operation, table, key and value, tab separated; with --json the\n"
-                + "whole transaction a line. When its node is lost, it continues at another one. After --timeout without a node,\n"
+            "Follows changes until interrupted. Prints revision, operation, table, key and value, "
+                + "tab separated; with --json the\n"
+                + "whole transaction a line. When its node is lost, it continues at another one. "
+                + "After --timeout without a node,\n"
                 + "it ends, and standard error says where to continue."
         )
         {

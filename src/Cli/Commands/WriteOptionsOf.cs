@@ -26,7 +26,8 @@ internal sealed class WriteOptionsOf
     private readonly Option<Durability> _durability = new("--durability")
     {
         Description =
-            "When the write counts as done: on the disks of a quorum, of all voters, or of the leader only (then it may be lost).",
+            "When the write counts as done: on the disks of a quorum, of all voters, "
+            + "or of the leader only (then it may be lost).",
         DefaultValueFactory = _ => Durability.Quorum,
         HelpName = "level",
     };
@@ -34,7 +35,8 @@ internal sealed class WriteOptionsOf
     private readonly Option<Fence[]> _fences = new("--fence")
     {
         Description =
-            "Writes only while this lock is held with this fence, as 'name;N'; may be repeated. Default: RAFT_FENCE, as 'raftctl lock' sets it.",
+            "Writes only while this lock is held with this fence, as 'name;N'; may be repeated. Default: "
+            + "RAFT_FENCE, as 'raftctl lock' sets it.",
         HelpName = "fence",
         CustomParser = result => [.. result.Tokens.Select(token => FenceOf(result, token.Value))],
         Arity = ArgumentArity.OneOrMore,
@@ -43,7 +45,8 @@ internal sealed class WriteOptionsOf
     private readonly Option<string?> _key = new("--idempotency-key")
     {
         Description =
-            "The write's own key. The write happens once, however often it is sent with this key, also by another process. Default: a new key.",
+            "The write's own key. The write happens once, however often it is sent with this key, "
+            + "also by another process. Default: a new key.",
         HelpName = "key",
     };
 

@@ -137,7 +137,8 @@ internal static class WriteReport
                     context,
                     string.Create(
                         CultureInfo.InvariantCulture,
-                        $"deleted {deleted.Count} {(deleted.Count == 1 ? "row" : "rows")}, revision {deleted.Revision}{ReplicasSuffix(deleted.Copies)}"
+                        $"deleted {deleted.Count} {(deleted.Count == 1 ? "row" : "rows")}, "
+                            + $"revision {deleted.Revision}{ReplicasSuffix(deleted.Copies)}"
                     ),
                     result.Replayed
                 );

@@ -26,7 +26,8 @@ internal static class ClusterChecks
                 "cluster",
                 node.Name,
                 $"{node.View.Url.GetLeftPart(UriPartial.Authority)} responds, but {node.View.Failure}",
-                "It was started with an empty folder and no other node's address, or its address leads elsewhere. Stop it, check that its disk is there, "
+                "It was started with an empty folder and no other node's address, "
+                    + "or its address leads elsewhere. Stop it, check that its disk is there, "
                     + "and start it on its data; or with an empty folder and --join."
             );
         }
@@ -42,9 +43,7 @@ internal static class ClusterChecks
             );
         }
 
-        foreach (
-            var node in nodes.Where(node => node.View is { Status: null, IsForeign: false, Denied: null })
-        )
+        foreach (var node in nodes.Where(node => node.View is { Status: null, IsForeign: false, Denied: null }))
         {
             yield return new Finding(
                 Severity.Warning,
@@ -141,18 +140,15 @@ internal static class ClusterChecks
                 check,
                 null,
                 "no reachable node leads",
-                "A majority must run and reach each other at their peer addresses; if these have changed, start the nodes with the new --members. "
+                "A majority must run and reach each other at their peer addresses; if these have changed, "
+                    + "start the nodes with the new --members. "
                     + "With --failover manual, 'raftctl failover' makes one lead."
             );
             yield break;
         }
 
         yield return new Finding(Severity.Good, check, null, $"{leader.Node} leads in term {leader.Term}");
-        foreach (
-            var other in nodes.Where(node =>
-                node.View.Status is { } status && status.Leader?.Id != leader.Node
-            )
-        )
+        foreach (var other in nodes.Where(node => node.View.Status is { } status && status.Leader?.Id != leader.Node))
         {
             yield return new Finding(
                 Severity.Warning,
@@ -214,7 +210,8 @@ internal static class ClusterChecks
                 Severity.Critical,
                 check,
                 null,
-                $"at revision {differ.Key} the state hashes differ: {string.Join(", ", differ.Select(node => $"{node.Name} {node.View.Status!.StateHash}"))}",
+                $"at revision {differ.Key} the state hashes differ: "
+                    + $"{string.Join(", ", differ.Select(node => $"{node.Name} {node.View.Status!.StateHash}"))}",
                 "Stop writing, keep all data folders, and rebuild the node that differs from the others with --rebuild."
             );
         }
@@ -227,7 +224,8 @@ internal static class ClusterChecks
                 null,
                 max.Count() > 1
                     ? $"{max.Count()} nodes at revision {max.Key} have the same state hash"
-                    : "no two nodes were at the same revision when queried; each compares itself with the leader at every request"
+                    : "no two nodes were at the same revision when queried; "
+                        + "each compares itself with the leader at every request"
             );
         }
     }
@@ -248,8 +246,10 @@ internal static class ClusterChecks
         var limit = reporting.Min(node => node.Report!.MaxClockSkewMs);
         var message =
             reporting.Count == 1
-                ? $"{Ms(Math.Abs(reporting[0].ClockOffsetMs))} apart from this machine's, give or take {Ms(reporting[0].UncertaintyMs)}"
-                : $"{slowest.Name}'s and {fastest.Name}'s are {Ms(apart)} apart, give or take {Ms(uncertainty)}; {Ms(limit)} is too much (--max-clock-skew)";
+                ? $"{Ms(Math.Abs(reporting[0].ClockOffsetMs))} apart from this machine's, "
+                    + $"give or take {Ms(reporting[0].UncertaintyMs)}"
+                : $"{slowest.Name}'s and {fastest.Name}'s are {Ms(apart)} apart, "
+                    + $"give or take {Ms(uncertainty)}; {Ms(limit)} is too much (--max-clock-skew)";
         // Judge only the part of the difference that measurement error can't explain.
         apart = reporting.Count == 1 ? 0 : Math.Max(0, apart - uncertainty);
         if (apart >= limit)
@@ -259,7 +259,8 @@ internal static class ClusterChecks
                 check,
                 null,
                 message,
-                "Set the clocks, by NTP or chrony: history goes by what most of them say, and a node that starts with a clock behind its history waits."
+                "Set the clocks, by NTP or chrony: history goes by what most of them say, "
+                    + "and a node that starts with a clock behind its history waits."
             );
         }
         else if (apart >= limit / 10)
@@ -319,17 +320,15 @@ internal static class ClusterChecks
         ];
         foreach (var (name, of) in settings)
         {
-            var values = nodes
-                .Where(node => node.Report is not null)
-                .GroupBy(node => of(node.Report!))
-                .ToList();
+            var values = nodes.Where(node => node.Report is not null).GroupBy(node => of(node.Report!)).ToList();
             if (values.Count > 1)
             {
                 yield return new Finding(
                     Severity.Warning,
                     "settings",
                     null,
-                    $"{name} differs: {string.Join("; ", values.Select(group => $"{group.Key} at {string.Join(", ", group.Select(node => node.Name))}"))}",
+                    $"{name} differs: "
+                        + $"{string.Join("; ", values.Select(group => $"{group.Key} at {string.Join(", ", group.Select(node => node.Name))}"))}",
                     "Start all nodes with the same value: only the leader's counts."
                 );
             }

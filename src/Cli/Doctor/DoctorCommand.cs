@@ -16,7 +16,8 @@ internal static class DoctorCommand
         var all = new Option<bool>("--all") { Description = "Also shows the checks that passed. --json always does." };
         var command = new Command(
             "doctor",
-            "Checks every node, and says what is wrong and what to do. Exit code: 0 all is well, 1 warnings, 2 critical."
+            "Checks every node, and says what is wrong and what to do. Exit code: 0 all is well, "
+                + "1 warnings, 2 critical."
         )
         {
             all,
@@ -131,8 +132,10 @@ internal static class DoctorCommand
 
         var counts = examination.Findings.CountBy(finding => finding.Severity).ToDictionary();
         terminal.Canvas.MarkupLine(
-            $"{Mark(examination.Worst)} {examination.Findings.Count} things were looked at: {counts.GetValueOrDefault(Severity.Critical)} critical, "
-                + $"{counts.GetValueOrDefault(Severity.Warning)} warnings, {counts.GetValueOrDefault(Severity.Note)} notes; the others are as they should be"
+            $"{Mark(examination.Worst)} {examination.Findings.Count} things were looked at: "
+                + $"{counts.GetValueOrDefault(Severity.Critical)} critical, "
+                + $"{counts.GetValueOrDefault(Severity.Warning)} warnings, "
+                + $"{counts.GetValueOrDefault(Severity.Note)} notes; the others are as they should be"
         );
     }
 

@@ -38,7 +38,12 @@ internal sealed record ExaminedNode(NodeView View, NodeReport? Report, double Cl
                 var uncertainty = half.TotalMilliseconds;
                 if (best is null || uncertainty < best.UncertaintyMs)
                 {
-                    best = new ExaminedNode(view, report, (report.Now - (before + half)).TotalMilliseconds, uncertainty);
+                    best = new ExaminedNode(
+                        view,
+                        report,
+                        (report.Now - (before + half)).TotalMilliseconds,
+                        uncertainty
+                    );
                 }
             }
             catch (RaftClusterException)

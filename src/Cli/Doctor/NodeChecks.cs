@@ -45,7 +45,8 @@ internal static class NodeChecks
         }
 
         var message =
-            $"{Bytes.Format(disk.Free)} of {Bytes.Format(disk.Total)} are free at {disk.Folder}; reserve {Bytes.Format(disk.Reserve)}, "
+            $"{Bytes.Format(disk.Free)} of {Bytes.Format(disk.Total)} are free at {disk.Folder}; "
+            + $"reserve {Bytes.Format(disk.Reserve)}, "
             + $"to rewrite files {Bytes.Format(disk.Working)}";
         var needed = disk.Reserve + disk.Working;
         yield return disk switch
@@ -55,7 +56,8 @@ internal static class NodeChecks
                 check,
                 node.Name,
                 $"{message}: too little, only writes that free space are accepted",
-                "Give the disk more space, or delete rows in batches and run 'raftctl compact' after each; writes then resume automatically."
+                "Give the disk more space, or delete rows in batches and run 'raftctl compact' after each; "
+                    + "writes then resume automatically."
             ),
             { Reserve: 0 } => new Finding(
                 Severity.Note,
@@ -110,7 +112,8 @@ internal static class NodeChecks
         }
 
         var message =
-            $"half of its log's syncs take up to {Ms(sync.P50Ms)}, 99 of 100 up to {Ms(sync.P99Ms)}, the longest {Ms(sync.MaxMs)}";
+            $"half of its log's syncs take up to {Ms(sync.P50Ms)}, 99 of 100 up to {Ms(sync.P99Ms)}, "
+            + $"the longest {Ms(sync.MaxMs)}";
         yield return sync.P99Ms switch
         {
             >= VerySlowSyncMs => new Finding(
@@ -145,7 +148,8 @@ internal static class NodeChecks
                 "rebuild",
                 node.Name,
                 $"is being rebuilt from the others: {lost}",
-                "Wait: it gives no vote until then. 'raftctl status' shows how far it is; see why its disk lost what it had."
+                "Wait: it gives no vote until then. 'raftctl status' shows how far it is; "
+                    + "see why its disk lost what it had."
             );
         }
 
@@ -219,7 +223,8 @@ internal static class NodeChecks
                     "elections",
                     node.Name,
                     message,
-                    $"Live leaders will be considered failed: make --election-timeout at least {Ms(10 * trip.P99Ms)}, or the network faster."
+                    $"Live leaders will be considered failed: "
+                        + $"make --election-timeout at least {Ms(10 * trip.P99Ms)}, or the network faster."
                 )
                 : new Finding(Severity.Good, "elections", node.Name, message);
         }
@@ -235,7 +240,8 @@ internal static class NodeChecks
 
         var reach = history.OldestAt is { } oldest ? report.Now - oldest : TimeSpan.Zero;
         var message =
-            $"reaches {Durations.Short(reach > TimeSpan.Zero ? reach : TimeSpan.Zero)} back, to revision {history.OldestRevision} of {history.Revision}; kept for "
+            $"reaches {Durations.Short(reach > TimeSpan.Zero ? reach : TimeSpan.Zero)} back, "
+            + $"to revision {history.OldestRevision} of {history.Revision}; kept for "
             + $"{(report.KeepHistoryMs is { } age ? Durations.Short(TimeSpan.FromMilliseconds(age)) : "ever")}"
             + $"{(report.KeepRevisions is { } max ? string.Create(CultureInfo.InvariantCulture, $", at most {max} revisions") : "")}";
         if (report is { KeepHistoryMs: null, KeepRevisions: null })
@@ -331,7 +337,9 @@ internal static class NodeChecks
                     "backup",
                     node.Name,
                     $"the backups in {backup.Folder} fail: {error}",
-                    $"Until that is mended, the newest one is {(backup.At is { } at ? $"of {at:u}" : "none at all")}: 'raftctl backup save' makes one elsewhere."
+                    $"Until that is mended, the newest one is "
+                        + $"{(backup.At is { } at ? $"of {at:u}" : "none at all")}: 'raftctl backup save' makes "
+                        + $"one elsewhere."
                 ),
                 { At: null } => new Finding(
                     Severity.Note,

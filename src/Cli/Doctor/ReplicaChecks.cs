@@ -49,7 +49,8 @@ internal static class ReplicaChecks
                     node.Name,
                     string.Create(
                         CultureInfo.InvariantCulture,
-                        $"{peer.Hints} rows wait for {peer.Node}, with which it has not compared for {peer.ComparedAgoMs / 1000:0} s"
+                        $"{peer.Hints} rows wait for {peer.Node}, "
+                            + $"with which it has not compared for {peer.ComparedAgoMs / 1000:0} s"
                     ),
                     isOverdue
                         ? $"Bring {peer.Node} back or remove it: no deleted row is forgotten while a member is away."

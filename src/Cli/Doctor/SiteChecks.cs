@@ -41,7 +41,8 @@ internal static class SiteChecks
             sites.Unlinked.Select(static name =>
                 Warning(
                     $"tables are shared with {name}, which is not linked, so their tombstones are kept",
-                    $"Link it with 'raftctl site add {name} URL'. If it is lost for good: raftctl site remove {name} --lost"
+                    $"Link it with 'raftctl site add {name} URL'. If it is lost for good: "
+                        + $"raftctl site remove {name} --lost"
                 )
             )
         );
@@ -108,7 +109,8 @@ internal static class SiteChecks
         if (site.BacklogMs > sites.BacklogLimitMs / 2)
         {
             yield return Warning(
-                $"{site.Name} has not confirmed the last {Time(site.BacklogMs)}, and history is retained for it for {Time(sites.BacklogLimitMs)}",
+                $"{site.Name} has not confirmed the last {Time(site.BacklogMs)}, "
+                    + $"and history is retained for it for {Time(sites.BacklogLimitMs)}",
                 $"Run 'raftctl site list' at {site.Name}. Past the limit it has to compare all shared tables."
             );
         }

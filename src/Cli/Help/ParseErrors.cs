@@ -80,7 +80,8 @@ internal static class ParseErrors
     internal static string? WarningOf(ParseResult parsed) =>
         (
             from found in LikeOptions(parsed)
-            select $"'{found.Word}' is not an option here, so it counts as the {found.Place}. If you mean that, write it after '--'."
+            select $"'{found.Word}' is not an option here, so it counts as the {found.Place}. If you mean that, "
+                + $"write it after '--'."
         ).FirstOrDefault();
 
     /// <summary>Returns an error if the command line would lose its value; otherwise null.</summary>

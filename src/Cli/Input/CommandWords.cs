@@ -45,7 +45,9 @@ internal static class CommandWords
         {
             if (!Utf8.IsValid(rawWords[at]))
             {
-                return $"word {at - programWordCount + 1} of the command line is not UTF-8, as '{words[at - programWordCount]}' shows it; a value's bytes can come from a file ('@file') or standard input ('-')";
+                return $"word {at - programWordCount + 1} of the command line is not UTF-8, "
+                    + $"as '{words[at - programWordCount]}' shows it; "
+                    + $"a value's bytes can come from a file ('@file') or standard input ('-')";
             }
         }
 

@@ -56,7 +56,9 @@ internal static class EndpointPath
 
         var begins = Uri.UnescapeDataString((path[Rows.Length..] + Rows + "/").TrimStart('/'));
         return error
-            + $"\nRows that were written with it have keys that begin with {begins}. This copies them to where they belong:\n"
-            + $"  raftctl list --prefix '{begins}' --json -e {correctUrl} | raftctl import - --prefix '{begins}' --to '' -e {correctUrl}";
+            + $"\nRows that were written with it have keys that begin with {begins}. "
+            + $"This copies them to where they belong:\n"
+            + $"  raftctl list --prefix '{begins}' --json -e {correctUrl} | raftctl import - --prefix "
+            + $"'{begins}' --to '' -e {correctUrl}";
     }
 }

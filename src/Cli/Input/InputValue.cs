@@ -24,7 +24,8 @@ internal static class InputValue
         new(name)
         {
             Description =
-                $"{what}: text, '-' for standard input (also when left out), '@file' for a file's bytes, '@@…' for text that begins with '@'.",
+                $"{what}: text, '-' for standard input (also when left out), '@file' for a file's bytes, "
+                + $"'@@…' for text that begins with '@'.",
             Arity = ArgumentArity.ZeroOrOne,
         };
 

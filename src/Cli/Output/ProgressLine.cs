@@ -17,7 +17,10 @@ internal sealed class ProgressLine(Terminal terminal)
     {
         if (
             !terminal.IsInteractive
-            || (Volatile.Read(ref _shownAt) is var lastUpdate and not 0 && terminal.Time.GetElapsedTime(lastUpdate) < _every)
+            || (
+                Volatile.Read(ref _shownAt) is var lastUpdate and not 0
+                && terminal.Time.GetElapsedTime(lastUpdate) < _every
+            )
         )
         {
             return;

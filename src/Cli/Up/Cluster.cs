@@ -77,7 +77,8 @@ internal sealed class Cluster : IAsyncDisposable
             if (_time.GetElapsedTime(started) > timeLimit)
             {
                 throw new UpRejectedException(
-                    $"no leader within {Durations.Short(timeLimit)}; the nodes' logs say why: {_layout.Nodes[0].Log} and its siblings."
+                    $"no leader within {Durations.Short(timeLimit)}; the nodes' logs say why: "
+                        + $"{_layout.Nodes[0].Log} and its siblings."
                 );
             }
 

@@ -46,7 +46,8 @@ internal sealed class LiveReporter(Terminal terminal, ClusterLayout layout) : Up
         }
 
         _latest.Enqueue(
-            $"[grey]{terminal.Time.GetLocalNow().ToString("HH:mm:ss", CultureInfo.InvariantCulture)}[/] {Markup.Escape(line)}"
+            $"[grey]{terminal.Time.GetLocalNow().ToString("HH:mm:ss", CultureInfo.InvariantCulture)}[/] "
+                + $"{Markup.Escape(line)}"
         );
     }
 

@@ -18,7 +18,9 @@ internal sealed class PlainReporter(Terminal terminal, ClusterLayout layout) : U
                     await terminal.Out.WriteLineAsync(
                         string.Create(
                             CultureInfo.InvariantCulture,
-                            $"{node.Layout.Id}: pid {node.Pid}, http {node.Layout.Http.GetLeftPart(UriPartial.Authority)}, peer {node.Layout.Peer}, log {node.Layout.Log}"
+                            $"{node.Layout.Id}: pid {node.Pid}, http "
+                                + $"{node.Layout.Http.GetLeftPart(UriPartial.Authority)}, peer {node.Layout.Peer}, "
+                                + $"log {node.Layout.Log}"
                         )
                     );
                 }

@@ -85,14 +85,24 @@ internal static class UpCommand
                     {
                         Site = parsed.GetValue(site),
                     };
-                    return RunAsync(context, layoutOptions, parsed.GetRequiredValue(logLevel), !parsed.GetValue(noRestart));
+                    return RunAsync(
+                        context,
+                        layoutOptions,
+                        parsed.GetRequiredValue(logLevel),
+                        !parsed.GetValue(noRestart)
+                    );
                 }
             )
         );
         return command;
     }
 
-    private static async Task<int> RunAsync(CommandContext context, LayoutOptions layoutOptions, string logLevel, bool restarts)
+    private static async Task<int> RunAsync(
+        CommandContext context,
+        LayoutOptions layoutOptions,
+        string logLevel,
+        bool restarts
+    )
     {
         try
         {

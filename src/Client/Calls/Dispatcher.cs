@@ -158,7 +158,8 @@ internal sealed class Dispatcher(
                     throw Failed(call, (Attempt.Responded)attempt, endpoint);
                 case Verdict.Done or Verdict.Fail:
                     throw new OutcomeUnknownException(
-                        $"An earlier attempt may have been applied, and now the write is rejected: {((Attempt.Responded)attempt).Failure}",
+                        $"An earlier attempt may have been applied, and now the write is rejected: "
+                            + $"{((Attempt.Responded)attempt).Failure}",
                         endpoint,
                         Failed(call, (Attempt.Responded)attempt, endpoint)
                     );

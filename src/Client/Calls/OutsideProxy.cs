@@ -17,7 +17,8 @@ internal sealed class OutsideProxy : IWebProxy
         !endpoint.IsLoopback
         && !HttpClient.DefaultProxy.IsBypassed(endpoint)
         && HttpClient.DefaultProxy.GetProxy(endpoint) is { } proxy
-            ? $" (by way of the proxy {proxy.Authority}, set by http_proxy or a related variable; no_proxy exempts nodes)"
+            ? $" (by way of the proxy {proxy.Authority}, set by http_proxy or a related variable; "
+                + $"no_proxy exempts nodes)"
             : "";
 
     /// <inheritdoc/>

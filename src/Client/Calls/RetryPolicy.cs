@@ -70,7 +70,8 @@ internal static class RetryPolicy
     /// <summary>
     /// Whether the caller has reached a limit. The node is healthy, so the client waits and stays with it.
     /// </summary>
-    internal static bool IsRateLimited(Attempt attempt) => attempt is Attempt.Responded { Problem.Code: "rate-limited" };
+    internal static bool IsRateLimited(Attempt attempt) =>
+        attempt is Attempt.Responded { Problem.Code: "rate-limited" };
 
     /// <summary>Whether the attempt may have applied the write, or may still do so.</summary>
     internal static bool MayHaveApplied(CallKind kind, Attempt attempt) =>

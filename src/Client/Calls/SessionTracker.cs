@@ -57,7 +57,9 @@ internal sealed class SessionTracker
             var shouldReplace =
                 current is null
                 || (
-                    current.Revision is { } known ? revision >= known || IsOtherHistory(token, current.Token, length) : advances
+                    current.Revision is { } known
+                        ? revision >= known || IsOtherHistory(token, current.Token, length)
+                        : advances
                 );
             if (
                 !shouldReplace

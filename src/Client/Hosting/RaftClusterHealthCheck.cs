@@ -31,13 +31,17 @@ internal sealed class RaftClusterHealthCheck(RaftClusterClient client) : IHealth
 
         // A token that may read no rows still sees a node's view of the cluster.
         return (await localRead).Served is { } localSource && failed is not RaftClusterException { Code: "forbidden" }
-            ? HealthCheckResult.Degraded($"Only a node's replica can be read: {failed!.Message}", failed, Data(localSource))
+            ? HealthCheckResult.Degraded(
+                $"Only a node's replica can be read: " + $"{failed!.Message}",
+                failed,
+                Data(localSource)
+            )
             : new HealthCheckResult(context.Registration.FailureStatus, failed!.Message, failed);
     }
 
     /// <summary>
-    /// Reads in the normal way and, once <paramref name="hedgeDelay"/> completes, also at every endpoint. Returns the first
-    /// success.
+    /// Reads in the normal way and, once <paramref name="hedgeDelay"/> completes, also at every endpoint. Returns the
+    /// first success.
     /// </summary>
     private async Task<(Source? Served, Exception? Failed)> HedgedReadAsync(
         Consistency consistency,

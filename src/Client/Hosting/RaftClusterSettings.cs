@@ -149,7 +149,11 @@ internal sealed class SettingsValidation : IValidateOptions<RaftClusterSettings>
         }
 
         CheckUsable(nameof(options.Token), options.Token, token => HeaderText.Of(token, "The token"));
-        CheckReadable(nameof(options.AuthoritiesFile), options.AuthoritiesFile, file => new AuthoritiesFile(file).Newest());
+        CheckReadable(
+            nameof(options.AuthoritiesFile),
+            options.AuthoritiesFile,
+            file => new AuthoritiesFile(file).Newest()
+        );
         // A callback takes precedence, and the file is then never read.
         CheckReadable(
             nameof(options.TokenFile),
@@ -175,14 +179,16 @@ internal sealed class SettingsValidation : IValidateOptions<RaftClusterSettings>
         if (options.ConnectTimeout > SettingsTimes.MaxDuration)
         {
             errors.Add(
-                $"{nameof(options.ConnectTimeout)} is {SettingsTimes.Describe(options.ConnectTimeout)}; it is at most {SettingsTimes.MaxDuration.Days} days."
+                $"{nameof(options.ConnectTimeout)} is {SettingsTimes.Describe(options.ConnectTimeout)}; "
+                    + $"it is at most {SettingsTimes.MaxDuration.Days} days."
             );
         }
 
         if (options.Consistency is Consistency.Bounded or < Consistency.Linearizable or > Consistency.Local)
         {
             errors.Add(
-                $"{nameof(options.Consistency)} is Linearizable, Session or Local, not {options.Consistency}: a bound belongs to each read."
+                $"{nameof(options.Consistency)} is Linearizable, Session or Local, "
+                    + $"not {options.Consistency}: a bound belongs to each read."
             );
         }
 
@@ -249,6 +255,7 @@ internal static class SettingsTimes
     /// <summary>Formats a duration. For whole days, also shows how to write that number of seconds.</summary>
     internal static string Describe(TimeSpan time) =>
         time.Ticks % TimeSpan.TicksPerDay == 0
-            ? $"{time.Days} {(time.Days == 1 ? "day" : "days")}; {time.Days} seconds are written {TimeSpan.FromSeconds(time.Days):c}"
+            ? $"{time.Days} {(time.Days == 1 ? "day" : "days")}; "
+                + $"{time.Days} seconds are written {TimeSpan.FromSeconds(time.Days):c}"
             : $"{time:c}";
 }

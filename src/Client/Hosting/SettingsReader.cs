@@ -76,7 +76,9 @@ internal static class SettingsReader
         }
         catch (ArgumentException)
         {
-            errors.Add($"{connectionPath} can't be read: write Endpoints=http://host:port,http://host:port;Token=secret.");
+            errors.Add(
+                $"{connectionPath} can't be read: " + $"write Endpoints=http://host:port,http://host:port;Token=secret."
+            );
         }
 
         if (errors.Count > 0)

@@ -58,8 +58,10 @@ public sealed class TransactionResult
 
         throw new InvalidOperationException(
             Accepted
-                ? "The leader accepted the transaction and has not decided it yet: with Durability.Leader there are no results."
-                : $"The operation was not done: the transaction's conditions {(Succeeded ? "held" : "did not hold")}, and it is not among what is done then."
+                ? "The leader accepted the transaction and has not decided it yet: "
+                    + "with Durability.Leader there are no results."
+                : $"The operation was not done: the transaction's conditions "
+                    + $"{(Succeeded ? "held" : "did not hold")}, and it is not among what is done then."
         );
     }
 }

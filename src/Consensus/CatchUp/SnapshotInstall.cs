@@ -119,7 +119,8 @@ internal sealed partial class SnapshotInstall(
             var found = RowStore.Verify(incoming.Folder);
             return found == incoming.Manifest.Position
                 ? null
-                : $"its rows stand at entry {found.Index} with state hash {found.StateHash}, and it was announced at entry "
+                : $"its rows stand at entry {found.Index} with state hash {found.StateHash}, "
+                    + $"and it was announced at entry "
                     + $"{incoming.Manifest.Position.Index} with {incoming.Manifest.Position.StateHash}";
         }
         catch (StorageException invalid) when (invalid.Fault is StorageFault.Corrupt or StorageFault.NewerFormat)

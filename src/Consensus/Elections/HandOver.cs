@@ -175,7 +175,9 @@ internal sealed class HandOver(
             var leader = await leaders.WaitAsync(limit.Token).ConfigureAwait(false);
             if (leader != successor)
             {
-                return new LeadershipResult.Rejected($"{successor.Id} did not take over in time, and {leader.Id} leads");
+                return new LeadershipResult.Rejected(
+                    $"{successor.Id} did not take over in time, " + $"and {leader.Id} leads"
+                );
             }
 
             await WaitUntilServingAsync(link, limit.Token).ConfigureAwait(false);

@@ -85,7 +85,9 @@ internal sealed partial class LeaderReachability(
     /// </summary>
     private async Task YieldIfUnreachableAsync(CancellationToken token)
     {
-        var disconnected = peers.Others.Where(peer => peer.CannotConnectToLeader && peer.LastContact < options.ElectionTimeout).ToList();
+        var disconnected = peers
+            .Others.Where(peer => peer.CannotConnectToLeader && peer.LastContact < options.ElectionTimeout)
+            .ToList();
         if (
             options.Failover == FailoverMode.Manual
             || 2 * disconnected.Count <= peers.Voters.Length

@@ -386,8 +386,10 @@ internal sealed partial class RaftCore : IAsyncDisposable
         }
     }
 
-    private ValueTask<MembershipResponse> ChangeUnlessPausedAsync(MemberChange change, CancellationToken cancellation) =>
-        Proposer.IsPaused ? new(new MembershipResponse.NotLeader()) : Membership.ChangeAsync(change, cancellation);
+    private ValueTask<MembershipResponse> ChangeUnlessPausedAsync(
+        MemberChange change,
+        CancellationToken cancellation
+    ) => Proposer.IsPaused ? new(new MembershipResponse.NotLeader()) : Membership.ChangeAsync(change, cancellation);
 
     private async Task StopElectionsAsync()
     {

@@ -43,7 +43,8 @@ internal sealed class LogGoneException(string data)
 {
     /// <summary>The message for a missing log.</summary>
     public static string Describe(string data) =>
-        $"{System.IO.Path.Combine(data, LogFolder.Name)} is empty or gone, though this node had a log: is its disk mounted?";
+        $"{System.IO.Path.Combine(data, LogFolder.Name)} is empty or gone, though this node had a log: "
+        + $"is its disk mounted?";
 }
 
 /// <summary>

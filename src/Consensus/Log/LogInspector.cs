@@ -91,7 +91,13 @@ public static class LogInspector
             }
 
             foreach (
-                var finding in ReadSegment(disk, folder, pending, error is null ? header.PreviousEnd : null, resetSequence)
+                var finding in ReadSegment(
+                    disk,
+                    folder,
+                    pending,
+                    error is null ? header.PreviousEnd : null,
+                    resetSequence
+                )
             )
             {
                 yield return finding;

@@ -118,7 +118,8 @@ internal sealed class LogRecovery
             segment.Header.BaseIndex == Terms.Last && segment.Header.BaseTerm == Terms.LastTerm,
             segment.File,
             0,
-            $"it continues after index {segment.Header.BaseIndex} of term {segment.Header.BaseTerm}, and the log before it ends at {Terms.Last} of term {Terms.LastTerm}"
+            $"it continues after index {segment.Header.BaseIndex} of term {segment.Header.BaseTerm}, "
+                + $"and the log before it ends at {Terms.Last} of term {Terms.LastTerm}"
         );
 
         // Read records up to the end that the next segment's header states, or up to a sync mark or unreadable bytes.
@@ -194,7 +195,8 @@ internal sealed class LogRecovery
                 Terms.TermAt(record.Index - 1) == record.PreviousTerm,
                 segment.File,
                 at,
-                $"a record that follows term {record.PreviousTerm} where the log has term {Terms.TermAt(record.Index - 1)}",
+                $"a record that follows term {record.PreviousTerm} where the log has term "
+                    + $"{Terms.TermAt(record.Index - 1)}",
                 record.Index
             );
             Terms.TruncateFrom(record.Index);

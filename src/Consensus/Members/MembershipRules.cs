@@ -98,7 +98,8 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
 
         return Reject(
             MembershipRejection.MembersTooOld,
-            $"{string.Join(", ", older)} can't read DNS names of members, or did not say so yet: bring all nodes to this version first, and state IP addresses until then"
+            $"{string.Join(", ", older)} can't read DNS names of members, or did not say so yet: "
+                + $"bring all nodes to this version first, and state IP addresses until then"
         );
     }
 
@@ -133,7 +134,8 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
             (MemberChange.Add add, { } same) when same.Member == add.Member => new MembershipDecision.Nothing(),
             (MemberChange.Add, { } other) => Reject(
                 MembershipRejection.MemberExists,
-                $"there is a member {other.Id} at {other.Member.Url} and {other.Member.Peer}; its addresses are changed by name, and a new node gets a new name"
+                $"there is a member {other.Id} at {other.Member.Url} and {other.Member.Peer}; "
+                    + $"its addresses are changed by name, and a new node gets a new name"
             ),
             (_, null) => Reject(MembershipRejection.NoSuchMember, $"there is no member {change.Id}"),
             (MemberChange.Remove, { } gone) => DecideRemoval(view, gone),
@@ -311,7 +313,11 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
     /// Checks a change of the voters. A majority of the new voters must be reachable and nearly caught up, or nothing
     /// could be committed.
     /// </summary>
-    private MembershipDecision DecideVoterChange(MembershipView view, ConfiguredMember? leaving, ClusterConfiguration next)
+    private MembershipDecision DecideVoterChange(
+        MembershipView view,
+        ConfiguredMember? leaving,
+        ClusterConfiguration next
+    )
     {
         var voters = next.Voters.Select(voter => voter.Id).ToArray();
         var healthy = voters.Count(id => IsHealthy(view, id));
@@ -328,7 +334,8 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
             var unhealthy = voters.Where(id => !IsHealthy(view, id)).Select(id => $"{id} ({Describe(view, id)})");
             return Reject(
                 MembershipRejection.WouldLoseQuorum,
-                $"of the {voters.Length} voters afterwards {next.Majority} would be needed, and only {healthy} {(healthy == 1 ? "is" : "are")} well; "
+                $"of the {voters.Length} voters afterwards {next.Majority} would be needed, "
+                    + $"and only {healthy} {(healthy == 1 ? "is" : "are")} well; "
                     + $"not so {string.Join(", ", unhealthy)}"
             );
         }

@@ -94,7 +94,10 @@ internal sealed partial class LogCompactor(
         // Drop only entries that are in the flushed rows. Keep a tail for lagging followers, and all entries after a
         // snapshot that is being sent.
         var firstRetained = log.FirstIndexRetaining(options.IsLow ? 0 : options.RetainedLogBytes);
-        var dropBefore = Math.Min(persisted.Index + 1, Math.Min(firstRetained, (snapshots.Lowest ?? long.MaxValue - 1) + 1));
+        var dropBefore = Math.Min(
+            persisted.Index + 1,
+            Math.Min(firstRetained, (snapshots.Lowest ?? long.MaxValue - 1) + 1)
+        );
         var before = log.FirstIndex;
         if (dropBefore > before)
         {

@@ -150,7 +150,8 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
                     LocalDisk.Instance.CreateFolder(log);
                     var aside = folders.SetAside(log);
                     warn?.Invoke(
-                        $"is reset, to be rebuilt from the other nodes: {folders.Pointer.Reason}; what its log was is in {aside}"
+                        $"is reset, to be rebuilt from the other nodes: {folders.Pointer.Reason}; "
+                            + $"what its log was is in {aside}"
                     );
                 }
 
@@ -371,13 +372,15 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
         )
         {
             error =
-                $"the rows stand at entry {applied.Index} of term {applied.Term}, and the log, which ends at entry {log.LastIndex}, "
+                $"the rows stand at entry {applied.Index} of term {applied.Term}, and the log, "
+                + $"which ends at entry {log.LastIndex}, "
                 + "does not have it: one of the two is not this node's, or lost its end";
         }
         else if (applied.Index < log.FirstIndex - 1)
         {
             error =
-                $"the rows stand at entry {applied.Index}, and the log begins only after entry {log.FirstIndex - 1}: the rows lost their end";
+                $"the rows stand at entry {applied.Index}, "
+                + $"and the log begins only after entry {log.FirstIndex - 1}: the rows lost their end";
         }
 
         if (error is null)

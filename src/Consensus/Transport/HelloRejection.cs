@@ -8,5 +8,6 @@ internal static class HelloRejection
     /// <summary>
     /// Whether a rejection only says that the node is starting or stopping, which is not worth a warning.
     /// </summary>
-    public static bool IsTransient(string rejection) => rejection.EndsWith(StartingOrStopping, StringComparison.Ordinal);
+    public static bool IsTransient(string rejection) =>
+        rejection.EndsWith(StartingOrStopping, StringComparison.Ordinal);
 }

@@ -39,5 +39,7 @@ internal readonly record struct Lineage(long FirstWriteTime, long LastWriteTime,
 
     // Whether this node has committed, without any write, past the index at which the other node has its first write.
     private bool LacksFirstWriteOf(Lineage other) =>
-        !HasWrites && other is { FirstWriteTime: > 0, EntriesBeforeFirstWrite: > 0 } && EntriesBeforeFirstWrite > other.EntriesBeforeFirstWrite;
+        !HasWrites
+        && other is { FirstWriteTime: > 0, EntriesBeforeFirstWrite: > 0 }
+        && EntriesBeforeFirstWrite > other.EntriesBeforeFirstWrite;
 }

@@ -53,7 +53,8 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
     /// <summary>
     /// Records that no node, or the wrong one, responded. The next attempt starts with the other address.
     /// </summary>
-    public void RecordFailure() => _prefersAlternative = Alternative is not null && !_isConfiguredAddressConfirmed && !_prefersAlternative;
+    public void RecordFailure() =>
+        _prefersAlternative = Alternative is not null && !_isConfiguredAddressConfirmed && !_prefersAlternative;
 
     /// <summary>Connects.</summary>
     /// <param name="token">Cancels the attempt. The next one then starts with another address.</param>

@@ -199,7 +199,8 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
     public TimeSpan SilentSince(in NodeView view) => Max(view.LastContactAt ?? default, _lastLed?.At ?? default);
 
     /// <summary>The last known leader, which may be this node; null for none.</summary>
-    public string? LastLeader(in NodeView view) => _lastLed?.At >= (view.LastContactAt ?? default) ? self : view.LastLeader;
+    public string? LastLeader(in NodeView view) =>
+        _lastLed?.At >= (view.LastContactAt ?? default) ? self : view.LastLeader;
 
     // Tracks when this node last led, and resets the backoff when it leads or has heard from a leader.
     private void Observe(in NodeView view, TimeSpan now)

@@ -89,8 +89,10 @@ internal sealed class StateComparison(
         {
             stop(
                 ExitCode.Corrupt,
-                $"after entry {mine.Index} this node's rows have the state hash {mine.Hash}, and those of the leader {leader} "
-                    + $"{theirs.Hash}: one of the two replicas is wrong, and this one stops; compare with a third node's "
+                $"after entry {mine.Index} this node's rows have the state hash {mine.Hash}, "
+                    + $"and those of the leader {leader} "
+                    + $"{theirs.Hash}: one of the two replicas is wrong, and this one stops; "
+                    + $"compare with a third node's "
                     + "state hash, and start the wrong one with --rebuild"
             );
         }

@@ -122,7 +122,12 @@ internal sealed class ChunkedValues(CacheTable table)
                 // and then lists again, so the last one sees them all.
                 var mark = new CacheRow(default, null, null, null, 0);
                 var timeToLive = TimeSpan.FromMicroseconds(AbandonedAfterMicroseconds);
-                _ = await table.PutAsync($"{key.ChunkPrefix}{ownEntry.Id}/{Finished}", mark, timeToLive, cancellationToken);
+                _ = await table.PutAsync(
+                    $"{key.ChunkPrefix}{ownEntry.Id}/{Finished}",
+                    mark,
+                    timeToLive,
+                    cancellationToken
+                );
                 chunks = await table.ListKeysAsync(key.ChunkPrefix, cancellationToken).ToListAsync(cancellationToken);
             }
 

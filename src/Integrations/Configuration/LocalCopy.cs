@@ -60,11 +60,7 @@ internal sealed partial class LocalCopy(string path, string prefix, Action<Excep
             {
                 using (var file = new FileStream(draft, options))
                 {
-                    JsonSerializer.Serialize(
-                        file,
-                        new Saved(Version, prefix, new(rows.Rows)),
-                        CopyJson.Default.Saved
-                    );
+                    JsonSerializer.Serialize(file, new Saved(Version, prefix, new(rows.Rows)), CopyJson.Default.Saved);
                     file.Flush(flushToDisk: true);
                 }
 

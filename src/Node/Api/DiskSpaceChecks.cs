@@ -38,7 +38,8 @@ internal static class DiskSpaceChecks
         if (full is [{ Needed: { } needed } local])
         {
             return Full(
-                $"the disk of {local.Node}, which leads, has {ByteSize.Format(local.Free)} left for {local.Folder}, below the "
+                $"the disk of {local.Node}, which leads, "
+                    + $"has {ByteSize.Format(local.Free)} left for {local.Folder}, below the "
                     + $"{ByteSize.Format(needed)} that the reserve (--disk-reserve) and rewriting its files need; "
                     + $"nothing was done: {Advice}",
                 full
@@ -46,7 +47,8 @@ internal static class DiskSpaceChecks
         }
 
         return Full(
-            $"the disks of {string.Join(" and ", full.Select(disk => $"{disk.Node} ({ByteSize.Format(disk.Free)} left)"))} are below their reserves, "
+            $"the disks of "
+                + $"{string.Join(" and ", full.Select(disk => $"{disk.Node} ({ByteSize.Format(disk.Free)} left)"))} are below their reserves, "
                 + $"which leaves no majority of voters with free space; nothing was done: {Advice}",
             full
         );
@@ -63,7 +65,8 @@ internal static class DiskSpaceChecks
         }
 
         return bytes > MaxMerge(node)
-            ? $"the disks have too little free space. A transaction has {ByteSize.Format(bytes)} or more with the rows that it "
+            ? $"the disks have too little free space. "
+                + $"A transaction has {ByteSize.Format(bytes)} or more with the rows that it "
                 + "replaces, and needs 14 times as much free, beside the working space: give the disks more space"
             : null;
     }

@@ -188,8 +188,11 @@ internal static class Proposals
             : new Decision(new Proposal.NotLeader(), null);
     }
 
-    private static ValueTask<ExaminedWrite> ExamineRemovalAsync(RequestContext request, Change change, Deadline deadline) =>
-        WriteWorkLimits.ExamineRemovalAsync(request, () => Examine(request, change, deferred: false), deadline);
+    private static ValueTask<ExaminedWrite> ExamineRemovalAsync(
+        RequestContext request,
+        Change change,
+        Deadline deadline
+    ) => WriteWorkLimits.ExamineRemovalAsync(request, () => Examine(request, change, deferred: false), deadline);
 
     private static ExaminedWrite Examine(RequestContext request, Change change, bool deferred)
     {

@@ -60,7 +60,11 @@ internal static class ReadAdmission
                 .SetTag(SpanAttributes.Result, NameOf(gateResult));
         }
 
-        node.Diagnosis.Metrics.Reads.RecordGateCheck(options.Consistency, gateResult, node.Time.GetElapsedTime(started));
+        node.Diagnosis.Metrics.Reads.RecordGateCheck(
+            options.Consistency,
+            gateResult,
+            node.Time.GetElapsedTime(started)
+        );
         return gateResult;
     }
 

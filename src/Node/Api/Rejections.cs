@@ -84,7 +84,8 @@ internal static class Rejections
     {
         if (caller?.Covers(SystemTables.Locks, Encoding.UTF8.GetBytes(fenced.Lock)) is false)
         {
-            return $"the request does not have the fence with which the lock '{fenced.Lock}' is held, if it is; nothing changed";
+            return $"the request does not have the fence with which the lock '{fenced.Lock}' is held, if it is; "
+                + $"nothing changed";
         }
 
         if (!options.Fences.Any(fence => fence.Lock == fenced.Lock))
@@ -97,7 +98,8 @@ internal static class Rejections
             return $"nobody holds the lock '{fenced.Lock}'; nothing changed";
         }
 
-        return $"the lock '{fenced.Lock}' is held with fence {fenced.Fence}, which the request does not have; nothing changed";
+        return $"the lock '{fenced.Lock}' is held with fence {fenced.Fence}, which the request does not have; "
+            + $"nothing changed";
     }
 
     /// <summary>
@@ -110,7 +112,8 @@ internal static class Rejections
             fenced.Fence == 0
                 ? "which is not held; nothing changed. Acquire the lock and send its fence, or drop the guard: "
                     + $"DELETE /v1/locks/{Uri.EscapeDataString(fenced.Lock)}?force=true&guard=drop"
-                : $"which is held with fence {fenced.Fence}; nothing changed. Its holder sends that fence along; other clients wait for the lock"
+                : $"which is held with fence {fenced.Fence}; nothing changed. "
+                    + $"Its holder sends that fence along; other clients wait for the lock"
         );
 
     /// <summary>The field to name when a put failed because of its lease; null for other failures.</summary>
@@ -186,7 +189,8 @@ internal static class Rejections
             },
             Proposal.TooNew tooNew => new Problem(
                 ProblemCode.NotSupported,
-                $"this needs state version {tooNew.Needed}, and the cluster's is {tooNew.Current} until every member runs a version that has it "
+                $"this needs state version {tooNew.Needed}, "
+                    + $"and the cluster's is {tooNew.Current} until every member runs a version that has it "
                     + "('raftctl status' shows them); nothing was done"
             )
             {

@@ -119,7 +119,8 @@ internal sealed class WriteMemoryLimits
             ? RejectTtl(request, transaction) ?? LongKeys.Reject(node, keys.OfLongKeys)
             : new Problem(
                 ProblemCode.TooLarge,
-                $"the keys that would be removed in one revision need more than {ByteSize.Format(MaxKeyBytes)} of memory; "
+                $"the keys that would be removed in one revision need more than "
+                    + $"{ByteSize.Format(MaxKeyBytes)} of memory; "
                     + "nothing was done: delete a smaller range at a time, or put further rows on another lease"
             );
     }

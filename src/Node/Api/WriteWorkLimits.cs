@@ -19,7 +19,8 @@ internal static class WriteWorkLimits
     private static readonly Problem _tooMuch = new(
         ProblemCode.TooLarge,
         "the comparisons, ranges and repeated changes of this write would go through more than 1,000,000 rows "
-            + "together, where a long row counts as several and rows that were just deleted count too; nothing was done: "
+            + "together, where a long row counts as several and rows that were just deleted count too; "
+            + "nothing was done: "
             + "use fewer or smaller ranges, or several requests"
     );
 

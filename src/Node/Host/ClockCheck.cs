@@ -61,7 +61,8 @@ internal static partial class ClockCheck
                 }
 
                 supervisor.SetStatus(
-                    $"waits for this machine's clock, which says {Format(time.GetUtcNow())}, to reach its history, {Format(history)}"
+                    $"waits for this machine's clock, which says {Format(time.GetUtcNow())}, "
+                        + $"to reach its history, {Format(history)}"
                 );
                 await Task.Delay(_pollInterval, time, stop.Token);
             }
@@ -81,7 +82,8 @@ internal static partial class ClockCheck
         6,
         LogLevel.Warning,
         "node {Node} waits: this machine's clock says {Now}, and its history has come to {History}. Set the clock. "
-            + "If it is right, a leader's clock was once ahead: start with --accept-history-time, and the node continues at once"
+            + "If it is right, a leader's clock was once ahead: start with --accept-history-time, "
+            + "and the node continues at once"
     )]
     private static partial void LogWaitsForClock(ILogger log, string node, string now, string history);
 
@@ -89,7 +91,8 @@ internal static partial class ClockCheck
         7,
         LogLevel.Warning,
         "node {Node} continues though its history has come to {History} and the clocks say {Now}: "
-            + "until then its changes have the time {History}, no history grows old, and finished requests are remembered"
+            + "until then its changes have the time {History}, no history grows old, "
+            + "and finished requests are remembered"
     )]
     private static partial void LogHistoryAhead(ILogger log, string node, string history, string now);
 }

@@ -106,7 +106,8 @@ internal static partial class ClusterJoin
                 && members.ClusterId != folder.Identity.ClusterId
                 ? new StartFault(
                     ExitCode.DataFolder,
-                    $"data folder {folder.Path} belongs to cluster {folder.Identity.ClusterId}, and the one to join is {members.ClusterId}: "
+                    $"data folder {folder.Path} belongs to cluster {folder.Identity.ClusterId}, "
+                        + $"and the one to join is {members.ClusterId}: "
                         + "name another folder, or remove this one if nothing was ever written to it"
                 )
                 : null;

@@ -73,7 +73,8 @@ internal static partial class NodeProcess
                 {
                     LogOption(
                         log,
-                        $"every user of this machine can enter {folder.Path}, and all rows are in it: 'chmod o= {folder.Path}' by its owner ends that"
+                        $"every user of this machine can enter {folder.Path}, and all rows are in it: "
+                            + $"'chmod o= {folder.Path}' by its owner ends that"
                     );
                 }
 

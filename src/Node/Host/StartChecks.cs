@@ -24,7 +24,8 @@ internal static partial class StartChecks
         {
             return new StartFault(
                 ExitCode.Removed,
-                $"{ExclusionMessages.RemovalOf(options.Node, committed)}; to join again, start it with --join and another data folder than {folder.Path}"
+                $"{ExclusionMessages.RemovalOf(options.Node, committed)}; to join again, "
+                    + $"start it with --join and another data folder than {folder.Path}"
             );
         }
 
@@ -48,7 +49,8 @@ internal static partial class StartChecks
             {
                 return new StartFault(
                     ExitCode.DataFolder,
-                    $"data folder {folder.Path} has a node of a cluster whose members are {newest}, not {string.Join(", ", specified)}: "
+                    $"data folder {folder.Path} has a node of a cluster whose members are {newest}, "
+                        + $"not {string.Join(", ", specified)}: "
                         + "leave --members out, and change the members with 'raftctl member'"
                 );
             }
@@ -110,7 +112,8 @@ internal static partial class StartChecks
     [LoggerMessage(
         5,
         LogLevel.Warning,
-        "node {Node} was started with --members {Stated}, but the members are {Members} by now, and those count: leave --members out"
+        "node {Node} was started with --members {Stated}, but the members are {Members} by now, "
+            + "and those count: leave --members out"
     )]
     private static partial void LogOtherMembers(ILogger log, string node, string stated, string members);
 }

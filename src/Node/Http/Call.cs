@@ -175,7 +175,8 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
             // guarded.
             return Problem.Malformed(
                 HeaderNames.IfNoneMatch,
-                "If-None-Match names no tag that a row can have, so it would guard nothing: write * without quotes for 'only if there is no row', or a revision in quotes"
+                "If-None-Match names no tag that a row can have, so it would guard nothing: "
+                    + "write * without quotes for 'only if there is no row', or a revision in quotes"
             );
         }
 

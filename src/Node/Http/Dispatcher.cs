@@ -82,7 +82,8 @@ internal sealed partial class Dispatcher(HttpServices api)
             ? null
             : new Problem(
                 ProblemCode.TooLarge,
-                $"the address has more than {MaxUrlLength} bytes; nothing was done. A longer key goes in the body of a transaction",
+                $"the address has more than {MaxUrlLength} bytes; nothing was done. "
+                    + $"A longer key goes in the body of a transaction",
                 "address"
             )
             {

@@ -2,8 +2,8 @@ namespace RaftCluster.Replica.Storage;
 
 /// <summary>
 /// The device's local edits to rows, stored until they are rejected or come back through the feed. All edits of a row
-/// are also combined into one <see cref="RowOverlay"/> (in the SQLite table <c>tops</c>), so a read costs the same however
-/// many there are.
+/// are also combined into one <see cref="RowOverlay"/> (in the SQLite table <c>tops</c>), so a read costs the same
+/// however many there are.
 /// </summary>
 internal sealed class LocalEdits(SqliteFile file, ClusterRows rows)
 {

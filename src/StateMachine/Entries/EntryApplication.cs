@@ -285,7 +285,12 @@ internal sealed partial class EntryApplication
     /// <param name="overlay">The transaction's changes.</param>
     /// <param name="cleared">A range to remove in the same revision; null for none.</param>
     /// <param name="isStamped">Whether the changes came from another site, and so already have version stamps.</param>
-    private void Commit(ref AppliedPosition position, Overlay overlay, RangeRemoval? cleared = null, bool isStamped = false)
+    private void Commit(
+        ref AppliedPosition position,
+        Overlay overlay,
+        RangeRemoval? cleared = null,
+        bool isStamped = false
+    )
     {
         // 1. Add the changes that follow from the transaction's own: ended leases, and the version records of shared
         // tables.

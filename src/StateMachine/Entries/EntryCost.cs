@@ -206,7 +206,8 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
     /// <summary>Counts a row that is written again in full, while the old version moves into the history.</summary>
     private void Rewrite(string table, ReadOnlySpan<byte> key, int writtenBytes) =>
         Bytes +=
-            PerChange + (2 * (LengthOfRow(table, key) + LengthOfVersionRecord(table, key) + Grow(table, key, writtenBytes)));
+            PerChange
+            + (2 * (LengthOfRow(table, key) + LengthOfVersionRecord(table, key) + Grow(table, key, writtenBytes)));
 
     /// <summary>
     /// Counts a renewed expiry. A merged record always passes through the entry's temporary files, which doubles the
@@ -252,7 +253,8 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
         {
             CountEach(
                 rows.Range(table, range, rows.Position.Revision),
-                row => Bytes += PerChange + row.Key.Length + row.Value.Length + LengthOfVersionRecord(table, row.Key.Span)
+                row =>
+                    Bytes += PerChange + row.Key.Length + row.Value.Length + LengthOfVersionRecord(table, row.Key.Span)
             );
         }
     }

@@ -29,7 +29,8 @@ internal readonly record struct Quota(long? Rows, long? Bytes)
         var after = before + change;
         if (IsLeaderless && change.Rows > 0)
         {
-            return $"table '{table}' has no leader, and its rows are read and written one by one: /v1/tables/{table}/rows/KEY; nothing changed";
+            return $"table '{table}' has no leader, and its rows are read and written one by one: "
+                + $"/v1/tables/{table}/rows/KEY; nothing changed";
         }
 
         if (change.Rows > 0 && Rows is { } rows && after.Rows > rows)

@@ -34,7 +34,8 @@ public abstract partial record Operation
         /// <summary>Whether it uses a field that older nodes do not know.</summary>
         private bool IsExtended => On.Length > 0 || Id > 0 || IsLarge;
 
-        internal override OperationKind Kind => IsExtended ? OperationKind.GrantExtendedLease : OperationKind.GrantLease;
+        internal override OperationKind Kind =>
+            IsExtended ? OperationKind.GrantExtendedLease : OperationKind.GrantLease;
 
         internal override string Label => "grant-lease";
 

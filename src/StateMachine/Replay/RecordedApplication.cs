@@ -26,7 +26,8 @@ internal sealed class RecordedApplication(IRowChanges rows)
         if (transaction.Index < before.Index || transaction.Term < before.Term || transaction.Time < before.Time)
         {
             throw new HistoryMismatchException(
-                $"revision {transaction.Revision} is of entry {transaction.Index}, term {transaction.Term}, and revision {before.Revision} "
+                $"revision {transaction.Revision} is of entry {transaction.Index}, "
+                    + $"term {transaction.Term}, and revision {before.Revision} "
                     + $"before it of entry {before.Index}, term {before.Term}"
             );
         }

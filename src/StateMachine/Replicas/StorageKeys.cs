@@ -37,7 +37,8 @@ public static class StorageKeys
     public static long TableOf(ReadOnlySpan<byte> storageKey) => TableOf(PartitionOf(storageKey));
 
     /// <summary>The table id of a partition.</summary>
-    public static long TableOf(long partition) => IsPlaced(partition) ? (partition - PlacedBit) >> NumberBits : partition;
+    public static long TableOf(long partition) =>
+        IsPlaced(partition) ? (partition - PlacedBit) >> NumberBits : partition;
 
     /// <summary>The partition id in a storage key.</summary>
     public static long PartitionOf(ReadOnlySpan<byte> storageKey) => BinaryPrimitives.ReadInt64BigEndian(storageKey);

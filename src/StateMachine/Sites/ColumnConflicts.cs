@@ -78,7 +78,9 @@ internal static class ColumnConflicts
             column switch
             {
                 MergedColumn.Latest latest => latest.Stamp == write,
-                MergedColumn.Collection { IsMap: true } map => map.Items.Values.Any(writes => writes.ContainsKey(write)),
+                MergedColumn.Collection { IsMap: true } map => map.Items.Values.Any(writes =>
+                    writes.ContainsKey(write)
+                ),
                 _ => false,
             }
         );

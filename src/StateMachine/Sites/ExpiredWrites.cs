@@ -24,7 +24,9 @@ internal static class ExpiredWrites
     /// The expired writes that a record lists: those that have a deadline, but are no longer in the row.
     /// </summary>
     public static IEnumerable<Stamp> Of(SharedRecord record) =>
-        CanList(record.Versions) ? record.Expiries.StampsWithDeadline().Where(stamp => !IsInRow(record.Versions, stamp)) : [];
+        CanList(record.Versions)
+            ? record.Expiries.StampsWithDeadline().Where(stamp => !IsInRow(record.Versions, stamp))
+            : [];
 
     /// <summary>
     /// Returns the row of <paramref name="record"/>, plus those of its expired writes for which
@@ -78,7 +80,9 @@ internal static class ExpiredWrites
 
         var expired = ExpiredWithTombstone(one)
             .Union(ExpiredWithTombstone(other))
-            .Where(stamp => !IsInRow(merged, stamp) && !IsRemovedForGood(one, stamp) && !IsRemovedForGood(other, stamp));
+            .Where(stamp =>
+                !IsInRow(merged, stamp) && !IsRemovedForGood(one, stamp) && !IsRemovedForGood(other, stamp)
+            );
         return AddToList(expiries, expired, one.Expiries.With(other.Expiries));
     }
 
@@ -90,7 +94,9 @@ internal static class ExpiredWrites
 
     /// <summary>Lists the writes of a row that have just expired.</summary>
     public static Expiries AfterExpiry(Expiries expiries, SharedRecord before) =>
-        CanList(before.Versions) ? AddToList(expiries, before.Expiries.StampsWithDeadline(), before.Expiries) : expiries;
+        CanList(before.Versions)
+            ? AddToList(expiries, before.Expiries.StampsWithDeadline(), before.Expiries)
+            : expiries;
 
     // A merged row in the older form, without branches, can't restore a single write.
     private static bool CanList(RowVersions row) => row.Merged is null or { IsBranched: true };

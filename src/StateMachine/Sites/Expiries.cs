@@ -154,7 +154,8 @@ public sealed class Expiries
     public bool IsSame(Expiries other) => ReferenceEquals(this, other) || _all.SequenceEqual(other._all);
 
     /// <summary>The versions that have a deadline, the earliest stamp first.</summary>
-    internal IEnumerable<Stamp> StampsWithDeadline() => _all.Where(static one => one.Value.IsTimed).Select(static one => one.Key);
+    internal IEnumerable<Stamp> StampsWithDeadline() =>
+        _all.Where(static one => one.Value.IsTimed).Select(static one => one.Key);
 
     internal static Expiries Read(scoped ref SpanReader reader)
     {

@@ -141,7 +141,10 @@ public static class ExpiryLeases
         foreach (var (id, created, lease) in shared.Any ? LeaseRecord.All(view) : [])
         {
             var expiry = ExpiryOf(id, lease);
-            if (expiry.IsTimed && view.RowsOfLease(id).Any(row => HasDeadlineInRecord(view, shared, row, expiry.Deadline)))
+            if (
+                expiry.IsTimed
+                && view.RowsOfLease(id).Any(row => HasDeadlineInRecord(view, shared, row, expiry.Deadline))
+            )
             {
                 yield return (id, created, expiry.Deadline);
             }

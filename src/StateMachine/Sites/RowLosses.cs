@@ -141,7 +141,8 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
 
         return
         [
-            .. candidates.OfType<Row>()
+            .. candidates
+                .OfType<Row>()
                 .Select(static row => ConflictRecord.Read(row.Value))
                 .Where(record => record.Versions.Newest is not null && record.Key.Span.SequenceEqual(rowKey.Span)),
         ];

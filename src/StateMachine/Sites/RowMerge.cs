@@ -215,11 +215,15 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
         var isFromBeforeSharing = SharedRows.IsBeforeSharing(mine.Newest.Stamp);
         var localOrigin = shared.Origin;
         bool MayBeCopyOfLocalRow(Stamp write) =>
-            SharedRows.IsBeforeSharing(write) || (isFromBeforeSharing && SiteNames.AreOfOneSite(write.Origin, localOrigin));
+            SharedRows.IsBeforeSharing(write)
+            || (isFromBeforeSharing && SiteNames.AreOfOneSite(write.Origin, localOrigin));
         if (result.Merged is not { } merged)
         {
             return isSameWrite
-                || (MayBeCopyOfLocalRow(result.Newest.Stamp) && result.Newest.Content.Span.SequenceEqual(mine.Newest.Content.Span));
+                || (
+                    MayBeCopyOfLocalRow(result.Newest.Stamp)
+                    && result.Newest.Content.Span.SequenceEqual(mine.Newest.Content.Span)
+                );
         }
 
         var before = SharedRows.ToMergedRow(mine, table.Columns!);
@@ -435,7 +439,9 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
             Losses.Store(lost, VersionVector.Empty.With(distinctVersions[0].Stamp));
         }
 
-        var agreed = result.Versions.Select(static one => one.Stamp).Except(distinctVersions.Select(static one => one.Stamp));
+        var agreed = result
+            .Versions.Select(static one => one.Stamp)
+            .Except(distinctVersions.Select(static one => one.Stamp));
         return (RowVersions.Of(result.Seen, [distinctVersions[0]]), shared.UsesRulesV2 ? [.. agreed] : []);
     }
 

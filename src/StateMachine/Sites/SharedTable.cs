@@ -71,7 +71,8 @@ internal sealed class SharedTable(string name)
             Forms = columns is null ? ImmutableDictionary<string, ColumnForm>.Empty : FormsIn(root, columns),
             Sites = [.. root.GetProperty("sites").EnumerateArray().Select(static site => site.GetString()!)],
             Homes = RowHomes.Read(root),
-            IsCatchingUp = root.TryGetProperty("sharing", out var sharingState) && sharingState.TryGetProperty("held", out _),
+            IsCatchingUp =
+                root.TryGetProperty("sharing", out var sharingState) && sharingState.TryGetProperty("held", out _),
             BaseOrigin = root.TryGetProperty("sharing", out var sharing)
                 ? ulong.Parse(
                     sharing.GetProperty("base").GetString()!,

@@ -150,7 +150,8 @@ public sealed class HistoryReplay : IDisposable
             throw new HistoryMismatchException(
                 string.Create(
                     CultureInfo.InvariantCulture,
-                    $"it ends at revision {Position.Revision} with state hash {Position.StateHash}, and should at revision "
+                    $"it ends at revision {Position.Revision} with state hash {Position.StateHash}, "
+                        + $"and should at revision "
                         + $"{position.Revision} with {position.StateHash}"
                 )
             );

@@ -125,7 +125,8 @@ internal sealed class RangeIterator : IDisposable
         while (isValid && _earlierVersions is not null && RowRecord.RevisionOf(_current.Value) > _revision)
         {
             var present = RowRecord.Read(_current.Value).Metadata;
-            _usesEarlierVersion = present.Created <= _revision && _earlierVersions.FindAt(_current.Key, present, _revision);
+            _usesEarlierVersion =
+                present.Created <= _revision && _earlierVersions.FindAt(_current.Key, present, _revision);
             if (_usesEarlierVersion)
             {
                 break;

@@ -4,9 +4,9 @@ namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
 /// Tracks the rows and bytes of each table, updated in the same batch as the changes. <see cref="Family.Meta"/> has a
-/// record for each table under <see cref="MetaRecords.SizePrefix"/>, and under <see cref="MetaRecords.SizesRevisionKey"/> the
-/// revision up to which they are valid. A store without these records, or that an older version has written to since,
-/// is recounted when it is opened. Not thread-safe.
+/// record for each table under <see cref="MetaRecords.SizePrefix"/>, and under
+/// <see cref="MetaRecords.SizesRevisionKey"/> the revision up to which they are valid. A store without these records,
+/// or that an older version has written to since, is recounted when it is opened. Not thread-safe.
 /// </summary>
 internal sealed class TableSizes
 {

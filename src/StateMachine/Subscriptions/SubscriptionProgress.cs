@@ -175,7 +175,9 @@ public sealed record SubscriptionProgress(ulong Cluster, EventPosition Reached)
             var due = ReadVarint(ref reader);
             var claim = ReadVarint(ref reader);
             var returned = ReadVarint(ref reader);
-            events.Add(new OpenEvent(position, (int)(attempts / 2), due, claim, returned, IsDeadLetter: attempts % 2 == 1));
+            events.Add(
+                new OpenEvent(position, (int)(attempts / 2), due, claim, returned, IsDeadLetter: attempts % 2 == 1)
+            );
         }
 
         return events.ToImmutable();

@@ -211,7 +211,10 @@ public sealed class ElectionRulesTests
     {
         var (rules, first) = (Rules(), new VoteRequest(VoteKind.Vote, 1, 0, 0));
         Assert.Equal(VoteVerdict.Vote, rules.Respond(first, _new, _timeout));
-        Assert.Equal(VoteVerdict.Refuse, rules.Respond(first, _new with { LastContactAt = TimeSpan.Zero }, _timeout * 9));
+        Assert.Equal(
+            VoteVerdict.Refuse,
+            rules.Respond(first, _new with { LastContactAt = TimeSpan.Zero }, _timeout * 9)
+        );
 
         Assert.Equal(VoteVerdict.Refuse, rules.Respond(first with { LastIndex = 1, LastTerm = 1 }, _new, _timeout));
 

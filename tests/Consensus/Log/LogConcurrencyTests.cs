@@ -1,6 +1,6 @@
 using RaftCluster.Node.Consensus.Log;
-using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Consensus.Log.Simulation;
+using RaftCluster.Tests.EndToEnd.Cluster;
 
 namespace RaftCluster.Tests.Consensus.Log;
 

@@ -2,9 +2,9 @@ using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Configurations;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Log.Disk;
-using RaftCluster.Tests.Consensus.StockDefects.Scripted;
 using RaftCluster.Tests.Consensus.Log;
 using RaftCluster.Tests.Consensus.Log.Simulation;
+using RaftCluster.Tests.Consensus.StockDefects.Scripted;
 using Golden = RaftCluster.Tests.StateMachine.Golden;
 
 namespace RaftCluster.Tests.Consensus.Membership;

@@ -103,7 +103,11 @@ public sealed class ReplicaGateTests
     }
 
     /// <summary>Asks with no time to wait, as the view never changes.</summary>
-    private async Task<MembershipResponse.Rejected?> AskAsync(MemberChange change, TimeSpan? lastContact, TimeSpan ledFor)
+    private async Task<MembershipResponse.Rejected?> AskAsync(
+        MemberChange change,
+        TimeSpan? lastContact,
+        TimeSpan ledFor
+    )
     {
         var view = new MembershipView(_members, true, "n1", _ => new MemberHealth(lastContact, 0)) { LedFor = ledFor };
         var verdict = await _gate.WaitUntilReadyAsync(

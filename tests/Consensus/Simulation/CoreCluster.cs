@@ -2,8 +2,8 @@ using System.Diagnostics;
 using System.Text;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Log;
-using RaftCluster.Tests.Consensus.StockDefects.Scripted;
 using RaftCluster.Tests.Consensus.Log.Simulation;
+using RaftCluster.Tests.Consensus.StockDefects.Scripted;
 
 namespace RaftCluster.Tests.Consensus.Simulation;
 

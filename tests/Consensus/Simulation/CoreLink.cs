@@ -24,7 +24,14 @@ internal sealed class CoreLink(CoreCluster cluster, CoreNode from, int to) : IPe
     public ValueTask<AppendReply> AppendAsync(AppendRequest request, CancellationToken token) =>
         AskAsync(
             PeerChannel.Entries,
-            other => other.Core.AppendAsync(from.Name, request, [.. request.Entries], leaderSupportsRecovery: true, other.Ended),
+            other =>
+                other.Core.AppendAsync(
+                    from.Name,
+                    request,
+                    [.. request.Entries],
+                    leaderSupportsRecovery: true,
+                    other.Ended
+                ),
             token
         );
 

@@ -3,9 +3,9 @@ using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Log.Disk;
 using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.StateMachine;
-using RaftCluster.Tests.Consensus.StockDefects.Scripted;
 using RaftCluster.Tests.Consensus.Log;
 using RaftCluster.Tests.Consensus.Log.Simulation;
+using RaftCluster.Tests.Consensus.StockDefects.Scripted;
 
 namespace RaftCluster.Tests.Consensus.Snapshots;
 

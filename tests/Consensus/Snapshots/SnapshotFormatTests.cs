@@ -5,9 +5,9 @@ using RaftCluster.Node.Consensus.Log.Disk;
 using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.StateMachine;
-using RaftCluster.Tests.Consensus.StockDefects.Scripted;
 using RaftCluster.Tests.Consensus.Log;
 using RaftCluster.Tests.Consensus.Log.Simulation;
+using RaftCluster.Tests.Consensus.StockDefects.Scripted;
 using Frame = RaftCluster.Node.Consensus.Transport.Frame;
 
 namespace RaftCluster.Tests.Consensus.Snapshots;

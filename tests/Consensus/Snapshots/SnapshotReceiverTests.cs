@@ -4,8 +4,8 @@ using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.StateMachine;
-using RaftCluster.Tests.Consensus.StockDefects.Scripted;
 using RaftCluster.Tests.Consensus.Log.Simulation;
+using RaftCluster.Tests.Consensus.StockDefects.Scripted;
 
 namespace RaftCluster.Tests.Consensus.Snapshots;
 
@@ -136,7 +136,10 @@ public sealed class SnapshotReceiverTests
     {
         await BeginAsync(_manifest);
         await ChunkAsync(0, 0, 4);
-        Assert.Equal((SnapshotResponse.Continue, 0, 0L), await BeginAsync(Manifest(7, "CURRENT", "OTHER", "000001.sst")));
+        Assert.Equal(
+            (SnapshotResponse.Continue, 0, 0L),
+            await BeginAsync(Manifest(7, "CURRENT", "OTHER", "000001.sst"))
+        );
     }
 
     [Fact]
@@ -246,7 +249,10 @@ public sealed class SnapshotReceiverTests
     public async Task Snapshot_is_rejected_before_its_first_byte_until_it_has_room()
     {
         var free = _manifest.Bytes + 499;
-        (_folders, _receiver) = Start(new SimulatedDisk(), room: () => new DiskSpace(1 << 30, free, 1000, 0, IsLow: false));
+        (_folders, _receiver) = Start(
+            new SimulatedDisk(),
+            room: () => new DiskSpace(1 << 30, free, 1000, 0, IsLow: false)
+        );
 
         var refused = await AskAsync(FrameKind.SnapshotBegin, Begin(_manifest));
 

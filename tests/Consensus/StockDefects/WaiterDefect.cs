@@ -2,8 +2,8 @@ using System.Text;
 using DotNext.Net.Cluster.Consensus.Raft;
 using DotNext.Net.Cluster.Consensus.Raft.StateMachine;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Tests.Consensus.StockDefects.Scripted;
 using RaftCluster.Tests.Consensus.Log;
+using RaftCluster.Tests.Consensus.StockDefects.Scripted;
 
 namespace RaftCluster.Tests.Consensus.StockDefects;
 

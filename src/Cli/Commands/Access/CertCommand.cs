@@ -57,7 +57,8 @@ internal static class CertCommand
         var addresses = new Argument<string[]>("addresses")
         {
             Description =
-                "The names and IP addresses by which clients reach the node. 127.0.0.1 and localhost are always included.",
+                "The names and IP addresses by which clients reach the node. "
+                + "127.0.0.1 and localhost are always included.",
             Arity = ArgumentArity.ZeroOrMore,
         };
         var folder = Folder();
@@ -97,7 +98,8 @@ internal static class CertCommand
         var days = Days(365);
         var command = new Command(
             "client",
-            "Makes a client's certificate and its key, signed by the CA of the folder. Nodes with --tls-client-ca accept it as the token of that name."
+            "Makes a client's certificate and its key, signed by the CA of the folder. "
+                + "Nodes with --tls-client-ca accept it as the token of that name."
         )
         {
             name,

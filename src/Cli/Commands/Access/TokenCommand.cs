@@ -26,14 +26,16 @@ internal static class TokenCommand
         var role = new Option<TokenRole>("--role")
         {
             Description =
-                "The role: monitor (sees the state of the cluster), read, write, admin, or site (for the other site of this name).",
+                "The role: monitor (sees the state of the cluster), read, write, admin, "
+                + "or site (for the other site of this name).",
             HelpName = "role",
             Required = true,
         };
         var on = new Option<string[]>("--on")
         {
             Description =
-                "Limits a read or write token to a table, such as orders, or to a key prefix, such as kv/app/; $locks/app/ for locks. May be repeated.",
+                "Limits a read or write token to a table, such as orders, or to a key prefix, "
+                + "such as kv/app/; $locks/app/ for locks. May be repeated.",
             HelpName = "rows",
             Arity = ArgumentArity.OneOrMore,
         };
@@ -82,7 +84,8 @@ internal static class TokenCommand
             )
             {
                 result.AddError(
-                    $"--on takes one limit at a time: write {string.Join(' ', list.Split(',', StringSplitOptions.RemoveEmptyEntries).Select(rows => $"--on '{rows}'"))}."
+                    $"--on takes one limit at a time: write "
+                        + $"{string.Join(' ', list.Split(',', StringSplitOptions.RemoveEmptyEntries).Select(rows => $"--on '{rows}'"))}."
                 );
             }
         });

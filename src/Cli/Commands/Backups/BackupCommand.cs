@@ -62,7 +62,8 @@ internal static class BackupCommand
         var scratch = new Option<string?>("--scratch")
         {
             Description =
-                "The folder for the restored rows, which need as much space as the backup. Default: the system's temporary folder.",
+                "The folder for the restored rows, which need as much space as the backup. Default: "
+                + "the system's temporary folder.",
             HelpName = "folder",
         };
         var command = new Command(
@@ -139,7 +140,8 @@ internal static class BackupCommand
         var command = new Command(
             "restore",
             "Makes the data folder of the first node of a new cluster; other nodes join it.\n\n"
-                + "The new cluster has an id of its own and the next epoch: session tokens and feed cursors of the old one are rejected."
+                + "The new cluster has an id of its own and the next epoch: "
+                + "session tokens and feed cursors of the old one are rejected."
         )
         {
             files,

@@ -266,7 +266,8 @@ internal sealed class BackupSave
         foreach (var view in silent)
         {
             await context.Terminal.Error.WriteLineAsync(
-                $"raftctl: {view.Id} {(view.IsForeign ? "is of another cluster" : "does not respond")}, and is passed over"
+                $"raftctl: {view.Id} {(view.IsForeign ? "is of another cluster" : "does not respond")}, "
+                    + $"and is passed over"
             );
         }
 
@@ -321,7 +322,8 @@ internal sealed class BackupSave
     private static string? Mismatch(BackupInfo made, BackupInfo? baseBackup) =>
         baseBackup is null || (baseBackup.ClusterId == made.ClusterId && baseBackup.Epoch == made.Epoch)
             ? null
-            : $"the base backup is from cluster {baseBackup.ClusterId}, epoch {baseBackup.Epoch}, and this cluster is {made.ClusterId}, epoch {made.Epoch}";
+            : $"the base backup is from cluster {baseBackup.ClusterId}, epoch {baseBackup.Epoch}, "
+                + $"and this cluster is {made.ClusterId}, epoch {made.Epoch}";
 
     private static string TextOf(string file, BackupResult saved)
     {
@@ -331,7 +333,8 @@ internal sealed class BackupSave
                 ? $"revisions {since + 1} to {info.Revision}"
                 : $"revision {info.Revision}";
         return $"saved {file}: {what} of cluster {info.ClusterId}, epoch {info.Epoch}, from {info.Node}\n"
-            + $"state hash {info.StateHash}, {saved.Bytes} bytes, SHA-256 {Convert.ToHexStringLower(saved.Sha256.Span)}";
+            + $"state hash {info.StateHash}, {saved.Bytes} bytes, "
+            + $"SHA-256 {Convert.ToHexStringLower(saved.Sha256.Span)}";
     }
 
     private static string JsonOf(string file, BackupResult saved) =>

@@ -23,10 +23,14 @@ internal static class RecoverCommand
         var raise = new RevisionOptions();
         var command = new Command(
             "recover",
-            "For a majority of the nodes that is LOST FOR GOOD: makes a cluster of one member from the folder that holds the most.\n\n"
-                + "ACKNOWLEDGED WRITES MAY BE LOST: those that only the lost nodes had on their disks. It starts a new epoch of the history:\n"
-                + "session tokens and feed cursors of the old one are rejected. As long as the lost nodes can come back, start them instead.\n\n"
-                + "Additional exit codes: 0 shown or done, 2 usage, 3 the folders can't be used, 5 the disk fails, 6 it is full."
+            "For a majority of the nodes that is LOST FOR GOOD: "
+                + "makes a cluster of one member from the folder that holds the most.\n\n"
+                + "ACKNOWLEDGED WRITES MAY BE LOST: those that only the lost nodes had on their disks. "
+                + "It starts a new epoch of the history:\n"
+                + "session tokens and feed cursors of the old one are rejected. "
+                + "As long as the lost nodes can come back, start them instead.\n\n"
+                + "Additional exit codes: 0 shown or done, 2 usage, 3 the folders can't be used, "
+                + "5 the disk fails, 6 it is full."
         )
         {
             data,

@@ -12,7 +12,8 @@ internal sealed class RevisionOptions
         new("--raise-revision")
         {
             Description =
-                "Continues above all revisions of the old cluster, and drops the history. Default: when etcd's clients have "
+                "Continues above all revisions of the old cluster, and drops the history. Default: "
+                + "when etcd's clients have "
                 + "used the cluster.",
         };
 

@@ -14,7 +14,8 @@ internal static class ConflictCommand
     internal static Command Create(Terminal terminal, GlobalOptions globals) =>
         new(
             "conflict",
-            "Shows and resolves conflicts: rows of a shared table, or of one without a leader, whose writers did not know of each other.\n\n"
+            "Shows and resolves conflicts: rows of a shared table, or of one without a leader, "
+                + "whose writers did not know of each other.\n\n"
                 + "  raftctl conflict list orders\n"
                 + "  raftctl conflict resolve orders/42 --take us"
         )
@@ -46,7 +47,8 @@ internal static class ConflictCommand
         var prefix = new Option<string?>("--prefix") { Description = "Only rows with this key prefix." };
         var command = new Command(
             "list",
-            "Lists the conflicts of a table: a line for each version, with the row's key, the version's id, state, time and value.\n"
+            "Lists the conflicts of a table: a line for each version, with the row's key, "
+                + "the version's id, state, time and value.\n"
                 + "With --json a line for each row."
         )
         {
@@ -136,7 +138,8 @@ internal static class ConflictCommand
         var remove = new Option<bool>("--delete") { Description = "Removes the row." };
         var command = new Command(
             "resolve",
-            "Replaces the concurrent versions of a row with one version. A version that arrives meanwhile becomes a new conflict.\n"
+            "Replaces the concurrent versions of a row with one version. "
+                + "A version that arrives meanwhile becomes a new conflict.\n"
                 + "Also brings back a version that lost."
         )
         {
@@ -180,7 +183,8 @@ internal static class ConflictCommand
                                 ExitCodes.NotFound,
                                 "no-version",
                                 $"'{id}' is the beginning of no version's id, or of several",
-                                $"The versions are {string.Join(", ", found.Versions.Select(static version => version.Id))}."
+                                $"The versions are "
+                                    + $"{string.Join(", ", found.Versions.Select(static version => version.Id))}."
                             );
                         }
 

@@ -33,9 +33,12 @@ internal static class ConflictWatch
             "watch",
             "Prints each open conflict of a table once, as 'conflict list' does, until interrupted.\n\n"
                 + "  raftctl conflict watch orders --exec ./decide\n\n"
-                + "The command gets the row on standard input, as 'conflict list --json' prints it, and its address in RAFT_TABLE and RAFT_KEY.\n"
-                + "It prints what the row becomes: a JSON object, or null to remove it. If it prints nothing, or fails, the conflict stays open\n"
-                + "until the row changes. If several processes watch a table, one decides at a time, and the next takes over when it exits."
+                + "The command gets the row on standard input, as 'conflict list --json' prints it, "
+                + "and its address in RAFT_TABLE and RAFT_KEY.\n"
+                + "It prints what the row becomes: a JSON object, or null to remove it. "
+                + "If it prints nothing, or fails, the conflict stays open\n"
+                + "until the row changes. If several processes watch a table, one decides at a time, "
+                + "and the next takes over when it exits."
         )
         {
             table,

@@ -34,7 +34,8 @@ internal static class ImportCommand
         var format = new Option<ImportFormat?>("--format")
         {
             Description =
-                "The program that wrote the file, if raftctl can't detect it: raftctl (text), etcd (keys and values in base64) or consul (values in base64).",
+                "The program that wrote the file, if raftctl can't detect it: raftctl (text), "
+                + "etcd (keys and values in base64) or consul (values in base64).",
             HelpName = "name",
         };
         var keep = new Option<bool>("--keep-existing") { Description = "Does not overwrite existing rows." };
@@ -48,13 +49,17 @@ internal static class ImportCommand
         };
         var command = new Command(
             "import",
-            "Writes the rows of a file: as 'raftctl list --json' prints them, 'etcdctl get --prefix -w json', or 'consul kv export', also when\n"
+            "Writes the rows of a file: as 'raftctl list --json' prints them, "
+                + "'etcdctl get --prefix -w json', or 'consul kv export', also when\n"
                 + "jq has taken a part of them.\n\n"
-                + "A row that expires gets the time that it had left (ttlMs). A row with a lease is left out if the file "
+                + "A row that expires gets the time that it had left (ttlMs). "
+                + "A row with a lease is left out if the file "
                 + "does not include that time.\n"
                 + "A file is read to its end before anything is written, so that a\n"
-                + "mistake in it changes nothing. Many rows are written at once. Of two rows with one key the later one counts. If it is interrupted, run it again.\n\n"
-                + "With --from-etcd it copies a running etcd instead, with its leases, and follows its changes. It takes ETCDCTL_CACERT, ETCDCTL_CERT,\n"
+                + "mistake in it changes nothing. Many rows are written at once. "
+                + "Of two rows with one key the later one counts. If it is interrupted, run it again.\n\n"
+                + "With --from-etcd it copies a running etcd instead, with its leases, "
+                + "and follows its changes. It takes ETCDCTL_CACERT, ETCDCTL_CERT,\n"
                 + "ETCDCTL_KEY, ETCDCTL_USER and ETCDCTL_PASSWORD as etcdctl does."
         )
         {

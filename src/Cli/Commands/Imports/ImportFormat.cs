@@ -81,7 +81,8 @@ internal sealed class FormatDetector(ImportFormat? specified)
         if (_hasEtcd && !_hasEtcdValue)
         {
             throw new InvalidDataException(
-                "no row of the file has a value, as etcd prints them with --keys-only: nothing was written; if all values are empty, --format etcd says so"
+                "no row of the file has a value, as etcd prints them with --keys-only: "
+                    + "nothing was written; if all values are empty, --format etcd says so"
             );
         }
 
@@ -95,12 +96,14 @@ internal sealed class FormatDetector(ImportFormat? specified)
             _isInArray && _allReadable && !_allKeysEncoded
                 ? ImportFormat.Consul
                 : throw new InvalidDataException(
-                    "the rows have a key and a value alone, and every value can be text or base64: --format says which, as raftctl (text), consul (values are base64) or etcd (keys too)"
+                    "the rows have a key and a value alone, and every value can be text or base64: "
+                        + "--format says which, as raftctl (text), consul (values are base64) or etcd (keys too)"
                 );
     }
 
     /// <summary>Returns a row's format.</summary>
-    internal ImportFormat Of(in JsonRecord record) => specified ?? FormatByProperties(record) ?? _bare ?? ImportFormat.Raftctl;
+    internal ImportFormat Of(in JsonRecord record) =>
+        specified ?? FormatByProperties(record) ?? _bare ?? ImportFormat.Raftctl;
 
     private ImportFormat? FormatByProperties(in JsonRecord record)
     {

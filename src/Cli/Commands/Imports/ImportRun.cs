@@ -289,7 +289,8 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
         failure switch
         {
             RaftClusterException { Code: "quota-exceeded" } =>
-                "Raise the quota first, with 'raftctl table create TABLE --or-change' and --max-rows or --max-bytes. Then "
+                "Raise the quota first, with 'raftctl table create TABLE --or-change' and --max-rows or "
+                    + "--max-bytes. Then "
                     + "run it again.",
             RaftClusterException { Code: "disk-full" } => "Free some disk space first. Then run it again.",
             RaftClusterException { Code: "table-absent" } =>

@@ -191,7 +191,8 @@ internal sealed class JsonRecords(Stream file)
                 return isResponse is null ? (false, null) : TakeObject(ref reader);
             default:
                 throw new InvalidDataException(
-                    $"line {LineOf(reader)} has {Named(reader.TokenType)} where a row is expected, which is a JSON object with a key and a value"
+                    $"line {LineOf(reader)} has {Named(reader.TokenType)} where a row is expected, "
+                        + $"which is a JSON object with a key and a value"
                 );
         }
     }

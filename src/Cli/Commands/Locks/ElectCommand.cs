@@ -22,7 +22,8 @@ internal static class ElectCommand
             "elect",
             "Campaigns until elected, runs a command while it leads, and resigns.\n\n"
                 + "  raftctl elect scheduler --value 10.0.0.7:80 -- ./scheduler\n\n"
-                + "The election is the lock of that name, so 'raftctl lock --help' applies here too. The leader's value is\n"
+                + "The election is the lock of that name, so 'raftctl lock --help' applies here too. "
+                + "The leader's value is\n"
                 + "the row 'elections/NAME'.",
             "raftctl elect NAME --value TEXT -- COMMAND"
         )
@@ -91,7 +92,8 @@ internal static class ElectCommand
         var name = Name();
         var command = new Command(
             "watch",
-            "Prints the leader's value, and each change, until interrupted. An empty line means that there is no leader."
+            "Prints the leader's value, and each change, until interrupted. "
+                + "An empty line means that there is no leader."
         )
         {
             name,

@@ -29,12 +29,17 @@ internal static class LockCommand
             "lock",
             "Runs a command while it holds a lock, releases the lock, and ends with the command's exit code.\n\n"
                 + "  raftctl lock jobs/nightly --wait 1m -- ./nightly.sh\n\n"
-                + "The command gets RAFT_LOCK (the name), RAFT_FENCE (name;N) and RAFT_ENDPOINTS in its environment, and writes of raftctl\n"
-                + "in there carry the fence by themselves. raftctl passes signals on to it. If the lock is lost (the cluster could\n"
-                + "not be reached for --ttl, or another client released it) the command is stopped: SIGTERM, then SIGKILL after --grace.\n"
-                + "Everything that the command started is stopped with it, also by SIGINT, SIGTERM and SIGQUIT, and when\n"
+                + "The command gets RAFT_LOCK (the name), "
+                + "RAFT_FENCE (name;N) and RAFT_ENDPOINTS in its environment, and writes of raftctl\n"
+                + "in there carry the fence by themselves. raftctl passes signals on to it. "
+                + "If the lock is lost (the cluster could\n"
+                + "not be reached for --ttl, or another client released it) the command is stopped: SIGTERM, "
+                + "then SIGKILL after --grace.\n"
+                + "Everything that the command started is stopped with it, also by SIGINT, "
+                + "SIGTERM and SIGQUIT, and when\n"
                 + "raftctl is killed. Only a process that has left its parent and dropped RAFT_HOLD is not found.\n\n"
-                + "Additional exit codes: 75 another owner holds the lock and the wait timed out, 76 the lock was lost, 127 the command can't be started.",
+                + "Additional exit codes: 75 another owner holds the lock and the wait timed out, "
+                + "76 the lock was lost, 127 the command can't be started.",
             "raftctl lock NAME -- COMMAND"
         )
         {
@@ -65,7 +70,8 @@ internal static class LockCommand
                     var held = await LockWait.RunAsync(
                         context,
                         client,
-                        waitCancellation => client.Locks.AcquireAsync(context.Parsed.GetRequiredValue(name), options, waitCancellation)
+                        waitCancellation =>
+                            client.Locks.AcquireAsync(context.Parsed.GetRequiredValue(name), options, waitCancellation)
                     );
                     return await HeldRun.RunAsync(
                         context,
@@ -107,7 +113,8 @@ internal static class LockCommand
         var command = new Command(
             "status",
             "Shows the holder of a lock and its queue; exit code 1 if it is not held.\n\n"
-                + "Without a name, as 'raftctl lock list', it lists the locks: a line each with name, fence, owner, since when, and how many\n"
+                + "Without a name, as 'raftctl lock list', it lists the locks: a line each with name, fence, "
+                + "owner, since when, and how many\n"
                 + "wait; NDJSON with --json."
         )
         {
@@ -136,7 +143,8 @@ internal static class LockCommand
 
                     await terminal.Out.WriteLineAsync(
                         isHeld
-                            ? $"held by '{RowText.Escaped(status!.Owner!)}', fence {new Fence(lockName, status.Fence)}{Since(status.Since)}"
+                            ? $"held by '{RowText.Escaped(status!.Owner!)}', "
+                                + $"fence {new Fence(lockName, status.Fence)}{Since(status.Since)}"
                             : "free"
                     );
                     foreach (var guard in status?.Guard ?? [])

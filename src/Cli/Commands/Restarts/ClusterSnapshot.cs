@@ -25,7 +25,8 @@ internal sealed record MemberSnapshot(ListedMember Listed, ClusterStatus? Status
             { Leader: null } => $"{Id} knows no leader",
             { LeaderUnreachable: { } why } => $"{Id} is not ready: {why}",
             _ when Listed.Lag is not <= MaxLag =>
-                $"{Id} is {Listed.Lag?.ToString(System.Globalization.CultureInfo.InvariantCulture) ?? "?"} entries behind",
+                $"{Id} is {Listed.Lag?.ToString(System.Globalization.CultureInfo.InvariantCulture) ?? "?"} "
+                    + $"entries behind",
             _ => null,
         };
 }
@@ -58,12 +59,14 @@ internal sealed record ClusterSnapshot(ImmutableArray<MemberSnapshot> Members, s
 
         if (left < needed)
         {
-            return $"{needed} of the {Voters} voters are needed to commit anything, and without {id} only {left} would be left";
+            return $"{needed} of the {Voters} voters are needed to commit anything, "
+                + $"and without {id} only {left} would be left";
         }
 
         if (Members.FirstOrDefault(member => member.Status is { Drained: true }) is { } drained)
         {
-            return $"{drained.Id} is drained, and could not lead: 'raftctl node undrain {drained.Id}' when its maintenance has ended";
+            return $"{drained.Id} is drained, and could not lead: "
+                + $"'raftctl node undrain {drained.Id}' when its maintenance has ended";
         }
 
         return Members.Select(member => member.Trouble).FirstOrDefault(trouble => trouble is not null);

@@ -199,7 +199,8 @@ internal sealed class RollingRestart(
         {
             throw new RestartStoppedException(
                 ExitCodes.Local,
-                $"the command that restarts {node.Id} ended with exit code {code}{(lastLines.Length > 0 ? $": {lastLines}" : "")}",
+                $"the command that restarts {node.Id} ended with exit code "
+                    + $"{code}{(lastLines.Length > 0 ? $": {lastLines}" : "")}",
                 await UndrainIfStillRunningAsync(node)
                     ? $"{node.Id} runs on as before, and is drained no more. "
                     : $"{node.Id} is left drained: 'raftctl node undrain {node.Id}' when it is well. "

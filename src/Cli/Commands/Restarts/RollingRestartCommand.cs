@@ -41,7 +41,8 @@ internal static class RollingRestartCommand
         };
         var command = new Command(
             "rolling-restart",
-            "Restarts the nodes one after the other, the leader last. It drains each node, restarts it, and waits until it is back.\n"
+            "Restarts the nodes one after the other, the leader last. It drains each node, restarts it, "
+                + "and waits until it is back.\n"
                 + "It stops at the first error. docs/operate/upgrade.md has the whole procedure."
         )
         {

@@ -28,7 +28,8 @@ internal static class ShareCommand
         var homes = new Option<string[]>("--home")
         {
             Description =
-                "With --conflicts home: the site that writes all rows, or those with this key prefix: eu/=eu. May be repeated.",
+                "With --conflicts home: the site that writes all rows, or those with this key prefix: "
+                + "eu/=eu. May be repeated.",
             HelpName = "[prefix=]site",
             AllowMultipleArgumentsPerToken = true,
         };
@@ -75,7 +76,8 @@ internal static class ShareCommand
 
                     var table = context.Parsed.GetRequiredValue(name);
                     var specifiedHomes = context.Parsed.GetValue(homes) ?? [];
-                    var rule = context.Parsed.GetValue(conflicts) ?? (specifiedHomes.Length > 0 ? ConflictRule.Home : null);
+                    var rule =
+                        context.Parsed.GetValue(conflicts) ?? (specifiedHomes.Length > 0 ? ConflictRule.Home : null);
                     var before = await FindAsync(client, table, context.Cancellation);
                     var risksRows =
                         before is { Sites: null }

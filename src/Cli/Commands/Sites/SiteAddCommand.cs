@@ -89,7 +89,13 @@ internal static class SiteAddCommand
                     }
 
                     if (
-                        CheckNames(context, localSites, remoteSites, siteName, theirs[0].GetLeftPart(UriPartial.Authority)) is
+                        CheckNames(
+                            context,
+                            localSites,
+                            remoteSites,
+                            siteName,
+                            theirs[0].GetLeftPart(UriPartial.Authority)
+                        ) is
                         { } rejected
                     )
                     {
@@ -166,7 +172,13 @@ internal static class SiteAddCommand
     }
 
     // Checks that both clusters have distinct, expected names. Returns the exit code of the failure, or null.
-    private static int? CheckNames(CommandContext context, SiteList localSites, SiteList remoteSites, string siteName, string url)
+    private static int? CheckNames(
+        CommandContext context,
+        SiteList localSites,
+        SiteList remoteSites,
+        string siteName,
+        string url
+    )
     {
         if (localSites.Name is null)
         {
@@ -217,7 +229,8 @@ internal static class SiteAddCommand
                 ExitCodes.Rejected,
                 "same-name",
                 $"{one.Name} is linked with another cluster that is called {other.Name}",
-                $"Rename the new one. If it replaces a lost one, first run at {one.Name}: raftctl site remove {other.Name}"
+                $"Rename the new one. If it replaces a lost one, first run at {one.Name}: "
+                    + $"raftctl site remove {other.Name}"
             )
             : null;
 

@@ -145,7 +145,9 @@ internal static class SubscriptionCommand
                     0 => "all rows",
                     _ => $"revision {revision}",
                 };
-                await terminal.Out.WriteLineAsync(context.Json ? moved.Json : $"{moved.Name} continues with {position}");
+                await terminal.Out.WriteLineAsync(
+                    context.Json ? moved.Json : $"{moved.Name} continues with {position}"
+                );
                 return ExitCodes.Ok;
             }
         );

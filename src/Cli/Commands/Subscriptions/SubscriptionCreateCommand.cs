@@ -138,7 +138,8 @@ internal static class SubscriptionCreateCommand
                         return context.Fail(
                             ExitCodes.PreconditionFailed,
                             "precondition-failed",
-                            $"subscription '{status.Name}' is there already, and differs in {string.Join(", ", changed)}",
+                            $"subscription '{status.Name}' is there already, "
+                                + $"and differs in {string.Join(", ", changed)}",
                             "Add --or-change to change it. That keeps what the options do not specify."
                         );
                     }

@@ -20,7 +20,8 @@ internal static class ColumnText
         )
         {
             result.AddError(
-                $"'{text}' is no column; write name:type, name:type? or name:type=default, with type one of string, number, boolean, object, array, any."
+                $"'{text}' is no column; write name:type, name:type? or name:type=default, "
+                    + $"with type one of string, number, boolean, object, array, any."
             );
             return new Column("", ColumnType.Any);
         }

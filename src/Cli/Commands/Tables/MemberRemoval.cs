@@ -46,7 +46,8 @@ internal sealed class MemberRemoval(CommandContext context, RaftClusterClient cl
                     ? $"raftctl: {id} still hands its last rows over; see 'raftctl table copies TABLE'."
                     : string.Create(
                         CultureInfo.InvariantCulture,
-                        $"raftctl: {id} still holds {progress.Partitions} partitions; see 'raftctl table placement TABLE'."
+                        $"raftctl: {id} still holds {progress.Partitions} partitions; "
+                            + $"see 'raftctl table placement TABLE'."
                     )
             );
             throw;

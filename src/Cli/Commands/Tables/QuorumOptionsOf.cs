@@ -28,7 +28,9 @@ internal sealed class QuorumOptionsOf
         _quorum = new Option<Quorum?>(writes ? "--w" : "--r")
         {
             Description =
-                $"In a table without a leader: how many {(writes ? "disks must have the write" : "replicas must respond")}: a number, majority or all. Default: as the table says.",
+                $"In a table without a leader: how many "
+                + $"{(writes ? "disks must have the write" : "replicas must respond")}: a number, majority or "
+                + $"all. Default: as the table says.",
             HelpName = "copies",
             CustomParser = Parse,
         };

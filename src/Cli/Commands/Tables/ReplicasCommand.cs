@@ -65,11 +65,13 @@ internal static class ReplicasCommand
         var acceptsLoss = new Option<bool>("--accept-loss")
         {
             Description =
-                "Declares the replicas complete afterwards. Use it when a majority of the disks were lost: writes that only those had are gone.",
+                "Declares the replicas complete afterwards. Use it when a majority of the disks were lost: "
+                + "writes that only those had are gone.",
         };
         var command = new Command(
             "compare",
-            "Compares a node's replica of a table without a leader with the others, and repairs the differences. Nodes do this automatically once an hour."
+            "Compares a node's replica of a table without a leader with the others, "
+                + "and repairs the differences. Nodes do this automatically once an hour."
         )
         {
             name,
@@ -111,7 +113,8 @@ internal static class ReplicasCommand
                     if (context.Parsed.GetValue(acceptsLoss))
                     {
                         await terminal.Error.WriteLineAsync(
-                            "Writes that only the lost disks had are gone, so rows whose deletes only they had are back. "
+                            "Writes that only the lost disks had are gone, "
+                                + "so rows whose deletes only they had are back. "
                                 + "A disk that returns sets its rows aside, and 'raftctl doctor' names the file."
                         );
                     }

@@ -62,7 +62,8 @@ internal static class RowChangeCommands
         new("--ttl")
         {
             Description =
-                "The row expires after this time, as 30s. In a table without a leader, the value 'never' overrides the table's "
+                "The row expires after this time, as 30s. In a table without a leader, "
+                + "the value 'never' overrides the table's "
                 + "default.",
             HelpName = "time",
             CustomParser = ParseTtl,

@@ -50,7 +50,11 @@ internal static class RowCommand
                 {
                     var name = context.Parsed.GetRequiredValue(key);
                     var found = await Rows(context, client, table)
-                        .GetAsync(name, quorum.ApplyTo(read.From(context.Parsed), context.Parsed), context.Cancellation);
+                        .GetAsync(
+                            name,
+                            quorum.ApplyTo(read.From(context.Parsed), context.Parsed),
+                            context.Cancellation
+                        );
                     var (row, source) = found;
                     if (context.Json)
                     {
@@ -84,7 +88,8 @@ internal static class RowCommand
                     if (row.Conflicts > 0)
                     {
                         await terminal.Error.WriteLineAsync(
-                            $"note: the row has {row.Conflicts + 1} versions, and this is the newest; 'raftctl conflict list' "
+                            $"note: the row has {row.Conflicts + 1} versions, and this is the newest; "
+                                + $"'raftctl conflict list' "
                                 + $"shows all"
                         );
                     }
@@ -240,7 +245,8 @@ internal static class RowCommand
         var where = new Option<Filter[]>("--where", "-w")
         {
             Description =
-                "Lists only rows that match column:op:value, with op one of eq, ne, lt, le, gt, ge. With several filters, all must match.",
+                "Lists only rows that match column:op:value, with op one of eq, ne, lt, le, gt, ge. "
+                + "With several filters, all must match.",
             HelpName = "filter",
             CustomParser = result => [.. result.Tokens.Select(token => FilterOf(result, token.Value))],
             Arity = ArgumentArity.OneOrMore,

@@ -36,7 +36,8 @@ internal static class TableCommand
         var columns = new Option<Column[]>("--column", "-c")
         {
             Description =
-                "A column, as name:type, 'name:type?' if it may be null, or name:type=default; may be repeated. Without columns, rows are any JSON objects.",
+                "A column, as name:type, 'name:type?' if it may be null, or name:type=default; "
+                + "may be repeated. Without columns, rows are any JSON objects.",
             HelpName = "column",
             CustomParser = result => [.. result.Tokens.Select(token => ColumnText.Parse(result, token.Value))],
             Arity = ArgumentArity.OneOrMore,
@@ -61,7 +62,8 @@ internal static class TableCommand
         var leaderless = new Option<LeaderlessChange?>("--leaderless")
         {
             Description =
-                "Makes a table without a leader, which any node reads and writes, also while there is no leader: alone for "
+                "Makes a table without a leader, which any node reads and writes, "
+                + "also while there is no leader: alone for "
                 + "majorities, or 'w=1,r=1,sloppy,ttl=30m'. 'n=3' keeps each row on three of the members.",
             HelpName = "terms",
             CustomParser = LeaderlessChange.Parse,
@@ -82,16 +84,21 @@ internal static class TableCommand
         var change = new Option<bool>("--or-change")
         {
             Description =
-                "Changes an existing table: only the specified parts change. Nothing changes if existing rows do not fit.",
+                "Changes an existing table: only the specified parts change. "
+                + "Nothing changes if existing rows do not fit.",
         };
         var command = new Command(
             "create",
             "Makes a table.\n\n"
-                + "Types: string, number, boolean, object, array, any. A default is JSON or plain text. The leader replaces 'now' by the time of\n"
+                + "Types: string, number, boolean, object, array, any. A default is JSON or plain text. "
+                + "The leader replaces 'now' by the time of\n"
                 + "the write, and 'uuid' by a new UUID.\n\n"
-                + "  raftctl table create users -c name:string -c 'email:string?' -c logins:number=0 -c since:string=now\n\n"
-                + "With --or-change only the specified parts change: '--max-rows none --or-change' removes the quota and keeps the\n"
-                + "columns. --column must list all columns, and --definition the whole definition. You can safely repeat\n"
+                + "  raftctl table create users -c name:string -c 'email:string?' -c logins:number=0 -c "
+                + "since:string=now\n\n"
+                + "With --or-change only the specified parts change: "
+                + "'--max-rows none --or-change' removes the quota and keeps the\n"
+                + "columns. --column must list all columns, and --definition the whole definition. "
+                + "You can safely repeat\n"
                 + "the command. kv always exists, and can only have a quota."
         )
         {
@@ -122,7 +129,8 @@ internal static class TableCommand
             )
             {
                 result.AddError(
-                    "--definition is the complete definition: --column, --key, --max-rows, --max-bytes, --leaderless and --conflicts can't be combined with it."
+                    "--definition is the complete definition: --column, --key, --max-rows, --max-bytes, "
+                        + "--leaderless and --conflicts can't be combined with it."
                 );
             }
         });
@@ -193,7 +201,8 @@ internal static class TableCommand
                     if (changed is DefineResult.Defined && unchangedQuorums.Length > 0)
                     {
                         await terminal.Error.WriteLineAsync(
-                            $"raftctl: the table keeps {string.Join(", ", unchangedQuorums)}. Specify both w and r to replace all quorums."
+                            $"raftctl: the table keeps {string.Join(", ", unchangedQuorums)}. "
+                                + $"Specify both w and r to replace all quorums."
                         );
                     }
 

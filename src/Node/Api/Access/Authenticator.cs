@@ -112,7 +112,8 @@ internal sealed class Authenticator(
             null,
             new Problem(
                 ProblemCode.Unauthenticated,
-                $"the client's certificate is of '{name}', and there is no token of that name: 'raftctl token create {name}' makes it"
+                $"the client's certificate is of '{name}', and there is no token of that name: "
+                    + $"'raftctl token create {name}' makes it"
             )
         );
     }
@@ -312,7 +313,12 @@ internal sealed class Authenticator(
                 );
             }
 
-            return new CachedToken(stored.Revision, token, [.. roles.Select(static role => role?.Revision ?? 0)], caller);
+            return new CachedToken(
+                stored.Revision,
+                token,
+                [.. roles.Select(static role => role?.Revision ?? 0)],
+                caller
+            );
         }
 
         public bool RolesAreCurrent(IRowReader rows)

@@ -81,7 +81,8 @@ internal sealed class LeaseScopes
 
     // Whether all members understand a user's name as a lease's creator. Earlier versions would read it as a scope that
     // the user lacks.
-    private static bool CanRecordUserNames(NodeServices node) => node.Consensus.StateVersion >= EntryFormats.OfLeaseCreators;
+    private static bool CanRecordUserNames(NodeServices node) =>
+        node.Consensus.StateVersion >= EntryFormats.OfLeaseCreators;
 
     private static bool IsUser(ImmutableArray<string> creator) =>
         creator is [var only] && only.StartsWith(CreatorPrefix, StringComparison.Ordinal);

@@ -87,7 +87,8 @@ internal sealed class BatchItem : Change
             {
                 return new ValidationError(
                     JsonPaths.Join(path, "op"),
-                    $"can be {OperationForm.List(OperationEffect.WritesRow)}: an item writes one row, or is a transaction"
+                    $"can be {OperationForm.List(OperationEffect.WritesRow)}: an item writes one row, "
+                        + $"or is a transaction"
                 );
             }
 

@@ -49,7 +49,10 @@ internal static class BackupRequest
             await PrepareAsync(
                 request,
                 since,
-                new CopyBackupOptions(request.Options.Consistency == ReadConsistency.Local, AsFile: !supportsNewestFormat)
+                new CopyBackupOptions(
+                    request.Options.Consistency == ReadConsistency.Local,
+                    AsFile: !supportsNewestFormat
+                )
             );
         }
         finally
@@ -65,7 +68,11 @@ internal static class BackupRequest
         try
         {
             (problem, backup) = since is { } revision
-                ? PrepareIncrement(request, revision, await request.Node.Backups.GatherLeaderlessRowsAsync(request.Aborted, options))
+                ? PrepareIncrement(
+                    request,
+                    revision,
+                    await request.Node.Backups.GatherLeaderlessRowsAsync(request.Aborted, options)
+                )
                 : (null, await request.Node.Backups.PrepareFullAsync(request.Aborted, options));
         }
         catch (Exception exception) when (exception is IOException or StorageException { Fault: StorageFault.DiskFull })
@@ -99,7 +106,8 @@ internal static class BackupRequest
             { Oldest: { } oldest } => (
                 new Problem(
                     ProblemCode.Compacted,
-                    $"revision {since} was compacted, so what happened since is not known; the oldest revision that an increment can "
+                    $"revision {since} was compacted, so what happened since is not known; "
+                        + $"the oldest revision that an increment can "
                         + $"build on is {oldest}: take a full backup",
                     Since
                 )
@@ -139,7 +147,8 @@ internal static class BackupRequest
             ReadGateResult.Open => null,
             ReadGateResult.NoLeader => new Problem(
                 ProblemCode.NoLeader,
-                "no leader could be confirmed in time, so it is unknown whether this replica has all that was acknowledged; "
+                "no leader could be confirmed in time, "
+                    + "so it is unknown whether this replica has all that was acknowledged; "
                     + "with Raft-Consistency: local it is backed up as it is"
             )
             {

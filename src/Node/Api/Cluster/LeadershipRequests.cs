@@ -60,7 +60,12 @@ internal static class LeadershipRequests
             async (node, cancellation) =>
             {
                 var result = ResultOf(node, await node.Consensus.DrainAsync(drained, cancellation));
-                return result is Result.LeaderReported led ? led with { IsDrained = node.Consensus.Status.IsDrained } : result;
+                return result is Result.LeaderReported led
+                    ? led with
+                    {
+                        IsDrained = node.Consensus.Status.IsDrained,
+                    }
+                    : result;
             }
         );
 

@@ -144,7 +144,8 @@ internal static class ConflictRequests
         {
             return Problem.Malformed(
                 "table",
-                $"{name} has no conflicts, since its leader orders all writes: only shared tables and those without a leader have them"
+                $"{name} has no conflicts, since its leader orders all writes: "
+                    + $"only shared tables and those without a leader have them"
             );
         }
 

@@ -60,7 +60,8 @@ internal static class OwnerForwarding
                 : new Result.Rejected(
                     new Problem(
                         ProblemCode.CopiesTimeout,
-                        $"no response came from {name}, which holds the row, after the write was sent to it. Read the row "
+                        $"no response came from {name}, which holds the row, "
+                            + $"after the write was sent to it. Read the row "
                             + "before you write it again: that would be a new write"
                     )
                     {

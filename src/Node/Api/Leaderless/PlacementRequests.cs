@@ -189,7 +189,8 @@ internal static class PlacementRequests
             { Definition.Leaderless.Partitions: > 0 } => null,
             _ => Problem.Malformed(
                 "table",
-                $"{name} is not placed: {(table.Definition.Leaderless is null ? "every member" : "every voter")} has all "
+                $"{name} is not placed: "
+                    + $"{(table.Definition.Leaderless is null ? "every member" : "every voter")} has all "
                     + $"of its "
                     + "rows. A placed table is made with {\"leaderless\":{\"n\":3}}"
             ),

@@ -98,7 +98,8 @@ internal sealed class ReplicaOptions(string first)
         {
             return Problem.Malformed(
                 HeaderNames.Fence,
-                "Raft-Fence applies only to tables with a leader: without one, no node can check whether a lock is still held; nothing was done"
+                "Raft-Fence applies only to tables with a leader: without one, "
+                    + "no node can check whether a lock is still held; nothing was done"
             );
         }
 
@@ -131,7 +132,8 @@ internal sealed class ReplicaOptions(string first)
     private static Problem ConditionNotSupported(string header) =>
         Problem.Malformed(
             header,
-            $"{header} can't hold in a table without a leader, where two writes may happen at once: use a table with a leader for it, "
+            $"{header} can't hold in a table without a leader, where two writes may happen at once: "
+                + $"use a table with a leader for it, "
                 + "or \"conflicts\":\"record\" and Raft-Resolve; nothing was done"
         );
 }

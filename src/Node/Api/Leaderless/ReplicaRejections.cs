@@ -19,14 +19,16 @@ internal static class ReplicaRejections
             },
             RowOutcome.StaleContext => new Problem(
                 ProblemCode.PreconditionFailed,
-                "the table's columns have changed since the read, or the row has changed and is too large for a context to "
+                "the table's columns have changed since the read, "
+                    + "or the row has changed and is too large for a context to "
                     + "tell how; "
                     + "nothing was done. Read the row again, or say what is to change with PATCH",
                 HeaderNames.Resolve
             ),
             RowOutcome.BehindContext => new Problem(
                 ProblemCode.TooFewCopies,
-                "the replicas that are reachable lack writes that the context shows; nothing was done. Try another node, or read "
+                "the replicas that are reachable lack writes that the context shows; nothing was done. "
+                    + "Try another node, or read "
                     + "the row again"
             )
             {
@@ -51,14 +53,16 @@ internal static class ReplicaRejections
             },
             RowOutcome.DiskAbandoned => new Problem(
                 ProblemCode.TooFewCopies,
-                "the table has continued without this node's disk, whose rows are now set aside; nothing was done. Retry"
+                "the table has continued without this node's disk, whose rows are now set aside; "
+                    + "nothing was done. Retry"
             )
             {
                 Retryable = true,
             },
             RowOutcome.RetryRejected => new Problem(
                 ProblemCode.CopiesTimeout,
-                "an earlier attempt may have been applied, and a second one could count twice or undo a later write, so "
+                "an earlier attempt may have been applied, "
+                    + "and a second one could count twice or undo a later write, so "
                     + "this one did nothing. Read the row before you write it again"
             )
             {
@@ -71,7 +75,8 @@ internal static class ReplicaRejections
             ),
             RowOutcome.TooFewReplicas few => new Problem(
                 ProblemCode.TooFewCopies,
-                $"{few.Responded} of {few.Total} replicas respond and are complete, and {few.Needed} are needed; nothing was done. "
+                $"{few.Responded} of {few.Total} replicas respond and are complete, "
+                    + $"and {few.Needed} are needed; nothing was done. "
                     + "Smaller numbers, w=1 and r=1, use the available replicas, with weaker guarantees"
             )
             {
@@ -93,7 +98,8 @@ internal static class ReplicaRejections
             },
             RowOutcome.Unconfirmed late => new Problem(
                 ProblemCode.CopiesTimeout,
-                $"the write is on {late.Acknowledged} of {late.Total} disks, and {late.Needed} were requested: it may reach the others later, or never. "
+                $"the write is on {late.Acknowledged} of {late.Total} disks, "
+                    + $"and {late.Needed} were requested: it may reach the others later, or never. "
                     + "Read the row before you write it again: that would be a new write"
             )
             {
@@ -111,7 +117,8 @@ internal static class ReplicaRejections
             ),
             RowOutcome.WrongContext => Problem.Malformed(
                 HeaderNames.Resolve,
-                "Raft-Resolve holds no context of this row: send back the context from the response to its GET; nothing was done"
+                "Raft-Resolve holds no context of this row: "
+                    + "send back the context from the response to its GET; nothing was done"
             ),
             RowOutcome.QuorumTooLarge beyond => Problem.Malformed(
                 beyond.Option,
@@ -137,7 +144,8 @@ internal static class ReplicaRejections
             ),
             RowOutcome.TooManyWriters => new Problem(
                 ProblemCode.TooFewCopies,
-                "no owner of the row responds, and the row has no slot for writes through more stand-ins; nothing was done"
+                "no owner of the row responds, and the row has no slot for writes through more stand-ins; "
+                    + "nothing was done"
             )
             {
                 Retryable = true,
@@ -148,7 +156,8 @@ internal static class ReplicaRejections
             ),
             RowOutcome.TooManyItems many => new Problem(
                 ProblemCode.TooLarge,
-                $"the sets and maps of a row may have {many.Max} elements and members together with this node's memory; "
+                $"the sets and maps of a row may have {many.Max} elements and members together with this "
+                    + $"node's memory; "
                     + $"nothing was done. "
                     + "Spread them over more rows, or give the nodes more memory",
                 "body"
@@ -159,14 +168,17 @@ internal static class ReplicaRejections
             ),
             RowOutcome.TooLarge => new Problem(
                 ProblemCode.TooLarge,
-                $"all versions of a row together may have {ReplicaRecord.MaxBytes} bytes, and a merged row {ReplicaRecord.MaxColumns} columns with names of "
-                    + $"{ReplicaRecord.MaxColumnNameLength} characters, and no more than --max-value; nothing was done. "
+                $"all versions of a row together may have {ReplicaRecord.MaxBytes} bytes, "
+                    + $"and a merged row {ReplicaRecord.MaxColumns} columns with names of "
+                    + $"{ReplicaRecord.MaxColumnNameLength} characters, and no more than --max-value; "
+                    + $"nothing was done. "
                     + "Resolve the row's conflict, or spread it over more rows",
                 "body"
             ),
             RowOutcome.DiskLow => new Problem(
                 ProblemCode.DiskFull,
-                "this node's disk is below its reserve (--disk-reserve); nothing was done. Try another node, give the disk more space, or delete rows"
+                "this node's disk is below its reserve (--disk-reserve); nothing was done. "
+                    + "Try another node, give the disk more space, or delete rows"
             )
             {
                 Retryable = true,
@@ -200,7 +212,8 @@ internal static class ReplicaRejections
     public static Problem NoHistory() =>
         Problem.Malformed(
             "rev",
-            "rev applies only to tables with a leader: this one has no history, and keeps the newest version alone; leave rev out, or use a table with a leader"
+            "rev applies only to tables with a leader: this one has no history, "
+                + "and keeps the newest version alone; leave rev out, or use a table with a leader"
         );
 
     /// <summary>Rejects a patch of a table that does not merge.</summary>
@@ -216,7 +229,8 @@ internal static class ReplicaRejections
     public static Problem NoTtl(Table table) =>
         Problem.Malformed(
             "ttl",
-            $"a PATCH without changes moves the row's expiry, and {table.Name} has no default: state it, as in ttl=30m; "
+            $"a PATCH without changes moves the row's expiry, and {table.Name} has no default: state it, "
+                + $"as in ttl=30m; "
                 + $"nothing was done"
         );
 
@@ -233,6 +247,7 @@ internal static class ReplicaRejections
     public static Problem NoRangeDelete(Table table) =>
         Problem.Malformed(
             "method",
-            $"a range is removed at one moment, which needs a table with a leader; in {table.Name} remove the rows one by one, or drop the table and create it again"
+            $"a range is removed at one moment, which needs a table with a leader; "
+                + $"in {table.Name} remove the rows one by one, or drop the table and create it again"
         );
 }

@@ -169,7 +169,9 @@ internal static class ReplicaRowRequests
             RequestAccess.CheckKeys(request, TouchedKeys.Row(table.Name, key, writes: true))
             ?? (ttlMs is null && ttl == 0 ? ReplicaRejections.NoTtl(table) : null)
             ?? ReplicaRejections.OfContext(request);
-        var earlyResponse = problem is not null ? new Result.Rejected(problem) : await RaiseStateVersionAsync(request, deadline);
+        var earlyResponse = problem is not null
+            ? new Result.Rejected(problem)
+            : await RaiseStateVersionAsync(request, deadline);
         if (earlyResponse is not null)
         {
             await request.RespondAsync(earlyResponse);
@@ -197,7 +199,11 @@ internal static class ReplicaRowRequests
         new()
         {
             Steps = steps,
-            Defaults = RowSteps.DefaultsFor(table.Definition, steps, new DefaultsContext(request.Node.Time.GetUtcNow())),
+            Defaults = RowSteps.DefaultsFor(
+                table.Definition,
+                steps,
+                new DefaultsContext(request.Node.Time.GetUtcNow())
+            ),
             MaxValueLength = request.Node.Options.MaxValue,
         };
 
@@ -252,7 +258,8 @@ internal static class ReplicaRowRequests
             ? null
             : Problem.Malformed(
                 HeaderNames.IdempotencyKey,
-                "a table without a leader keeps no idempotency keys, so a change of a sum that is sent again would count "
+                "a table without a leader keeps no idempotency keys, "
+                    + "so a change of a sum that is sent again would count "
                     + "twice; nothing was done. "
                     + "Leave the key out, and send the request once"
             );

@@ -71,7 +71,8 @@ internal static class ReplicaTableRequests
                 { Definition.Leaderless: null } => new Result.Rejected(
                     Problem.Malformed(
                         "table",
-                        $"{name} has a leader, whose log makes all replicas the same: only tables without one have replicas that can differ"
+                        $"{name} has a leader, whose log makes all replicas the same: "
+                            + $"only tables without one have replicas that can differ"
                     )
                 ),
                 var table => await act(request.Node.Leaderless!, table),

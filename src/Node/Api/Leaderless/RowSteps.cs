@@ -34,7 +34,10 @@ internal static class RowSteps
 
         if (json.GetArrayLength() is 0 or > Transaction.MaximumOperations)
         {
-            return new ValidationError("", $"has {json.GetArrayLength()} steps: a list has 1 to {Transaction.MaximumOperations}");
+            return new ValidationError(
+                "",
+                $"has {json.GetArrayLength()} steps: " + $"a list has 1 to {Transaction.MaximumOperations}"
+            );
         }
 
         foreach (var item in json.EnumerateArray())
@@ -76,7 +79,11 @@ internal static class RowSteps
     /// <summary>
     /// Returns the default row that additions start from if the row is missing; null if the row must exist.
     /// </summary>
-    public static ReadOnlyMemory<byte>? DefaultsFor(TableDefinition definition, List<RowStep> steps, DefaultsContext moment)
+    public static ReadOnlyMemory<byte>? DefaultsFor(
+        TableDefinition definition,
+        List<RowStep> steps,
+        DefaultsContext moment
+    )
     {
         if (!steps.Exists(static step => step.Kind is StepKind.Add or StepKind.AddElement))
         {
@@ -122,7 +129,10 @@ internal static class RowSteps
         if (at < 0)
         {
             return reader.Fault
-                ?? new ValidationError("op", $"is one of {string.Join(", ", Names)}{NearestName.Hint(name ?? "", Names)}");
+                ?? new ValidationError(
+                    "op",
+                    $"is one of " + $"{string.Join(", ", Names)}{NearestName.Hint(name ?? "", Names)}"
+                );
         }
 
         var kind = (StepKind)at;

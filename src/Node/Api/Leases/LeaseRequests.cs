@@ -38,7 +38,11 @@ internal static class LeaseRequests
     {
         var response = await node.Leases.KeepAliveAsync(id, cancellation);
         // In a site, the renewal may write shared rows, which needs the site's name to be settled on this leader.
-        if (response is LeaseResponse.Alive && node.Sites is { } sites && !await sites.WaitForIdentityAsync(cancellation))
+        if (
+            response is LeaseResponse.Alive
+            && node.Sites is { } sites
+            && !await sites.WaitForIdentityAsync(cancellation)
+        )
         {
             return new LeaseResponse.NotLeader();
         }

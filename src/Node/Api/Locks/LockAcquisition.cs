@@ -209,7 +209,8 @@ internal sealed class LockAcquisition : Write, IDisposable
             return new Result.Rejected(
                 new Problem(
                     ProblemCode.CommitTimeout,
-                    "this node stops; the owner keeps its position in the queue when it retries at another node under the same name"
+                    "this node stops; the owner keeps its position in the queue when it retries at another "
+                        + "node under the same name"
                 )
                 {
                     Outcome = ProblemOutcome.Unknown,
@@ -246,7 +247,8 @@ internal sealed class LockAcquisition : Write, IDisposable
                 return new Result.Rejected(
                     new Problem(
                         ProblemCode.CommitTimeout,
-                        "the wait timed out, but it is unknown whether the queue was left: the same owner may retry, or its lease ends"
+                        "the wait timed out, but it is unknown whether the queue was left: "
+                            + "the same owner may retry, or its lease ends"
                     )
                     {
                         Outcome = ProblemOutcome.Unknown,
@@ -336,7 +338,8 @@ internal sealed class LockAcquisition : Write, IDisposable
         _request.IsReplayed = false;
         var (row, revision) = Node.LockQueue.Read(_acquire.Name);
         var lost =
-            $"the lock was acquired under this key with fence {fence}, and it is no longer held with that fence; retry with another key";
+            $"the lock was acquired under this key with fence {fence}, "
+            + $"and it is no longer held with that fence; retry with another key";
         var problem = row?.Holder is { } holder
             ? LeaseChecks.Held(holder.Owner, row.Fence, holder.Since, revision, lost)
             : new Problem(ProblemCode.Conflict, lost) { Revision = revision };

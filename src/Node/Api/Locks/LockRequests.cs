@@ -61,7 +61,8 @@ internal static class LockRequests
         {
             return Problem.Malformed(
                 "guard",
-                $"guard '{starred}' ends in *, which is not a wildcard: '{starred.TrimEnd('*')}' guards every key with that prefix"
+                $"guard '{starred}' ends in *, which is not a wildcard: "
+                    + $"'{starred.TrimEnd('*')}' guards every key with that prefix"
             );
         }
 

@@ -30,7 +30,11 @@ internal static class ProposalPath
         var node = request.Node;
         var (_, tooLarge, isLarge) = removesMany
             ? await ExamineRemovalAsync(request, Plan.Propose(transaction), deadline)
-            : new ExaminedWrite(default, node.WriteMemoryLimits.Reject(request, transaction.Span, mayRemove: true), false);
+            : new ExaminedWrite(
+                default,
+                node.WriteMemoryLimits.Reject(request, transaction.Span, mayRemove: true),
+                false
+            );
         if (tooLarge is not null)
         {
             return conclude(request, null, new Result.Rejected(tooLarge));

@@ -65,7 +65,10 @@ internal static class ReadPath
 
             // The deadline is created only now, because the gate has its own timer and most reads need no second one.
             using var deadline = Deadline.Start(left, node.Time);
-            if (await Forwarding.TryAsync(request, read.Body, deadline, tries, isRejectedHere: !isFollower) is { } result)
+            if (
+                await Forwarding.TryAsync(request, read.Body, deadline, tries, isRejectedHere: !isFollower) is
+                { } result
+            )
             {
                 // If forwarding failed too, report why this node could not serve the read itself.
                 await (

@@ -133,7 +133,8 @@ internal static class RequestRouter
                 {
                     IsCatchingUp = true,
                     Rejection = HomeWrite.HomeUnavailable(
-                        $"the site {home} writes the row once it has synchronized with all sites of {table}, since it was restored or "
+                        $"the site {home} writes the row once it has synchronized with all sites of "
+                            + $"{table}, since it was restored or "
                             + $"has just got the table; "
                             + $"nothing was done. If they can't be reached, run 'raftctl table home {table} "
                             + $"{HomeDefinition.SiteOf(definition.Homes, [])} --force' there"
@@ -147,7 +148,8 @@ internal static class RequestRouter
             {
                 Rejection = HomeWrite.HomeUnavailable(
                     $"the site {home}, where the row was written, has left {table}; nothing was done. "
-                        + $"The site {definition.Sites[0]} takes its rows once it has synchronized with the others, or by 'raftctl "
+                        + $"The site {definition.Sites[0]} takes its rows once it has synchronized with the "
+                        + $"others, or by 'raftctl "
                         + $"table home --force'"
                 ),
             };

@@ -34,7 +34,9 @@ internal sealed class HistoryCompaction(long revision, TimeSpan? age, bool raise
             HeldHistory.IsDiskLow(node.Consensus, node.Space?.GetRecent())
         );
 
-    /// <summary>Saves the positions of all readers, so that <see cref="LimitByHolds"/> sees how far they have read.</summary>
+    /// <summary>
+    /// Saves the positions of all readers, so that <see cref="LimitByHolds"/> sees how far they have read.
+    /// </summary>
     public static Task SavePositionsAsync(NodeServices node, CancellationToken cancellation) =>
         Task.WhenAll(node.HistoryHolders.Select(holder => holder.SavePositionsAsync(cancellation)));
 
@@ -48,7 +50,10 @@ internal sealed class HistoryCompaction(long revision, TimeSpan? age, bool raise
                 $"a revision can be raised to {Operation.Compact.HighestRaise} at most"
             ),
             (true, true) => Problem.Malformed(Age, $"'{RevisionMember}' and '{Age}' can't both be specified"),
-            (false, false) => Problem.Malformed(RevisionMember, "revision is missing: the oldest one that stays readable"),
+            (false, false) => Problem.Malformed(
+                RevisionMember,
+                "revision is missing: the oldest one that " + "stays readable"
+            ),
             _ => null,
         };
 

@@ -33,7 +33,8 @@ internal sealed class RowPatch(string table, byte[] rowKey, JsonElement json) : 
             return Plan.Reject(
                 Problem.Malformed(
                     "body",
-                    $"body is a list of steps, which needs a merged table without a leader, and {found.Name} has a leader: "
+                    $"body is a list of steps, which needs a merged table without a leader, "
+                        + $"and {found.Name} has a leader: "
                         + "send a merge patch, which is an object, or a transaction with add"
                 )
             );

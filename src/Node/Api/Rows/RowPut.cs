@@ -95,7 +95,8 @@ internal sealed class RowPut(string table, byte[] key, JsonElement json, LeaseCh
             ? null
             : new Problem(
                 ProblemCode.Conflict,
-                $"the keys of {found.Name} are revisions, and this one is none up to {current}, so a later insert could "
+                $"the keys of {found.Name} are revisions, and this one is none up to {current}, "
+                    + $"so a later insert could "
                     + "replace the row; nothing was done. Import the rows into a table whose keys are given",
                 "key"
             );

@@ -78,7 +78,8 @@ internal abstract class TableWrite(string table) : Write
             ? null
             : new Problem(
                 ProblemCode.TooLarge,
-                $"the row has more than {request.Node.Options.MaxValue} bytes (--max-value): with all of its columns and "
+                $"the row has more than {request.Node.Options.MaxValue} bytes (--max-value): "
+                    + $"with all of its columns and "
                     + $"their defaults it has {value.Length}",
                 "body"
             );

@@ -53,12 +53,18 @@ internal sealed record IssuerRule(
             ?? (ScopeTemplate.Read(text, out template) is { } error ? new ValidationError("", error) : null);
     }
 
-    private static ValidationError? ParseConditions(JsonElement json, out ImmutableArray<(ClaimPointer, JsonElement)> conditions)
+    private static ValidationError? ParseConditions(
+        JsonElement json,
+        out ImmutableArray<(ClaimPointer, JsonElement)> conditions
+    )
     {
         conditions = [];
         if (json.ValueKind != JsonValueKind.Object)
         {
-            return new ValidationError("", $"is {ColumnTypes.Describe(json)}: an object of claims and values is expected");
+            return new ValidationError(
+                "",
+                $"is {ColumnTypes.Describe(json)}: " + $"an object of claims and values is expected"
+            );
         }
 
         foreach (var member in json.EnumerateObject())
@@ -71,7 +77,10 @@ internal sealed record IssuerRule(
 
             if (member.Value.ValueKind is JsonValueKind.Object or JsonValueKind.Array or JsonValueKind.Null)
             {
-                return new ValidationError(path, "is not a string, a number, true or false: write one rule for each value");
+                return new ValidationError(
+                    path,
+                    "is not a string, a number, true or false: " + "write one rule for each value"
+                );
             }
 
             conditions = conditions.Add((claim, member.Value));

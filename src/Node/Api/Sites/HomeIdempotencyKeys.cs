@@ -36,7 +36,11 @@ internal sealed record HomeIdempotencyKeys(IdempotencyOptions Marker, IReadOnlyL
         }
 
         var hash = request.HashOf(body);
-        var marker = itemKeys[0] with { Key = $"{MarkerPrefix}{itemKeys[0].Key}{MarkerPrefix}{hash}", RequestHash = hash };
+        var marker = itemKeys[0] with
+        {
+            Key = $"{MarkerPrefix}{itemKeys[0].Key}{MarkerPrefix}{hash}",
+            RequestHash = hash,
+        };
         return new(marker, itemKeys.ConvertAll(static name => name.Key));
     }
 

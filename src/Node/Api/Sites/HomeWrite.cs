@@ -32,7 +32,8 @@ internal sealed class HomeWrite(RequestContext request, HomeRoute route, IHomeCh
 
     private HomeRoute _route = route;
 
-    private bool HasEntityTags => request.Options.When.Kind is PreconditionKind.RevisionIn or PreconditionKind.RevisionNotIn;
+    private bool HasEntityTags =>
+        request.Options.When.Kind is PreconditionKind.RevisionIn or PreconditionKind.RevisionNotIn;
 
     /// <summary>The error for a home that can't serve the request now.</summary>
     public static Problem HomeUnavailable(string why) => new(ProblemCode.NotHome, why) { Retryable = true };
@@ -41,7 +42,8 @@ internal sealed class HomeWrite(RequestContext request, HomeRoute route, IHomeCh
     public static Problem ForeignLease(SiteRow site) =>
         Problem.Malformed(
             "lease",
-            $"lease is of this cluster, and the row is written at the site {site.Name}: use ttl. To keep the row's ttl, "
+            $"lease is of this cluster, and the row is written at the site {site.Name}: use ttl. "
+                + $"To keep the row's ttl, "
                 + "send the lease and the If-Match of one read"
         );
 
@@ -190,7 +192,11 @@ internal sealed class HomeWrite(RequestContext request, HomeRoute route, IHomeCh
                 return true;
             }
 
-            var reply = await channel.SendAsync(site, HasEntityTags ? _impossibleCondition : request.Options.When, deadline);
+            var reply = await channel.SendAsync(
+                site,
+                HasEntityTags ? _impossibleCondition : request.Options.When,
+                deadline
+            );
             if (reply.Outcome is HomeOutcome.Unsent or HomeOutcome.Unanswered or HomeOutcome.Unavailable)
             {
                 await request.RejectAsync(OutcomeUnknown($"{sent}, {reply.Why}", isRetryable: true));
@@ -220,7 +226,9 @@ internal sealed class HomeWrite(RequestContext request, HomeRoute route, IHomeCh
             return;
         }
 
-        var (when, rejection) = HasEntityTags ? await TranslateConditionAsync(site, deadline) : (request.Options.When, null);
+        var (when, rejection) = HasEntityTags
+            ? await TranslateConditionAsync(site, deadline)
+            : (request.Options.When, null);
         var lease = 0L;
         if (rejection is null && channel.Lease != 0)
         {

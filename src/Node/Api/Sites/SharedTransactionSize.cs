@@ -34,12 +34,17 @@ internal static class SharedTransactionSize
             }
 
             var maximum = Math.Max(reported, AlwaysAccepted);
-            if (Exceeds(rows, transaction.Then, siteTables, maximum) || Exceeds(rows, transaction.Else, siteTables, maximum))
+            if (
+                Exceeds(rows, transaction.Then, siteTables, maximum)
+                || Exceeds(rows, transaction.Else, siteTables, maximum)
+            )
             {
                 return new Problem(
                     ProblemCode.DiskFull,
-                    $"the disks of the site {siteTables.Key} can accept a transaction of {ByteSize.Format(maximum)} with the "
-                        + "rows that it replaces, and this one is longer; nothing was done: split it, or give that site's "
+                    $"the disks of the site {siteTables.Key} can accept a transaction of "
+                        + $"{ByteSize.Format(maximum)} with the "
+                        + "rows that it replaces, and this one is longer; nothing was done: split it, "
+                        + "or give that site's "
                         + "disks more space"
                 );
             }

@@ -162,7 +162,8 @@ internal sealed class SiteChanges(
         {
             return new Problem(
                 ProblemCode.Conflict,
-                $"{localSite.Name} knows another cluster as {name}. If that one is lost, run 'raftctl site remove {name}' at {localSite.Name} and link the two again"
+                $"{localSite.Name} knows another cluster as {name}. If that one is lost, "
+                    + $"run 'raftctl site remove {name}' at {localSite.Name} and link the two again"
             );
         }
 

@@ -37,7 +37,8 @@ internal sealed class SiteWrite(string name, ImmutableArray<Uri> urls) : Write
             return Plan.Reject(
                 new Problem(
                     ProblemCode.Conflict,
-                    $"this site is known to others as {localSite!.Name}: unshare its tables and remove them first; nothing was done"
+                    $"this site is known to others as {localSite!.Name}: "
+                        + $"unshare its tables and remove them first; nothing was done"
                 )
             );
         }

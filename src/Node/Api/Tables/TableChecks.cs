@@ -28,7 +28,8 @@ internal static class TableChecks
     public static Problem NeedsLeader(string table, string field) =>
         Problem.Malformed(
             field,
-            $"{table} has no leader, which transactions, batches, locks and the change feed need: read and write its rows one by one at "
+            $"{table} has no leader, which transactions, batches, locks and the change feed need: "
+                + $"read and write its rows one by one at "
                 + $"/v1/tables/{table}/rows/KEY, or use a table with a leader; nothing was done"
         );
 

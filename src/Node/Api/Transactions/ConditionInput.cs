@@ -272,6 +272,9 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
         var type = definition.Columns[definition.IndexOf(column)].Type;
         return type.Accepts(value)
             ? null
-            : new ValidationError("", $"is {ColumnTypes.Describe(value)}, but the column '{column}' is of type {type.Name()}");
+            : new ValidationError(
+                "",
+                $"is {ColumnTypes.Describe(value)}, " + $"but the column '{column}' is of type {type.Name()}"
+            );
     }
 }

@@ -39,7 +39,12 @@ internal abstract class OperationInput(OperationHead head)
     /// <param name="path">Its path in the request body, for errors.</param>
     /// <param name="maxValueLength">The maximum length of a value, in bytes.</param>
     /// <param name="operation">The operation; meaningless after an error.</param>
-    public static ValidationError? Read(ObjectReader reader, string path, int maxValueLength, out OperationInput operation)
+    public static ValidationError? Read(
+        ObjectReader reader,
+        string path,
+        int maxValueLength,
+        out OperationInput operation
+    )
     {
         operation = null!;
         var form = OperationForm.ReadOp(reader);

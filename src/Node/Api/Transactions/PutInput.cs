@@ -58,7 +58,10 @@ internal sealed class PutInput(OperationHead head, Operation.Put parsed, JsonEle
         var isRevision = table.Definition.Key == TableKey.Revision;
         if (isRevision && !GeneratesKey)
         {
-            return new ValidationError("key", $"can't be given: {table.Name} makes its keys itself; to change a row, patch it");
+            return new ValidationError(
+                "key",
+                $"can't be given: {table.Name} makes its keys itself; " + $"to change a row, patch it"
+            );
         }
 
         if (RowInput.Read(table.Definition, row.Value, moment, out var value) is { } fault)

@@ -94,7 +94,11 @@ internal sealed record TransactionInput(
             .DistinctBy(named => named.Item1);
 
     /// <summary>Builds the transaction to propose, from the definitions of its tables.</summary>
-    public ValidationError? Bind(IReadOnlyDictionary<string, Table> tables, DefaultsContext moment, out Transaction transaction)
+    public ValidationError? Bind(
+        IReadOnlyDictionary<string, Table> tables,
+        DefaultsContext moment,
+        out Transaction transaction
+    )
     {
         transaction = Transaction.Of();
         var conditions = ImmutableArray.CreateBuilder<Condition>();
@@ -203,12 +207,20 @@ internal sealed record TransactionInput(
         var other = withTtl.Find(operation => operation.Lease.TtlMs != withTtl[0].Lease.TtlMs);
         return other is null
             ? null
-            : new ValidationError($"{other.Path}.ttl", "differs from that of an earlier put: a transaction creates one lease");
+            : new ValidationError(
+                $"{other.Path}.ttl",
+                "differs from that of an earlier put: " + "a transaction creates one lease"
+            );
     }
 
     private delegate ValidationError? ReadItem<T>(JsonElement json, string path, out T item);
 
-    private static ValidationError? ReadList<T>(string name, JsonElement? json, ReadItem<T> read, out ImmutableArray<T> items)
+    private static ValidationError? ReadList<T>(
+        string name,
+        JsonElement? json,
+        ReadItem<T> read,
+        out ImmutableArray<T> items
+    )
     {
         items = [];
         if (json is not { } list)

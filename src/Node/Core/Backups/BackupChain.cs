@@ -157,24 +157,28 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
 
         if (next.ClusterId != first.ClusterId || next.Epoch != first.Epoch)
         {
-            return $"{file} is of cluster {next.ClusterId}, epoch {next.Epoch}, and those before it of {first.ClusterId}, epoch {first.Epoch}";
+            return $"{file} is of cluster {next.ClusterId}, epoch {next.Epoch}, "
+                + $"and those before it of {first.ClusterId}, epoch {first.Epoch}";
         }
 
         if (next.Since > previous.Header.Revision)
         {
-            return $"revisions {previous.Header.Revision + 1} to {next.Since} are missing: {previous.File} ends at {previous.Header.Revision}, "
+            return $"revisions {previous.Header.Revision + 1} to {next.Since} are missing: "
+                + $"{previous.File} ends at {previous.Header.Revision}, "
                 + $"and {file} builds on {next.Since}";
         }
 
         if (next.Revision < previous.Header.Revision || next.Index < previous.Header.Index)
         {
-            return $"{file} ends at revision {next.Revision}, and {previous.File} before it at {previous.Header.Revision}: name them in their order";
+            return $"{file} ends at revision {next.Revision}, "
+                + $"and {previous.File} before it at {previous.Header.Revision}: name them in their order";
         }
 
         // Writes to tables without a leader create no revisions, so compare the times.
         if (next.HasReplicas && next.Index == previous.Header.Index && next.CreatedAt < previous.Header.CreatedAt)
         {
-            return $"{file} has older rows of tables without a leader than {previous.File} before it: name them in their order";
+            return $"{file} has older rows of tables without a leader than {previous.File} before it: "
+                + $"name them in their order";
         }
 
         return null;

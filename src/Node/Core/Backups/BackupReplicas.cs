@@ -24,7 +24,9 @@ internal sealed class BackupReplicas(IReplicaRows rows, ReplicasFile? file) : ID
 
     /// <summary>Writes the part.</summary>
     public ValueTask WriteAsync(BackupWriter writer, CancellationToken token) =>
-        file is null ? writer.WriteLeaderlessRowsAsync(rows, token) : writer.WriteFileAsync(file.File, file.Path, token);
+        file is null
+            ? writer.WriteLeaderlessRowsAsync(rows, token)
+            : writer.WriteFileAsync(file.File, file.Path, token);
 
     /// <inheritdoc/>
     public void Dispose() => file?.Dispose();

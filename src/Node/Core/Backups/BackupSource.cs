@@ -117,7 +117,8 @@ public sealed class BackupSource(
     /// <summary>Takes a view, and prepares an increment up to its revision.</summary>
     /// <param name="since">The base revision: 0, or one that is still readable.</param>
     /// <param name="leaderlessRows">
-    /// The rows of tables without a leader, from <see cref="GatherLeaderlessRowsAsync"/>. This method takes ownership of them.
+    /// The rows of tables without a leader, from <see cref="GatherLeaderlessRowsAsync"/>. This method takes ownership
+    /// of them.
     /// </param>
     /// <param name="rejection">Why no increment is possible, if the result is null.</param>
     internal PreparedBackup? PrepareIncrement(

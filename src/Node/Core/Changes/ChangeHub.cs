@@ -45,7 +45,13 @@ internal sealed partial class ChangeHub : IAsyncDisposable
     /// <param name="limits">The limits for readers.</param>
     /// <param name="time">The clock.</param>
     /// <param name="cursorSuffix">The suffix of a revision in a cursor, which identifies the history.</param>
-    public ChangeHub(IConsensus consensus, IStateMachine store, FeedLimits limits, TimeProvider time, string cursorSuffix = "")
+    public ChangeHub(
+        IConsensus consensus,
+        IStateMachine store,
+        FeedLimits limits,
+        TimeProvider time,
+        string cursorSuffix = ""
+    )
     {
         _consensus = consensus;
         Store = store;

@@ -82,7 +82,8 @@ internal sealed partial class SessionHistory(
         33,
         LogLevel.Warning,
         "rejected a client of an earlier cluster with the same members: this cluster "
-            + "restarted with empty folders. Restart all clients of the earlier one, since its revisions, fences and lease "
+            + "restarted with empty folders. Restart all clients of the earlier one, since its revisions, "
+            + "fences and lease "
             + "ids mean other things here"
     )]
     private static partial void LogEarlierClient(ILogger logger);

@@ -172,7 +172,9 @@ internal sealed class LeaseExpiries
 
     /// <summary>Whether a lease is alive because of a keep-alive or a hold.</summary>
     public bool IsKeptAlive(long id, TimeSpan now) =>
-        _leases.TryGetValue(id, out var lease) && lease is { WasKeptAlive: true, IsEnding: false } && lease.ExpiresAt > now;
+        _leases.TryGetValue(id, out var lease)
+        && lease is { WasKeptAlive: true, IsEnding: false }
+        && lease.ExpiresAt > now;
 
     /// <summary>Whether a lease is there and is being ended.</summary>
     public bool IsEnding(long id) => _leases.TryGetValue(id, out var lease) && lease.IsEnding;

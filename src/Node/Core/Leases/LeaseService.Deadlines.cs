@@ -71,7 +71,9 @@ public sealed partial class LeaseService
         }
 
         using var view = _store.Read();
-        foreach (var (id, created, deadline) in ExpiryLeases.WithReplicatedDeadline(view).TakeWhile(_ => !tenure.HasEnded))
+        foreach (
+            var (id, created, deadline) in ExpiryLeases.WithReplicatedDeadline(view).TakeWhile(_ => !tenure.HasEnded)
+        )
         {
             var left = TimeSpan.FromMicroseconds(deadline) - (_consensus.Clock.GetUtcNow() - DateTimeOffset.UnixEpoch);
             lock (_gate)

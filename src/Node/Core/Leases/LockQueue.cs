@@ -98,7 +98,13 @@ public sealed class LockQueue(LeaseService leases, IStateMachine store)
     ) =>
         await leases.KeepAliveAsync(holder.Lease, cancellation).ConfigureAwait(false) switch
         {
-            LeaseResponse.Alive alive => new LockWaitResult.Holds(row.Fence, holder.Lease, alive.Ttl, holder.Since, revision),
+            LeaseResponse.Alive alive => new LockWaitResult.Holds(
+                row.Fence,
+                holder.Lease,
+                alive.Ttl,
+                holder.Since,
+                revision
+            ),
             LeaseResponse.NotLeader => new LockWaitResult.NotLeader(),
             _ => new LockWaitResult.Lost(),
         };

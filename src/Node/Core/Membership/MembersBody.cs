@@ -48,7 +48,8 @@ internal sealed record MemberBody(
     string Id,
     [Described(Words = typeof(MemberRole))] string Role,
     [Described(
-        "How it gets a vote: by itself when it has caught up, when role voter is requested, or not at all (a read replica).",
+        "How it gets a vote: by itself when it has caught up, when role voter is requested, "
+            + "or not at all (a read replica).",
         Words = typeof(Promotion)
     )]
         string Promote,

@@ -13,7 +13,12 @@ namespace RaftCluster.Node.Core.Routing;
 /// </summary>
 internal sealed class TableRouter(IStateMachine store)
 {
-    private CachedTables _cache = new(-1, 0, FrozenDictionary<string, Table>.Empty, FrozenDictionary<long, Table>.Empty);
+    private CachedTables _cache = new(
+        -1,
+        0,
+        FrozenDictionary<string, Table>.Empty,
+        FrozenDictionary<long, Table>.Empty
+    );
     private ImmutableHashSet<long> _droppedElsewhere = [];
 
     /// <summary>The tables without a leader.</summary>

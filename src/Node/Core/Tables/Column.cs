@@ -12,7 +12,13 @@ namespace RaftCluster.Node.Core.Tables;
 /// The JSON value that readers see in rows that are older than the column; null for none. It is fixed when the column
 /// is added, so that changing the default does not change old rows.
 /// </param>
-internal sealed record Column(string Name, ColumnType Type, bool Nullable, ColumnDefault? Default, byte[]? ValueInOlderRows)
+internal sealed record Column(
+    string Name,
+    ColumnType Type,
+    bool Nullable,
+    ColumnDefault? Default,
+    byte[]? ValueInOlderRows
+)
 {
     public const int MaxNameLength = 128;
 

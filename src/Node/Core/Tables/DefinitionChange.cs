@@ -94,7 +94,8 @@ internal static class DefinitionChange
         {
             return new ValidationError(
                 "",
-                $"can't be merged as {requested.Merge.Name()}: it is {before.Merge.Name()}, and the rows are kept by that"
+                $"can't be merged as {requested.Merge.Name()}: it is {before.Merge.Name()}, "
+                    + $"and the rows are kept by that"
             );
         }
 

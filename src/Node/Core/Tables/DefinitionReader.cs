@@ -105,7 +105,10 @@ internal static class DefinitionReader
 
             if (!names.Add(column.Name))
             {
-                return new ValidationError(JsonPaths.Member(path, "name"), $"'{column.Name}' is the name of two columns");
+                return new ValidationError(
+                    JsonPaths.Member(path, "name"),
+                    $"'{column.Name}' is the name of two columns"
+                );
             }
 
             read.Add(column);
@@ -146,14 +149,18 @@ internal static class DefinitionReader
                         ? null
                         : new ValidationError(
                             "default",
-                            $"is {ColumnTypes.Describe(value.RootElement)}, but the column is of type {column.Type.Name()}"
+                            $"is {ColumnTypes.Describe(value.RootElement)}, "
+                                + $"but the column is of type {column.Type.Name()}"
                         );
                 }
 
             default:
                 return column.Type is ColumnType.String or ColumnType.Any
                     ? null
-                    : new ValidationError("default", $"generates a string, but the column is of type {column.Type.Name()}");
+                    : new ValidationError(
+                        "default",
+                        $"generates a string, but the column is of type " + $"{column.Type.Name()}"
+                    );
         }
     }
 

@@ -18,7 +18,8 @@ internal static class DefinitionWriter
     }
 
     /// <summary>Writes the members that a caller sees into an open object.</summary>
-    public static void Write(Utf8JsonWriter json, TableDefinition definition) => Write(json, definition, Form.ForCaller);
+    public static void Write(Utf8JsonWriter json, TableDefinition definition) =>
+        Write(json, definition, Form.ForCaller);
 
     /// <summary>Writes the members for an item of the list of tables.</summary>
     public static void WriteListed(Utf8JsonWriter json, TableDefinition definition) =>

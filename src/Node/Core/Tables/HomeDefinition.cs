@@ -36,7 +36,8 @@ internal static class HomeDefinition
         {
             return new ValidationError(
                 "",
-                $"is an object of up to {MaxHomes} beginnings of keys, each with its site: {{\"eu/\":\"eu\",\"\":\"us\"}}"
+                $"is an object of up to {MaxHomes} beginnings of keys, each with its site: "
+                    + $"{{\"eu/\":\"eu\",\"\":\"us\"}}"
             );
         }
 
@@ -56,7 +57,10 @@ internal static class HomeDefinition
 
             if (site.ValueKind != JsonValueKind.String || !NodeName.IsValid(site.GetString()!))
             {
-                return new ValidationError(JsonPaths.Member("", member.Name), $"is not a valid site name: {NodeName.Form}");
+                return new ValidationError(
+                    JsonPaths.Member("", member.Name),
+                    $"is not a valid site name: {NodeName.Form}"
+                );
             }
 
             read.Add(new TableHome(member.Name, site.GetString()!, turn, from));
@@ -82,7 +86,10 @@ internal static class HomeDefinition
 
         if (definition.Sites.IsEmpty)
         {
-            return new ValidationError("conflicts", "can't be home in a table that is not shared: its leader orders all writes");
+            return new ValidationError(
+                "conflicts",
+                "can't be home in a table that is not shared: " + "its leader orders all writes"
+            );
         }
 
         if (definition.Homes.All(static home => home.Prefix.Length > 0))
@@ -125,7 +132,10 @@ internal static class HomeDefinition
         var known = before?.Homes ?? [];
         if (known.FirstOrDefault(home => requested.Homes.All(other => other.Prefix != home.Prefix)) is { } lacking)
         {
-            return new ValidationError("home", $"can't lose '{lacking.Prefix}': say where its rows are written from now on");
+            return new ValidationError(
+                "home",
+                $"can't lose '{lacking.Prefix}': " + $"say where its rows are written from now on"
+            );
         }
 
         var decided = ImmutableArray.CreateBuilder<TableHome>();

@@ -75,18 +75,25 @@ internal static class LeaderlessDefinition
         {
             return new ValidationError(
                 "key",
-                "can't be revision in a table without a leader, which has no order of writes: leave it out, and POST makes a UUID"
+                "can't be revision in a table without a leader, which has no order of writes: "
+                    + "leave it out, and POST makes a UUID"
             );
         }
 
         if (definition.MaxRows is not null)
         {
-            return new ValidationError("maxRows", "can't be enforced in a table without a leader: no node knows all writes");
+            return new ValidationError(
+                "maxRows",
+                "can't be enforced in a table without a leader: " + "no node knows all writes"
+            );
         }
 
         if (definition.MaxBytes is not null)
         {
-            return new ValidationError("maxBytes", "can't be enforced in a table without a leader: no node knows all writes");
+            return new ValidationError(
+                "maxBytes",
+                "can't be enforced in a table without a leader: " + "no node knows all writes"
+            );
         }
 
         return null;
@@ -235,6 +242,8 @@ internal static class LeaderlessDefinition
         }
 
         count = WholeNumber.IntOf(json) is { } read && read is >= 1 or LeaderlessSettings.All ? read : null;
-        return count is not null ? null : new ValidationError("", "is a number of replicas from 1 on, \"majority\" or \"all\"");
+        return count is not null
+            ? null
+            : new ValidationError("", "is a number of replicas from 1 on, " + "\"majority\" or \"all\"");
     }
 }

@@ -33,7 +33,10 @@ internal static class MergeDefinition
         };
         if (type != column.Type)
         {
-            return new ValidationError("merge", $"is {column.Merge.Name()}, and such a column is of type {type.Name()}");
+            return new ValidationError(
+                "merge",
+                $"is {column.Merge.Name()}, and such a column is of type " + $"{type.Name()}"
+            );
         }
 
         if (column.Merge != ColumnRule.Newest && column.Nullable)

@@ -227,7 +227,9 @@ internal sealed class ObjectReader
 
         var unseen = _requestedNames.ToHashSet();
         var name = _json.EnumerateObject().First(member => !unseen.Remove(member.Name)).Name;
-        var detail = _requestedNames.Contains(name) ? "is specified twice" : $"is unknown here{NearestName.Hint(name, _requestedNames)}";
+        var detail = _requestedNames.Contains(name)
+            ? "is specified twice"
+            : $"is unknown " + $"here{NearestName.Hint(name, _requestedNames)}";
         Fail(name, new ValidationError(JsonPaths.Member("", name), detail));
     }
 

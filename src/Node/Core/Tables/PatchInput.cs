@@ -37,7 +37,12 @@ internal static class PatchInput
 
     /// <summary>Validates a patch, and fills it into an operation that so far has only its table and key.</summary>
     /// <returns>As <see cref="Read"/>.</returns>
-    public static ValidationError? Bind(TableDefinition definition, JsonElement json, DefaultsContext defaults, ref Operation.Patch patch)
+    public static ValidationError? Bind(
+        TableDefinition definition,
+        JsonElement json,
+        DefaultsContext defaults,
+        ref Operation.Patch patch
+    )
     {
         if (Read(definition, json, out var value) is { } error)
         {

@@ -57,7 +57,11 @@ internal static class PlacedDefinition
     /// <param name="before">The table's current settings; null for a new table.</param>
     /// <param name="cluster">The cluster.</param>
     /// <param name="requested">The requested settings; on return, those to store.</param>
-    public static ValidationError? Decide(LeaderlessSettings? before, ClusterSize cluster, ref LeaderlessSettings requested)
+    public static ValidationError? Decide(
+        LeaderlessSettings? before,
+        ClusterSize cluster,
+        ref LeaderlessSettings requested
+    )
     {
         var isPlaced = before is null ? requested.N > 0 && cluster.SupportsPlacement : before.Partitions > 0;
         var error = isPlaced ? CheckPlaced(before, cluster, requested) : CheckOfVoters(before, cluster, requested);
@@ -90,7 +94,11 @@ internal static class PlacedDefinition
             : null;
     }
 
-    private static ValidationError? CheckPlaced(LeaderlessSettings? before, ClusterSize cluster, LeaderlessSettings requested) =>
+    private static ValidationError? CheckPlaced(
+        LeaderlessSettings? before,
+        ClusterSize cluster,
+        LeaderlessSettings requested
+    ) =>
         requested switch
         {
             { N: LeaderlessSettings.All } => new ValidationError(
@@ -105,15 +113,20 @@ internal static class PlacedDefinition
                 "leaderless.n",
                 $"is at most {cluster.Members}, the number of members with a weight: add members first"
             ),
-            { Partitions: > 0 } when before is not null && requested.Partitions != before.Partitions => new ValidationError(
-                "leaderless.partitions",
-                $"can't change: it is {before.Partitions}. For another number, {RecreateAdvice}"
-            ),
+            { Partitions: > 0 } when before is not null && requested.Partitions != before.Partitions =>
+                new ValidationError(
+                    "leaderless.partitions",
+                    $"can't change: it is {before.Partitions}. For another number, {RecreateAdvice}"
+                ),
             _ => null,
         };
 
     // Checks a table that is not placed. Every voter has a replica of it, so the request may not ask for anything else.
-    private static ValidationError? CheckOfVoters(LeaderlessSettings? before, ClusterSize cluster, LeaderlessSettings requested)
+    private static ValidationError? CheckOfVoters(
+        LeaderlessSettings? before,
+        ClusterSize cluster,
+        LeaderlessSettings requested
+    )
     {
         if (
             requested.Partitions == 0

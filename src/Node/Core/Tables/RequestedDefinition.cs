@@ -21,7 +21,12 @@ internal sealed record RequestedDefinition(
     /// <param name="stored">The table's current definition; null for a new table.</param>
     /// <param name="requested">What was read.</param>
     /// <returns>The validation error; null if there is none.</returns>
-    public static ValidationError? Read(string table, JsonElement json, TableDefinition? stored, out RequestedDefinition requested)
+    public static ValidationError? Read(
+        string table,
+        JsonElement json,
+        TableDefinition? stored,
+        out RequestedDefinition requested
+    )
     {
         requested = new RequestedDefinition(TableDefinition.Free, HasSites: false, HasTtl: false, []);
         if (DefinitionReader.Read(table, json, out var definition) is { } malformed)

@@ -16,7 +16,12 @@ internal static class RowInput
     /// <param name="defaults">The source of generated defaults.</param>
     /// <param name="row">The row to store.</param>
     /// <returns>The validation error, with the column's name as its path; null if there is none.</returns>
-    public static ValidationError? Read(TableDefinition definition, JsonElement json, DefaultsContext defaults, out byte[] row)
+    public static ValidationError? Read(
+        TableDefinition definition,
+        JsonElement json,
+        DefaultsContext defaults,
+        out byte[] row
+    )
     {
         row = [];
         if ((CheckObject(json) ?? SharedLimits.CheckRow(definition, json, SharedLimits.MaxItems)) is { } wrong)
@@ -99,7 +104,12 @@ internal static class RowInput
         return null;
     }
 
-    private static ValidationError? Write(TableDefinition definition, JsonElement[] specified, DefaultsContext defaults, out byte[] row)
+    private static ValidationError? Write(
+        TableDefinition definition,
+        JsonElement[] specified,
+        DefaultsContext defaults,
+        out byte[] row
+    )
     {
         row = JsonText.Write(json =>
         {

@@ -80,5 +80,6 @@ internal static class SharedLimits
     public static bool IsBounded(TableDefinition definition) =>
         definition is { Conflicts: ConflictRule.Merge, Sites.IsEmpty: false };
 
-    private static ValidationError TooMany(long maxItems) => new("", MergedItems.TooManyMessage(maxItems), ValidationErrorKind.TooLong);
+    private static ValidationError TooMany(long maxItems) =>
+        new("", MergedItems.TooManyMessage(maxItems), ValidationErrorKind.TooLong);
 }

@@ -74,7 +74,10 @@ internal static class SitesDefinition
 
         if (definition.Key == TableKey.Revision)
         {
-            return new ValidationError("key", "can't be revision in a shared table: two sites would make the same keys");
+            return new ValidationError(
+                "key",
+                "can't be revision in a shared table: " + "two sites would make the same keys"
+            );
         }
 
         return null;

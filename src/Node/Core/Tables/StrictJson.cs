@@ -77,7 +77,8 @@ internal static class StrictJson
                 tracker.Path,
                 string.Create(
                     CultureInfo.InvariantCulture,
-                    $"is not JSON: it breaks off or goes wrong at line {malformed.LineNumber + 1}, byte {malformed.BytePositionInLine + 1}"
+                    $"is not JSON: it breaks off or goes wrong at line {malformed.LineNumber + 1}, "
+                        + $"byte {malformed.BytePositionInLine + 1}"
                 )
             );
         }
@@ -176,7 +177,10 @@ internal static class StrictJson
             var level = _levels.Peek();
             if (!IsText(ref reader, out var name))
             {
-                return new ValidationError(Path, "has a member whose name has half of a surrogate pair, which is no text");
+                return new ValidationError(
+                    Path,
+                    "has a member whose name has half of a surrogate pair, " + "which is no text"
+                );
             }
 
             level.Name = name;

@@ -124,7 +124,8 @@ internal sealed record TableDefinition(ImmutableArray<Column> Columns, TableKey 
     public ValidationError UnknownColumn(string column) =>
         new(
             JsonPaths.Member("", column),
-            $"is no column of this table{Platform.Configuration.NearestName.Hint(column, Columns.Select(each => each.Name))}"
+            $"is no column of this "
+                + $"table{Platform.Configuration.NearestName.Hint(column, Columns.Select(each => each.Name))}"
         );
 
     private static FrozenDictionary<string, int> IndexesOf(ImmutableArray<Column> columns) =>

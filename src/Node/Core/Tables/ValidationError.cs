@@ -6,7 +6,11 @@ namespace RaftCluster.Node.Core.Tables;
 /// </param>
 /// <param name="Detail">What is wrong, in words that follow the path.</param>
 /// <param name="Kind">The kind of error.</param>
-internal sealed record ValidationError(string Path, string Detail, ValidationErrorKind Kind = ValidationErrorKind.Malformed)
+internal sealed record ValidationError(
+    string Path,
+    string Detail,
+    ValidationErrorKind Kind = ValidationErrorKind.Malformed
+)
 {
     /// <summary>The same error, with its path prefixed by that of the enclosing value.</summary>
     /// <param name="outerPath">The path of the enclosing value.</param>

@@ -44,7 +44,11 @@ internal sealed record Where(string Column, Comparison Comparison, string Text)
     /// <param name="operand">The JSON.</param>
     /// <param name="text">The operand to use instead if the row's value is a string; empty to use the same.</param>
     /// <returns>The validation error; null if there is none.</returns>
-    public ValidationError? Bind(TableDefinition definition, out ReadOnlyMemory<byte> operand, out ReadOnlyMemory<byte> text)
+    public ValidationError? Bind(
+        TableDefinition definition,
+        out ReadOnlyMemory<byte> operand,
+        out ReadOnlyMemory<byte> text
+    )
     {
         text = default;
         operand = "null"u8.ToArray();

@@ -77,7 +77,8 @@ internal sealed class BrowserGuard(
             {
                 return new Problem(
                     ProblemCode.ForeignOrigin,
-                    $"this node, which requires no token, is not known as '{NameOf(host)}': a web page may have led a name of its own here. "
+                    $"this node, which requires no token, is not known as '{NameOf(host)}': "
+                        + $"a web page may have led a name of its own here. "
                         + $"If the name is yours, such as a proxy's, state it: --{OptionName} {NameOf(host)}",
                     "Host"
                 );

@@ -152,7 +152,8 @@ internal static class TokenPut
         {
             reader.Fail(
                 "on",
-                $"is no list of 1 to {MaxScopes} tables, or beginnings of keys in them, as \"kv/app/\"; left out, the token is for all"
+                $"is no list of 1 to {MaxScopes} tables, or beginnings of keys in them, as \"kv/app/\"; "
+                    + $"left out, the token is for all"
             );
             return [];
         }

@@ -18,7 +18,8 @@ internal static class TokenSpec
 
     private static readonly Schema _scopes = ArrayOf(Text)
         .Described(
-            "The rows that it is limited to: orders for a table, kv/app/ for keys with this prefix, $locks/app/ for locks. Absent for all."
+            "The rows that it is limited to: orders for a table, kv/app/ for keys with this prefix, "
+                + "$locks/app/ for locks. Absent for all."
         );
 
     private static readonly Parameter _name = InPath(
@@ -73,7 +74,8 @@ internal static class TokenSpec
                 Optional(
                     "token",
                     Text,
-                    "The token, when the node made its secret. Not shown again, nor in the response to a retried request."
+                    "The token, when the node made its secret. Not shown again, "
+                        + "nor in the response to a retried request."
                 )
             )
         )

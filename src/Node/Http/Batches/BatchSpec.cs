@@ -23,7 +23,8 @@ internal static class BatchSpec
                 )
             )
             .Described(
-                $"A {OperationForm.List(OperationEffect.WritesRow)} as in a transaction, or a transaction whose operations all write."
+                $"A {OperationForm.List(OperationEffect.WritesRow)} as in a transaction, "
+                    + $"or a transaction whose operations all write."
             )
     );
 
@@ -57,9 +58,12 @@ internal static class BatchSpec
         new("writeBatch", "Runs many independent writes, each with its own revision and outcome.")
         {
             Description =
-                "They share the cost of one request. A batch is not atomic; use /v1/txn for that. They are proposed together, in their order. "
-                + $"At most {BatchWrite.MaximumItems:N0} items and {ByteSize.Format(RequestBody.MaxLength)}. 200 says only that each "
-                + "item has its own outcome. A malformed batch is rejected as a whole, and the response names the location: items[3].key.",
+                "They share the cost of one request. A batch is not atomic; use /v1/txn for that. "
+                + "They are proposed together, in their order. "
+                + $"At most {BatchWrite.MaximumItems:N0} items and {ByteSize.Format(RequestBody.MaxLength)}. "
+                + $"200 says only that each "
+                + "item has its own outcome. A malformed batch is rejected as a whole, "
+                + "and the response names the location: items[3].key.",
             // A fence or another home rejects single items, not the batch.
             Parameters =
             [

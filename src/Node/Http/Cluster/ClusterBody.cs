@@ -33,7 +33,8 @@ internal sealed record ClusterBody(
     [Described("Whether this node starts elections automatically.", Words = typeof(FailoverMode))] string Failover,
     [Described("Whether this node avoids leadership, for maintenance.")] bool Drained,
     [Described(
-        "Why this node is being rebuilt from the others; absent when it is not. Meanwhile it neither votes nor serves reads locally."
+        "Why this node is being rebuilt from the others; absent when it is not. "
+            + "Meanwhile it neither votes nor serves reads locally."
     )]
         string? Rebuilding,
     [Described("The number of tables without a leader whose replica here is still being filled.", Minimum = 0)]
@@ -82,7 +83,8 @@ internal sealed record DiskBody(
     [Described("The space that is to stay free: --disk-reserve.", Minimum = 0)] long Reserve,
     [Described("The space that must be free beside the reserve, for rewriting files.", Minimum = 0)] long Working,
     [Described(
-        "Whether free space fell below reserve plus working, and does not yet exceed that by an eighth of the reserve: then only writes that free space are accepted."
+        "Whether free space fell below reserve plus working, and does not yet exceed that by an eighth of "
+            + "the reserve: then only writes that free space are accepted."
     )]
         bool Low,
     [Described("The log, the term and the vote.", Minimum = 0)] long Log,

@@ -65,7 +65,8 @@ internal static class ClusterSpec
             [
                 new(
                     200,
-                    $"Each member's status, or the reason why it did not respond within {Api.MemberSurvey.TimeLimit.TotalSeconds} s.",
+                    $"Each member's status, or the reason why it did not respond within "
+                        + $"{Api.MemberSurvey.TimeLimit.TotalSeconds} s.",
                     Body.Json(_clusterNodes)
                 ),
             ],

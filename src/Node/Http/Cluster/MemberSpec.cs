@@ -62,7 +62,8 @@ internal static class MemberSpec
         new("addMember", "Adds a member.")
         {
             Description =
-                "It begins as a learner, and is given a vote when it has caught up; retrying with the same addresses changes nothing.",
+                "It begins as a learner, and is given a vote when it has caught up; "
+                + "retrying with the same addresses changes nothing.",
             Parameters = RequestHeaders.OfLeader,
             Body = Body.Json(_newMember),
             Responses =

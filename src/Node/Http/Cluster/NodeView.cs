@@ -77,7 +77,11 @@ internal static class NodeView
             LastWriteAt: TimeOf(api.Store.Applied.Time),
             Copies: ReadReplica(api),
             Certificate: options.Security.Certificates?.Certificate is { } certificate
-                ? new(certificate.Subject, certificate.NotBefore.ToUniversalTime(), certificate.NotAfter.ToUniversalTime())
+                ? new(
+                    certificate.Subject,
+                    certificate.NotBefore.ToUniversalTime(),
+                    certificate.NotAfter.ToUniversalTime()
+                )
                 : null,
             ElectionTimeoutMs: LatencyBody.Milliseconds(options.ElectionTimeout),
             HeartbeatIntervalMs: LatencyBody.Milliseconds(options.HeartbeatInterval),

@@ -20,12 +20,14 @@ internal static class ConflictSpec
                 Optional(
                     "ttlMs",
                     Long,
-                    "Without a leader: the milliseconds that are left, or 0 if it stays although the table has a default ttl."
+                    "Without a leader: the milliseconds that are left, "
+                        + "or 0 if it stays although the table has a default ttl."
                 ),
                 Required(
                     "state",
                     WordsOf<VersionState>(),
-                    "current: the only version. open: one of several, until a write replaces them. lost: a later write won."
+                    "current: the only version. open: one of several, until a write replaces them. lost: "
+                        + "a later write won."
                 )
             )
             .Described("A version of a row whose writers may not have known of each other.")

@@ -99,7 +99,8 @@ internal static class FeedParameters
         {
             return Problem.Malformed(
                 HeaderNames.LastEventId,
-                $"Last-Event-ID is of another history: this is {history}, begun from a backup or by a recovery, and may hold other "
+                $"Last-Event-ID is of another history: this is {history}, "
+                    + $"begun from a backup or by a recovery, and may hold other "
                     + "things under the same revision; start again, with from=0 for all rows"
             );
         }

@@ -85,7 +85,8 @@ internal static class FeedSpec
                 InQuery(
                     "from",
                     Amount,
-                    "The first revision; one in the future is waited for. With 0, the feed sends all current rows, then "
+                    "The first revision; one in the future is waited for. With 0, "
+                        + "the feed sends all current rows, then "
                         + "every change after that. Without it and Last-Event-ID, the feed begins with the next change."
                 ),
                 InHeader(
@@ -119,12 +120,18 @@ internal static class FeedSpec
             [
                 new(
                     200,
-                    "Every event is one transaction, complete except for the changes that the filters leave out, in the order "
-                        + "of revisions, from this node's own history. Server-Sent Events: event change with the revision as "
-                        + "its id (and, from epoch 2 on, followed by a mark that identifies the history); progress, at least every 10 s, "
-                        + "with the revision that the feed has reached; closed, when the reader does not keep up or the node "
-                        + "stops, with next, the revision to continue from; error, with a problem, when what comes next was "
-                        + "compacted. Lines carry only the data; progress, closed and error have their name in the member event.",
+                    "Every event is one transaction, "
+                        + "complete except for the changes that the filters leave out, in the order "
+                        + "of revisions, from this node's own history. Server-Sent Events: "
+                        + "event change with the revision as "
+                        + "its id (and, from epoch 2 on, followed by a mark that identifies the history); "
+                        + "progress, at least every 10 s, "
+                        + "with the revision that the feed has reached; closed, "
+                        + "when the reader does not keep up or the node "
+                        + "stops, with next, the revision to continue from; error, with a problem, "
+                        + "when what comes next was "
+                        + "compacted. Lines carry only the data; progress, "
+                        + "closed and error have their name in the member event.",
                     Body.Of(Text, "text/event-stream")
                         .OrLinesOf(OneOf(_changeEvent, _envelope, _notice))
                         .Or(Body.Json(_changeBatch))

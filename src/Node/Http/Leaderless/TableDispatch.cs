@@ -103,8 +103,8 @@ internal static class TableDispatch
                 null => call.RejectAsync(TableChecks.Absent(name)),
                 { Definition.Leaderless: not null } table => leaderless(call, table),
                 // A shared table has conflicts too, so it accepts conflicts=true and Raft-Resolve.
-                { Definition.Sites.IsEmpty: false } shared when call.Options.Replicas is null or { Resolve: not null } =>
-                    SharedRow.RespondAsync(call, shared),
+                { Definition.Sites.IsEmpty: false } shared
+                    when call.Options.Replicas is null or { Resolve: not null } => SharedRow.RespondAsync(call, shared),
                 _ => call.RejectAsync(Reject(call)!),
             }
         );

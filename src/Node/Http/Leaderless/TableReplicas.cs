@@ -82,7 +82,8 @@ internal sealed record CopyBody(
     long? Rows,
     [Described("Rows that it remembers as removed.")] long? Deleted,
     [Described(
-        "Whether it has all that it ever acknowledged. Otherwise it serves no reads until the other replicas have filled it."
+        "Whether it has all that it ever acknowledged. "
+            + "Otherwise it serves no reads until the other replicas have filled it."
     )]
         bool? Complete,
     [Described("Equal replicas have the same hash.")] string? Hash,

@@ -107,7 +107,8 @@ internal static class LeaseSpec
     public static EndpointSpec End() =>
         new(
             "endLease",
-            "Ends a lease: its rows are removed, its locks go to the next waiters, and it leaves all lock queues; all in one revision."
+            "Ends a lease: its rows are removed, its locks go to the next waiters, "
+                + "and it leaves all lock queues; all in one revision."
         )
         {
             Parameters = [_id, .. RequestHeaders.OfWrites],

@@ -45,7 +45,8 @@ internal static class ReadLeases
             ? call.RejectAsync(
                 Problem.Malformed(
                     "ids",
-                    $"ids are 1 to {LeaseListing.MaxIds} leases with commas between them, and go without start and limit"
+                    $"ids are 1 to {LeaseListing.MaxIds} leases with commas between them, "
+                        + $"and go without start and limit"
                 )
             )
             : LeaseListing.ByIdsAsync(call, leaseIds);

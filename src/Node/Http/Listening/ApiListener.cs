@@ -56,7 +56,10 @@ internal sealed class ApiListener : IDisposable
             ? [WireProtocol.Http2]
             : [WireProtocol.Http2, WireProtocol.Tls];
         options.Listen(address, listen => ConfigurePlaintext(listen, HttpProtocols.Http1));
-        options.Listen(new ProtocolEndPoint(address, WireProtocol.Http2), listen => ConfigurePlaintext(listen, HttpProtocols.Http2));
+        options.Listen(
+            new ProtocolEndPoint(address, WireProtocol.Http2),
+            listen => ConfigurePlaintext(listen, HttpProtocols.Http2)
+        );
         if (protection is not null)
         {
             options.Listen(new ProtocolEndPoint(address, WireProtocol.Tls), ConfigureSecure);

@@ -71,13 +71,19 @@ internal static class LockSpec
         new("acquireLock", "Acquires a lock, or waits for it in a fair queue.")
         {
             Description =
-                "fence increases with every grant: send it as Raft-Fence with each write under the lock. The lock is held as long as "
-                + "its lease lives: PUT /v1/leases/{lease} renews that. The position in the queue is replicated: the open request keeps it, and when "
-                + "the connection or a node fails, the same owner retries and continues from there. A request that ends without the lock loses its "
-                + "position: at once when its wait times out, a second later when its client has left. Requesting a lock that the same owner "
+                "fence increases with every grant: send it as Raft-Fence with each write under the lock. "
+                + "The lock is held as long as "
+                + "its lease lives: PUT /v1/leases/{lease} renews that. "
+                + "The position in the queue is replicated: the open request keeps it, and when "
+                + "the connection or a node fails, the same owner retries and continues from there. "
+                + "A request that ends without the lock loses its "
+                + "position: at once when its wait times out, a second later when its client has left. "
+                + "Requesting a lock that the same owner "
                 + "holds renews its lease for the full original ttl, which the response "
-                + "reports. Under an Idempotency-Key a lock is acquired once: sent again, the request returns 200 as long as that grant "
-                + "lasts, and then 409: held, or conflict if the lock is free. A request that was rejected is run again.",
+                + "reports. Under an Idempotency-Key a lock is acquired once: sent again, "
+                + "the request returns 200 as long as that grant "
+                + "lasts, and then 409: held, or conflict if the lock is free. "
+                + "A request that was rejected is run again.",
             Parameters =
             [
                 _name,
@@ -96,14 +102,17 @@ internal static class LockSpec
                 InQuery(
                     "owner",
                     Text,
-                    $"The owner's name: up to {LeaseRecord.MaximumOwnerLength} bytes. A request under the same name finds "
-                        + "the lock, or its position in the queue. If omitted, it is the Idempotency-Key, or else a generated name."
+                    $"The owner's name: up to {LeaseRecord.MaximumOwnerLength} bytes. "
+                        + $"A request under the same name finds "
+                        + "the lock, or its position in the queue. If omitted, it is the Idempotency-Key, "
+                        + "or else a generated name."
                 ),
                 InQuery(
                     "guard",
                     ArrayOf(Text),
                     "Keys that begin with this can be written only with the fence of this lock's "
-                        + $"present holder, until the guard is dropped; may be specified up to {LockRequests.MaxGuards} times."
+                        + $"present holder, until the guard is dropped; "
+                        + $"may be specified up to {LockRequests.MaxGuards} times."
                 ),
                 InQuery("guard-table", Text.Default(TableNames.KeyValue), "The table of those keys."),
                 .. RequestHeaders.OfWrites,

@@ -32,7 +32,8 @@ internal static class CommonSpec
     public static readonly Parameter Revision = InQuery(
             "rev",
             Long.AtLeast(1),
-            "Read as of this revision. A future revision gets 400 in a linearizable read, and is otherwise waited for. A compacted one gets 410."
+            "Read as of this revision. A future revision gets 400 in a linearizable read, "
+                + "and is otherwise waited for. A compacted one gets 410."
         )
         .Causing(Compacted)
         .SharedAs("Revision");
@@ -40,7 +41,8 @@ internal static class CommonSpec
     public static readonly Parameter N = InQuery(
             "n",
             OneOf(Int.AtLeast(1), Words("all")),
-            "For a table without a leader: how many replicas the client expects. Any other number than that of the voters is rejected."
+            "For a table without a leader: how many replicas the client expects. "
+                + "Any other number than that of the voters is rejected."
         )
         .SharedAs("N");
 

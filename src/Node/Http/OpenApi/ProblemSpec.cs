@@ -26,7 +26,8 @@ internal static class ProblemSpec
                 Optional(
                     "field",
                     Text,
-                    "The header, the parameter, the column or the part (key, body, path, method; then[3].key in a transaction) that is wrong."
+                    "The header, the parameter, the column or the part (key, body, path, method; "
+                        + "then[3].key in a transaction) that is wrong."
                 ),
                 Required("leader", TypeSchema.Of(ResponseJson.Default.LeaderBody).OrNull()),
                 Required("revision", Long),
@@ -57,7 +58,8 @@ internal static class ProblemSpec
                                 Optional(
                                     "needed",
                                     Long,
-                                    "The free bytes that a write which adds data needs: the reserve, plus space for rewriting files."
+                                    "The free bytes that a write which adds data needs: the reserve, "
+                                        + "plus space for rewriting files."
                                 )
                             )
                         )

@@ -33,7 +33,8 @@ internal static class RequestHeaders
     public static readonly Parameter MaxStaleness = Option(
         HeaderNames.MaxStaleness,
         Period.Examples("500ms", "5s"),
-        "With Raft-Consistency: bounded, how far behind the leader the response may be; required there, and 400 with session or local."
+        "With Raft-Consistency: bounded, how far behind the leader the response may be; required there, "
+            + "and 400 with session or local."
     );
 
     public static readonly Parameter Wait = Option(
@@ -53,8 +54,10 @@ internal static class RequestHeaders
     public static readonly Parameter Durability = Option(
         HeaderNames.Durability,
         WordsOf<Durability>(HttpCodes.Text).Default("quorum"),
-        "When a write is acknowledged: quorum, when a majority has it on disk; all, when every voter has (504 durability-timeout "
-            + "with outcome applied when that does not happen in time); leader, when the leader has (202, and it may be lost).",
+        "When a write is acknowledged: quorum, when a majority has it on disk; all, "
+            + "when every voter has (504 durability-timeout "
+            + "with outcome applied when that does not happen in time); leader, when the leader has (202, "
+            + "and it may be lost).",
         Overloaded,
         CommitTimeout,
         DurabilityTimeout
@@ -85,8 +88,10 @@ internal static class RequestHeaders
     public static readonly Parameter Fence = Option(
         HeaderNames.Fence,
         Text.Examples("jobs;17"),
-        "Locks that the writer holds: a lock's name, percent-encoded as in a path, and its fence, as in jobs;17; several with "
-            + "commas, or the header again. Checked when the write is applied: a lock that is not held with that fence is 412 fenced, "
+        "Locks that the writer holds: a lock's name, percent-encoded as in a path, and its fence, "
+            + "as in jobs;17; several with "
+            + "commas, or the header again. Checked when the write is applied: "
+            + "a lock that is not held with that fence is 412 fenced, "
             + "and so is a write to keys that a lock guards without its fence. As a parameter it may be repeated.",
         Fenced
     );

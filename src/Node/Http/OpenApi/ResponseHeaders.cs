@@ -112,6 +112,7 @@ internal static class ResponseHeaders
     public static readonly Header OpenVersions = Header.Common(
         HeaderNames.Conflicts,
         Int.AtLeast(1),
-        "For a shared table, or one without a leader: how many other concurrent versions the row has. conflicts=true shows them."
+        "For a shared table, or one without a leader: how many other concurrent versions the row has. "
+            + "conflicts=true shows them."
     );
 }

@@ -28,7 +28,8 @@ internal static class RequestBody
             return (
                 new Problem(
                     ProblemCode.UnsupportedMediaType,
-                    $"the body is encoded ({encoding}), but the encoding is not stored: send it unencoded, or omit Content-Encoding",
+                    $"the body is encoded ({encoding}), but the encoding is not stored: send it unencoded, "
+                        + $"or omit Content-Encoding",
                     "Content-Encoding"
                 ),
                 default

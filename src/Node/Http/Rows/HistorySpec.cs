@@ -25,8 +25,10 @@ internal static class HistorySpec
                         Optional(
                             "raise",
                             Bool.Default(false),
-                            "With a future revision: the cluster jumps to it without changing any row, and skips those in between. "
-                                + "Clients that kept a revision of another store, and continue from there, are then notified that it was "
+                            "With a future revision: the cluster jumps to it without changing any row, "
+                                + "and skips those in between. "
+                                + "Clients that kept a revision of another store, and continue from there, "
+                                + "are then notified that it was "
                                 + "compacted."
                         ),
                         Optional(
@@ -78,7 +80,8 @@ internal static class HistorySpec
                     200,
                     "The backup. It is followed by the trailer Content-Digest (RFC 9530) with the SHA-256 of all "
                         + "of it. "
-                        + "With format=3 as a parameter in Accept, the node streams tables without a leader, and needs no "
+                        + "With format=3 as a parameter in Accept, the node streams tables without a leader, "
+                        + "and needs no "
                         + "disk space for them.",
                     Body.Of(Binary, "application/vnd.raftcluster.backup"),
                     new Header("Content-Disposition", Text, "The file's name."),

@@ -22,7 +22,8 @@ internal static class RangeSpec
         InQuery(
             "after",
             Text,
-            "The value of next from the previous page. All pages show one revision. Only limit may differ between their queries."
+            "The value of next from the previous page. All pages show one revision. "
+                + "Only limit may differ between their queries."
         ),
         InQuery("keys", Bool.Default(false), "Omits values and content types."),
         InQuery(
@@ -117,7 +118,8 @@ internal static class RangeSpec
         new("getTableRows", "Reads the rows of a range, in a table.")
         {
             Description =
-                "The table kv responds as /v1/kv does: its values are not JSON objects. A table without a leader sends no Raft-Next: read its pages as JSON.",
+                "The table kv responds as /v1/kv does: its values are not JSON objects. "
+                + "A table without a leader sends no Raft-Next: read its pages as JSON.",
             Parameters =
             [
                 CommonSpec.TableName,
@@ -125,8 +127,10 @@ internal static class RangeSpec
                     "where",
                     ArrayOf(Text.Examples("age:gt:30")).AtMost(RangeParameters.MaxFilters),
                     "A filter on a column, column:op:value, op being eq, ne, lt, le, gt or ge; may be repeated, "
-                        + "and all must hold. The column decides what the value is: text for a string column, and JSON for others. In any column, null means null "
-                        + "and text in double quotes is a string. Where any type is allowed, a value that is not JSON counts as text."
+                        + "and all must hold. The column decides what the value is: "
+                        + "text for a string column, and JSON for others. In any column, null means null "
+                        + "and text in double quotes is a string. Where any type is allowed, "
+                        + "a value that is not JSON counts as text."
                 ),
                 .. _selection,
                 CommonSpec.Revision,
@@ -151,7 +155,8 @@ internal static class RangeSpec
         new(
             200,
             "The rows, all of one revision. Accept: application/x-ndjson returns one item per line; with a limit, the "
-                + "header Raft-Next then holds the next page's token. An incomplete response lacks its final HTTP chunk.",
+                + "header Raft-Next then holds the next page's token. "
+                + "An incomplete response lacks its final HTTP chunk.",
             Body.Json(OneOf(rows, _count)).OrLinesOf(item),
             Next
         );

@@ -15,7 +15,8 @@ internal static class RowSpec
             "key",
             Text.AtLeast(1),
             $"1 to {FieldLimits.MaximumKeyLength:N0} bytes of UTF-8; in kv, any bytes that fit into the "
-                + "URL. The key is the percent-decoded rest of the path, taken from the request as it was sent. It may hold "
+                + "URL. The key is the percent-decoded rest of the path, "
+                + "taken from the request as it was sent. It may hold "
                 + "slashes (%2F and / mean the same key) and dot segments (nothing is normalised); NUL can't be sent."
         )
         .SharedAs("Key");
@@ -80,8 +81,10 @@ internal static class RowSpec
             [
                 new(
                     200,
-                    "The value and its content type, as they were written (application/octet-stream if it had no type). "
-                        + "Cross-site scripting is kept out by Content-Security-Policy: sandbox and X-Content-Type-Options: nosniff.",
+                    "The value and its content type, "
+                        + "as they were written (application/octet-stream if it had no type). "
+                        + "Cross-site scripting is kept out by Content-Security-Policy: "
+                        + "sandbox and X-Content-Type-Options: nosniff.",
                     Body.Of(Any, "*/*"),
                     ETag,
                     WriteCount,
@@ -101,7 +104,8 @@ internal static class RowSpec
             {
                 IsOptional = true,
                 Description =
-                    $"The value, as it is to be stored, with its content type (at most {FieldLimits.MaximumContentTypeLength} bytes).",
+                    $"The value, as it is to be stored, "
+                    + $"with its content type (at most {FieldLimits.MaximumContentTypeLength} bytes).",
             },
             Responses =
             [
@@ -152,7 +156,8 @@ internal static class RowSpec
             [
                 new(
                     200,
-                    "The row. With conflicts=true the object has context and versions instead, as an item of OpenConflicts has.",
+                    "The row. With conflicts=true the object has context and versions instead, "
+                        + "as an item of OpenConflicts has.",
                     Body.Json(AnyObject),
                     ETag,
                     WriteCount,
@@ -242,7 +247,8 @@ internal static class RowSpec
         new("patchTableRow", "Merges JSON into a row (RFC 7396).")
         {
             Description =
-                "The media type must be specified. A merged row without a leader also takes a list of steps, which happen "
+                "The media type must be specified. "
+                + "A merged row without a leader also takes a list of steps, which happen "
                 + "together. "
                 + "Without a body it moves the expiry of a row without a leader, and writes no value.",
             Parameters =

@@ -198,7 +198,8 @@ internal static class WriteRow
             ? null
             : Problem.Malformed(
                 "ttl",
-                "a PATCH moves the expiry only in a table without a leader: here, keep the row's lease alive, or PUT the row "
+                "a PATCH moves the expiry only in a table without a leader: here, "
+                    + "keep the row's lease alive, or PUT the row "
                     + "with a ttl"
             );
 

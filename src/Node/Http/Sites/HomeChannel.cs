@@ -67,7 +67,10 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
         var json = response.Json!;
         // The home's revisions mean nothing here, so each is replaced by the local one.
         foreach (
-            var (part, _) in HomeResponse.FlattenResults(json).Where(static one => one.Part.ContainsKey("revision")).ToList()
+            var (part, _) in HomeResponse
+                .FlattenResults(json)
+                .Where(static one => one.Part.ContainsKey("revision"))
+                .ToList()
         )
         {
             part["revision"] = revision;

@@ -37,7 +37,10 @@ internal static class HomeRequest
         }
 
         // If this site is the home, only the retry of a write that was sent to a former home needs more.
-        if (RequestRouter.HomeOf(call, table, key) is not { } route || (route.IsLocal && !HomeIdempotencyKeys.WasSent(call)))
+        if (
+            RequestRouter.HomeOf(call, table, key) is not { } route
+            || (route.IsLocal && !HomeIdempotencyKeys.WasSent(call))
+        )
         {
             return false;
         }

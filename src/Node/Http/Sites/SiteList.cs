@@ -51,7 +51,9 @@ internal static class SiteList
             rejected,
             Id: row.Id == 0 ? null : SiteIds.Text(row.Id),
             Lineage: row.Id == 0 ? null : SiteIds.Text(row.Lineage),
-            HeardMsAgo: link.LastResponseAt is { } respondedAt ? (long)time.GetElapsedTime(respondedAt).TotalMilliseconds : null,
+            HeardMsAgo: link.LastResponseAt is { } respondedAt
+                ? (long)time.GetElapsedTime(respondedAt).TotalMilliseconds
+                : null,
             ClockOffsetMs: (long?)link.ClockOffset?.TotalMilliseconds,
             link.Version,
             row.Format,

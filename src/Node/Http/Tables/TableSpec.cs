@@ -22,13 +22,15 @@ internal static class TableSpec
                 "default",
                 Any,
                 "The value for a new row that omits the column: now (the leader's time, RFC 3339 in microseconds), "
-                    + "uuid (version 7), or any other constant; to use one of those words literally, wrap it in an object whose only member is "
+                    + "uuid (version 7), or any other constant; to use one of those words literally, "
+                    + "wrap it in an object whose only member is "
                     + "constant. The value is computed once, before the row is replicated."
             ),
             Optional(
                 "merge",
                 Words(ColumnRules.Names),
-                "With conflicts merge: the rule by which concurrent writes to this column are merged; newest when absent."
+                "With conflicts merge: the rule by which concurrent writes to this column are merged; "
+                    + "newest when absent."
             )
         )
     );
@@ -45,17 +47,20 @@ internal static class TableSpec
             Optional(
                 "key",
                 WordsOf<TableKey>().Default("given"),
-                "The kind of the keys that the cluster makes; revision: a row's key is the revision that made it, as 19 digits."
+                "The kind of the keys that the cluster makes; revision: "
+                    + "a row's key is the revision that made it, as 19 digits."
             ),
             Optional(
                 "maxRows",
                 Amount.OrNull(),
-                "The maximum number of rows it may hold; a write that would exceed it gets 507 quota-exceeded. Null or absent for any number."
+                "The maximum number of rows it may hold; "
+                    + "a write that would exceed it gets 507 quota-exceeded. Null or absent for any number."
             ),
             Optional(
                 "maxBytes",
                 Amount.OrNull(),
-                "The maximum number of bytes that the keys and values of its rows may take, as stored. Null or absent means no limit."
+                "The maximum number of bytes that the keys and values of its rows may take, as stored. "
+                    + "Null or absent means no limit."
             ),
             Optional(
                 "leaderless",
@@ -63,25 +68,30 @@ internal static class TableSpec
                         Optional(
                             "n",
                             OneOf(Int.AtLeast(1), Words("all")),
-                            "With a number, a new table is placed: each row is stored on that many members. Otherwise every voter has all rows. "
-                                + "That also applies if n is the number of voters and partitions is omitted, in a cluster with "
+                            "With a number, a new table is placed: "
+                                + "each row is stored on that many members. Otherwise every voter has all rows. "
+                                + "That also applies if n is the number of voters and partitions is omitted, "
+                                + "in a cluster with "
                                 + "read replicas or below state version 5."
                         ),
                         Optional(
                             "partitions",
                             Int.AtLeast(1),
-                            "How many partitions a placed table has: a power of two up to 1,024, by default 256. It never "
+                            "How many partitions a placed table has: a power of two up to 1,024, "
+                                + "by default 256. It never "
                                 + "changes."
                         ),
                         Optional(
                             "w",
                             OneOf(Int.AtLeast(-1), Words("majority", "quorum", "all")),
-                            "How many disks must have a write; a majority when absent. The list of tables has -1 for all."
+                            "How many disks must have a write; a majority when absent. "
+                                + "The list of tables has -1 for all."
                         ),
                         Optional(
                             "r",
                             OneOf(Int.AtLeast(-1), Words("majority", "quorum", "all")),
-                            "How many replicas must respond to a read; a majority when absent. The list of tables has -1 for all."
+                            "How many replicas must respond to a read; a majority when absent. "
+                                + "The list of tables has -1 for all."
                         ),
                         Optional(
                             "ttl",
@@ -92,16 +102,20 @@ internal static class TableSpec
                     )
                     .Closed()
                     .Described(
-                        "The table has no leader: any node reads and writes its rows through their replicas, also while "
-                            + "there is no leader. It has no transactions, conditions, history or quotas. This member can't be added to or removed from an existing table."
+                        "The table has no leader: any node reads and writes its rows through their "
+                            + "replicas, also while "
+                            + "there is no leader. It has no transactions, conditions, history or quotas. "
+                            + "This member can't be added to or removed from an existing table."
                     )
             ),
             Optional(
                 "conflicts",
                 Words(ConflictRules.Names),
                 "The rule for writes that did not know of each other, in a table without a leader or one that clusters "
-                    + "share. In the order of the values: the latest wins; all stay, and the newest is shown; all stay, and a write must say which it "
-                    + "replaces; each row of a shared table is written at one site alone; or each column is merged by itself."
+                    + "share. In the order of the values: the latest wins; all stay, "
+                    + "and the newest is shown; all stay, and a write must say which it "
+                    + "replaces; each row of a shared table is written at one site alone; "
+                    + "or each column is merged by itself."
             ),
             Optional(
                 "home",
@@ -137,7 +151,8 @@ internal static class TableSpec
                 Optional(
                     "bytes",
                     Long,
-                    "The bytes of their keys and values. Present in a list at the newest revision, and for a built-in table."
+                    "The bytes of their keys and values. Present in a list at the newest revision, "
+                        + "and for a built-in table."
                 )
             )
         )
@@ -216,7 +231,8 @@ internal static class TableSpec
                 InQuery(
                     "force",
                     Bool,
-                    "Moves rows away from their home site, which must be permanently lost: its later writes would conflict."
+                    "Moves rows away from their home site, which must be permanently lost: "
+                        + "its later writes would conflict."
                 ),
             ],
             Body = Body.Json(_definition),

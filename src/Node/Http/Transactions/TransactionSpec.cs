@@ -35,7 +35,8 @@ internal static class TransactionSpec
             )
             .Described(
                 "Checks one property of one row: revision, version, created (0 without a row), exists, value or "
-                    + "value64, or a column, which is compared with value. In kv, text is compared bytewise, and a JSON number numerically (0 without a "
+                    + "value64, or a column, which is compared with value. In kv, text is compared bytewise, "
+                    + "and a JSON number numerically (0 without a "
                     + "row). In a table with columns, value without column is a complete row, and op must be eq."
             )
     );
@@ -108,7 +109,8 @@ internal static class TransactionSpec
             .Described(
                 "An operation's result. put, patch, add and append return revision and version (put also a "
                     + "generated key, add the new value, patch found); delete returns deleted (true or false); "
-                    + "deleteRange returns deleted (a count); get returns row (or null); range returns items, count and more."
+                    + "deleteRange returns deleted (a count); get returns row (or null); "
+                    + "range returns items, count and more."
             )
     );
 
@@ -133,7 +135,8 @@ internal static class TransactionSpec
         )
         {
             Description =
-                $"At most {ByteSize.Format(RequestBody.MaxLength)}. A rejection names the location: then[3].key. To write, a token needs the role write.",
+                $"At most {ByteSize.Format(RequestBody.MaxLength)}. A rejection names the location: "
+                + $"then[3].key. To write, a token needs the role write.",
             Parameters = [.. RequestHeaders.OfWrites, RequestHeaders.Site, RequestHeaders.Fallback],
             Body = Body.Json(Request),
             Responses = [new(200, "The result.", Body.Json(_transacted), Replayed), CommonSpec.Accepted],

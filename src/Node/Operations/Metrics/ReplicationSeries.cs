@@ -15,7 +15,8 @@ internal static class ReplicationSeries
     );
     public static readonly SeriesDefinition LeaderlessIncomplete = _all.Gauge(
         "raftcluster_leaderless_incomplete_tables",
-        "Tables without a leader whose replica here lacks rows that it acknowledged: the others are filling it, and it serves no reads."
+        "Tables without a leader whose replica here lacks rows that it acknowledged: "
+            + "the others are filling it, and it serves no reads."
     );
     public static readonly SeriesDefinition LeaderlessWaiting = _all.Gauge(
         "raftcluster_leaderless_waiting_rows",
@@ -31,13 +32,15 @@ internal static class ReplicationSeries
     );
     public static readonly SeriesDefinition LeaderlessRequests = _all.Counter(
         "raftcluster_leaderless_requests_total",
-        "Requests for a row of a table without a leader: done, sloppy (on fewer disks than w), too-few-copies, unknown or refused.",
+        "Requests for a row of a table without a leader: done, sloppy (on fewer disks than w), "
+            + "too-few-copies, unknown or refused.",
         5,
         "result"
     );
     public static readonly SeriesDefinition LeaderlessSpread = _all.Histogram(
         "raftcluster_leaderless_spread_seconds",
-        "From a write's first disk to its last, for writes that every replica accepted: for this long a read with r=1 may be stale.",
+        "From a write's first disk to its last, for writes that every replica accepted: "
+            + "for this long a read with r=1 may be stale.",
         StorageSeries.SyncBuckets
     );
     public static readonly SeriesDefinition LeaderlessCompared = _all.Gauge(
@@ -131,7 +134,8 @@ internal static class ReplicationSeries
     );
     public static readonly SeriesDefinition ConflictsFound = _all.Counter(
         "raftcluster_conflicts_total",
-        "Versions of rows whose writers did not know of each other, as the node saw them, by what the table does with them.",
+        "Versions of rows whose writers did not know of each other, as the node saw them, "
+            + "by what the table does with them.",
         5,
         "strategy"
     );

@@ -21,7 +21,19 @@ internal static class Series
     private const int MemoryPools = 19;
     private const int FilePools = 5;
 
-    private static readonly double[] _quickBuckets = [0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.05, 0.25, 1];
+    private static readonly double[] _quickBuckets =
+    [
+        0.0001,
+        0.00025,
+        0.0005,
+        0.001,
+        0.0025,
+        0.005,
+        0.01,
+        0.05,
+        0.25,
+        1,
+    ];
     private static readonly double[] _diskBuckets = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 1, 5];
     private static readonly double[] _requestBuckets = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.1, 0.25, 1, 2.5, 10];
     private static readonly double[] _waitBuckets = [0.0005, 0.001, 0.0025, 0.01, 0.05, 0.25, 1, 5];
@@ -138,7 +150,8 @@ internal static class Series
     );
     public static readonly SeriesDefinition CommitDuration = Histogram(
         "raftcluster_commit_duration_seconds",
-        "From an entry's place in the leader's log to its commit, disks and network of a majority included; leader only.",
+        "From an entry's place in the leader's log to its commit, "
+            + "disks and network of a majority included; leader only.",
         _diskBuckets
     );
     public static readonly SeriesDefinition ApplyDuration = Histogram(
@@ -228,11 +241,13 @@ internal static class Series
     );
     public static readonly SeriesDefinition StateCheckHash = Gauge(
         "raftcluster_state_check_hash",
-        "The upper 48 bits of the hash of all changes up to that entry: nodes with the same index must have the same hash."
+        "The upper 48 bits of the hash of all changes up to that entry: "
+            + "nodes with the same index must have the same hash."
     );
     public static readonly SeriesDefinition StatesCompared = Counter(
         "raftcluster_state_comparisons_total",
-        "Times that the node's state hash was compared with its leader's at the same entry and was the same; a difference stops the node."
+        "Times that the node's state hash was compared with its leader's at the same entry and was the "
+            + "same; a difference stops the node."
     );
 
     // Reads.
@@ -252,7 +267,8 @@ internal static class Series
     );
     public static readonly SeriesDefinition ReadStaleness = Histogram(
         "raftcluster_read_staleness_seconds",
-        "How far behind at most a read was that the node served by itself; a linearizable one is not behind and not counted.",
+        "How far behind at most a read was that the node served by itself; "
+            + "a linearizable one is not behind and not counted.",
         _stalenessBuckets,
         ConsistencyLevels,
         "consistency"
@@ -289,7 +305,8 @@ internal static class Series
     );
     public static readonly SeriesDefinition FeedClosed = Counter(
         "raftcluster_feed_readers_closed_total",
-        "Readers of the change feed that the node closed, by why: too slow, behind the retained history, the node stops, or the token holds no longer.",
+        "Readers of the change feed that the node closed, by why: too slow, behind the retained history, "
+            + "the node stops, or the token holds no longer.",
         4,
         "reason"
     );
@@ -358,7 +375,8 @@ internal static class Series
     );
     public static readonly SeriesDefinition ConnectionsClosed = Counter(
         "raftcluster_connections_closed_total",
-        "Connections that were closed because there were too many: idle ones for new ones, or new ones that were rejected.",
+        "Connections that were closed because there were too many: idle ones for new ones, "
+            + "or new ones that were rejected.",
         4,
         "port",
         "reason"

@@ -265,7 +265,9 @@ public sealed partial class HistoryRetention : IAsyncDisposable
 
         var startedAt = _time.GetTimestamp();
         var isDone = await Task.Run(() =>
-            _store.Tidy(() => _readSpace?.Invoke() is { } diskSpace ? diskSpace.Free - diskSpace.Reserve : long.MaxValue)
+            _store.Tidy(() =>
+                _readSpace?.Invoke() is { } diskSpace ? diskSpace.Free - diskSpace.Reserve : long.MaxValue
+            )
         );
         var pause = isDone ? _time.GetElapsedTime(startedAt) * TidyPauseFactor : IdleInterval;
         return TimeSpan.FromTicks(Math.Clamp(pause.Ticks, IdleInterval.Ticks, ReclaimInterval.Ticks));

@@ -87,7 +87,9 @@ internal sealed class Health(
             new("applied", WhyBehind(behind, snapshot?.Index > applied ? snapshot : null)),
             new("store", probesDisk ? ProbeDisk() : null),
             // This must come after "rebuilt", because only a node that has caught up knows all tables.
-            .. IncompleteReplicas() is { } incomplete ? [new("copies", WhyIncomplete(incomplete))] : Array.Empty<Check>(),
+            .. IncompleteReplicas() is { } incomplete
+                ? [new("copies", WhyIncomplete(incomplete))]
+                : Array.Empty<Check>(),
         ];
     }
 

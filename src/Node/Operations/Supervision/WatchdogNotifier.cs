@@ -64,7 +64,8 @@ internal sealed partial class WatchdogNotifier : IAsyncDisposable
         };
         return string.Create(
             CultureInfo.InvariantCulture,
-            $"{options.Node} serves {Addresses.Format(options.Http)}, {activity}, term {status.Term}{(status.IsDrained ? ", drained" : "")}"
+            $"{options.Node} serves {Addresses.Format(options.Http)}, {activity}, "
+                + $"term {status.Term}{(status.IsDrained ? ", drained" : "")}"
         );
     }
 

@@ -33,7 +33,9 @@ public sealed class HostAllowList
     /// <summary>Whether it allows nothing.</summary>
     public bool IsEmpty => _rules.Length == 0;
 
-    /// <summary>The list for the same purpose that allows these comma-separated names, addresses and networks.</summary>
+    /// <summary>
+    /// The list for the same purpose that allows these comma-separated names, addresses and networks.
+    /// </summary>
     /// <param name="text">The option's value.</param>
     /// <param name="reportError">Called with the error of each invalid entry.</param>
     public HostAllowList Allow(string text, Action<string> reportError)

@@ -25,7 +25,8 @@ internal static class MemberList
             if (members.Find(other => Collides(other, member)) is { } other)
             {
                 reportError(
-                    $"has '{Addresses.Format(member)}' beside '{Addresses.Format(other)}': ids and addresses must differ"
+                    $"has '{Addresses.Format(member)}' beside '{Addresses.Format(other)}': "
+                        + $"ids and addresses must differ"
                 );
                 continue;
             }

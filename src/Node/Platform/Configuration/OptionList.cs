@@ -53,7 +53,9 @@ internal static class OptionList
             .AppendLine();
         foreach (var option in All)
         {
-            text.AppendLine($"  {option.Flag + (option.Value is null ? "" : " " + option.Value), -28} {Describe(option)}");
+            text.AppendLine(
+                $"  {option.Flag + (option.Value is null ? "" : " " + option.Value), -28} " + $"{Describe(option)}"
+            );
         }
 
         return text.AppendLine($"  {"--help", -28} this text")

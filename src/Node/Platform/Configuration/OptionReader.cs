@@ -55,7 +55,9 @@ public sealed partial class OptionReader
         }
 
         var options = reader.Read();
-        return reader._errors.Count == 0 ? new OptionsResult.Valid(options) : new OptionsResult.Invalid([.. reader._errors]);
+        return reader._errors.Count == 0
+            ? new OptionsResult.Valid(options)
+            : new OptionsResult.Invalid([.. reader._errors]);
     }
 
     private NodeOptions Read()

@@ -193,7 +193,8 @@ internal sealed partial class ConnectionSlots(string port, int max, TimeProvider
     [LoggerMessage(
         1,
         LogLevel.Warning,
-        "all {Most} connection slots at the {Port} port are taken: idle connections are closed for new ones, and new ones rejected when none is idle"
+        "all {Most} connection slots at the {Port} port are taken: "
+            + "idle connections are closed for new ones, and new ones rejected when none is idle"
     )]
     private static partial void LogFull(ILogger log, string port, int most);
 }

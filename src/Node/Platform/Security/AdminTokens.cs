@@ -30,7 +30,12 @@ internal sealed partial class AdminTokens
     public static AdminTokens Open(string file, TimeProvider time, ILogger log)
     {
         var isFirst = true;
-        var files = new WatchedFiles<TokenSet>([file], contents => TokenSet.Read(file, contents[0], isFirst, log), time, log)
+        var files = new WatchedFiles<TokenSet>(
+            [file],
+            contents => TokenSet.Read(file, contents[0], isFirst, log),
+            time,
+            log
+        )
         {
             Fallback = why =>
             {

@@ -46,7 +46,9 @@ internal static class CertificateProblems
             found.Add(
                 (
                     Reason.Time,
-                    $"the certificate of {certificate.Subject}, or its CA's, does not hold now: it is from {certificate.NotBefore.ToUniversalTime():u} to {certificate.NotAfter.ToUniversalTime():u}"
+                    $"the certificate of {certificate.Subject}, or its CA's, does not hold now: "
+                        + $"it is from {certificate.NotBefore.ToUniversalTime():u} to "
+                        + $"{certificate.NotAfter.ToUniversalTime():u}"
                 )
             );
         }
@@ -56,7 +58,8 @@ internal static class CertificateProblems
             found.Add(
                 (
                     Reason.Authority,
-                    $"the certificate of {certificate.Subject} is of none of the CAs in --tls-ca, so other nodes reject it: {certificate.Issuer} signed it"
+                    $"the certificate of {certificate.Subject} is of none of the CAs in --tls-ca, "
+                        + $"so other nodes reject it: {certificate.Issuer} signed it"
                 )
             );
         }
@@ -66,7 +69,8 @@ internal static class CertificateProblems
             found.Add(
                 (
                     Reason.Node,
-                    $"the certificate of {certificate.Subject} names {string.Join(", ", NodeCertificates.NamesOf(certificate))}, "
+                    $"the certificate of {certificate.Subject} names "
+                        + $"{string.Join(", ", NodeCertificates.NamesOf(certificate))}, "
                         + $"and neither {self.Id} nor {self.Url.Host}, so other nodes reject it"
                 )
             );
@@ -80,7 +84,8 @@ internal static class CertificateProblems
             found.Add(
                 (
                     Reason.Address,
-                    $"the certificate of {certificate.Subject} does not name {self.Url.Host}, which this node advertises to clients, so they may reject it"
+                    $"the certificate of {certificate.Subject} does not name {self.Url.Host}, "
+                        + $"which this node advertises to clients, so they may reject it"
                 )
             );
         }

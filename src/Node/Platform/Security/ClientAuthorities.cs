@@ -74,7 +74,8 @@ internal sealed class ClientAuthorities
         {
             identity = new ClientIdentity(
                 null,
-                $"the certificate of {presented.Subject} is not to be trusted: {string.Join("; ", status.Select(one => one.StatusInformation.Trim()))}"
+                $"the certificate of {presented.Subject} is not to be trusted: "
+                    + $"{string.Join("; ", status.Select(one => one.StatusInformation.Trim()))}"
             );
         }
         else

@@ -123,7 +123,8 @@ internal sealed partial class NodeCertificates : IPeerProtection
     public SslClientAuthenticationOptions ToItself() =>
         new()
         {
-            RemoteCertificateValidationCallback = (_, presented, chain, _) => _files.Current.Validate(presented, chain) is null,
+            RemoteCertificateValidationCallback = (_, presented, chain, _) =>
+                _files.Current.Validate(presented, chain) is null,
             LocalCertificateSelectionCallback = SelectClientCertificate,
         };
 
@@ -144,7 +145,11 @@ internal sealed partial class NodeCertificates : IPeerProtection
                     {
                         ClientCertificateContext = set.Context,
                         RemoteCertificateValidationCallback = (_, presented, chain, _) =>
-                            (error = set.Validate(presented, chain) ?? CheckCaller(presented as X509Certificate2, to.Id, to))
+                            (
+                                error =
+                                    set.Validate(presented, chain)
+                                    ?? CheckCaller(presented as X509Certificate2, to.Id, to)
+                            )
                                 is null,
                     },
                     token
@@ -212,7 +217,8 @@ internal sealed partial class NodeCertificates : IPeerProtection
         }
 
         // Nodes send no intermediates here, so try this node's own, which are usually the same.
-        return CertificateSet.StatusOf(presented, set.Authorities, [.. set.Context.IntermediateCertificates]).Length == 0
+        return CertificateSet.StatusOf(presented, set.Authorities, [.. set.Context.IntermediateCertificates]).Length
+                == 0
             && (set.Name is null || MatchesHost(presented, set.Name));
     }
 

@@ -49,7 +49,8 @@ internal static class NodeKey
 
         if (key.Contains("ENCRYPTED", StringComparison.Ordinal))
         {
-            return $"holds a key that is encrypted, and the node can't prompt for its password: 'openssl pkey -in {files.Key} -out NEW-FILE' writes it without";
+            return $"holds a key that is encrypted, and the node can't prompt for its password: "
+                + $"'openssl pkey -in {files.Key} -out NEW-FILE' writes it without";
         }
 
         if (key.Contains("OPENSSH PRIVATE KEY", StringComparison.Ordinal))
@@ -69,7 +70,8 @@ internal static class NodeKey
 
         if (IsKey(key))
         {
-            return $"holds another certificate's key, and not that of {string.Join(", ", certificates.Select(one => one.Subject))} in {files.Certificate}";
+            return $"holds another certificate's key, and not that of "
+                + $"{string.Join(", ", certificates.Select(one => one.Subject))} in {files.Certificate}";
         }
 
         return "holds a private key that is damaged";

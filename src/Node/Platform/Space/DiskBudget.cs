@@ -30,7 +30,10 @@ public sealed class DiskBudget
         var totalNeed = needs.Sum();
         foreach (var (at, need) in needs.Index())
         {
-            stores[at].Limit(free >= totalNeed ? free - (totalNeed - need) : (long)((double)free * need / Math.Max(1, totalNeed)));
+            stores[at]
+                .Limit(
+                    free >= totalNeed ? free - (totalNeed - need) : (long)((double)free * need / Math.Max(1, totalNeed))
+                );
         }
     }
 

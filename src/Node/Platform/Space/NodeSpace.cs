@@ -186,7 +186,13 @@ public sealed partial class NodeSpace : IAsyncDisposable
     {
         var reserve = _specifiedReserve ?? Reserve.Default(read.Total);
         var working = Budget.Working;
-        return new DiskSpace(read.Total, read.Free, reserve, working, Reserve.IsLow(wasLow, read.Free, reserve, working));
+        return new DiskSpace(
+            read.Total,
+            read.Free,
+            reserve,
+            working,
+            Reserve.IsLow(wasLow, read.Free, reserve, working)
+        );
     }
 
     private void LogTransition(bool wasLow)
@@ -212,7 +218,8 @@ public sealed partial class NodeSpace : IAsyncDisposable
     [LoggerMessage(
         1601,
         LogLevel.Warning,
-        "the disk of {Folder} has {Free} bytes left, below the reserve of {Reserve} and the {Working} to work with: only writes that free space are accepted until there are {Enough}"
+        "the disk of {Folder} has {Free} bytes left, below the reserve of {Reserve} and the {Working} to "
+            + "work with: only writes that free space are accepted until there are {Enough}"
     )]
     private static partial void LogLow(
         ILogger logger,

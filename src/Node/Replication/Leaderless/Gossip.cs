@@ -6,11 +6,11 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// Holds the newest <see cref="GossipState"/> (the members and the progress of tombstone sweeps), merged from this node's
-/// Raft log, its disk and the frames of other replicas, and stores it in the replica's folder. The majorities before
-/// and after a change of members overlap. So a node whose log is behind learns of the change from a response, and
-/// repeats its request. The state of a folder from another history (before a recovery or a restore) is held back until
-/// <see cref="Adopt"/>. Thread-safe.
+/// Holds the newest <see cref="GossipState"/> (the members and the progress of tombstone sweeps), merged from this
+/// node's Raft log, its disk and the frames of other replicas, and stores it in the replica's folder. The majorities
+/// before and after a change of members overlap. So a node whose log is behind learns of the change from a response,
+/// and repeats its request. The state of a folder from another history (before a recovery or a restore) is held back
+/// until <see cref="Adopt"/>. Thread-safe.
 /// </summary>
 internal sealed class Gossip(
     LeaderlessOptions options,

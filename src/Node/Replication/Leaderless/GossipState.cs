@@ -108,7 +108,10 @@ internal sealed record GossipState(
         var floor = reader.Int64();
         var configuration = reader.Int64();
         var voters = ReadNames(ref reader);
-        var members = new ReplicaNodes(configuration, voters, voters.IndexOf(self)) { Learners = ReadNames(ref reader) };
+        var members = new ReplicaNodes(configuration, voters, voters.IndexOf(self))
+        {
+            Learners = ReadNames(ref reader),
+        };
         return new GossipState(members, generation, minGeneration, floor)
         {
             // Nodes before 0.4.0 send neither of these fields.

@@ -15,5 +15,7 @@ internal readonly record struct PingReply(long Time, bool HasUndeliveredRows)
 
     /// <summary>Writes the response. Older versions read the time alone.</summary>
     public ReplicaResponse ToResponse() =>
-        ReplicaResponse.WithRecord(HasUndeliveredRows ? [.. BitConverter.GetBytes(Time), 1] : BitConverter.GetBytes(Time));
+        ReplicaResponse.WithRecord(
+            HasUndeliveredRows ? [.. BitConverter.GetBytes(Time), 1] : BitConverter.GetBytes(Time)
+        );
 }

@@ -30,7 +30,13 @@ internal sealed class ReplicaBackup : IReplicaRows
     /// </summary>
     private readonly Task<ReplicaResponse[]?>[] _pings;
 
-    private ReplicaBackup(LeaderlessServices services, RowPages pages, ReplicaServer server, Table[] tables, bool isLocal)
+    private ReplicaBackup(
+        LeaderlessServices services,
+        RowPages pages,
+        ReplicaServer server,
+        Table[] tables,
+        bool isLocal
+    )
     {
         _services = services;
         _pages = pages;
@@ -247,7 +253,8 @@ internal sealed class ReplicaBackup : IReplicaRows
         return _isLocal || page.CheckQuorums(default) is not { } few
             ? RowPages.Merge(page.Pages)
             : throw new IOException(
-                $"only {few.Responded} of {few.Total} owners of a partition of {table.Name} respond, so the backup might lack "
+                $"only {few.Responded} of {few.Total} owners of a partition of {table.Name} respond, "
+                    + $"so the backup might lack "
                     + $"acknowledged writes: see 'raftctl table copies {table.Name}', or request a local backup"
             );
     }
@@ -274,7 +281,8 @@ internal sealed class ReplicaBackup : IReplicaRows
             throw _services.Tables.IsDropped(table.Created)
                 ? DroppedError(table)
                 : new IOException(
-                    $"only {replicas} of {_services.Gossip.Membership.Nodes.Length} replicas of {table.Name} respond and are "
+                    $"only {replicas} of {_services.Gossip.Membership.Nodes.Length} replicas of "
+                        + $"{table.Name} respond and are "
                         + $"complete, so the backup might lack "
                         + $"acknowledged writes: see 'raftctl table copies {table.Name}', or request a local backup"
                 );

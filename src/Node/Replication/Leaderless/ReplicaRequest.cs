@@ -95,8 +95,8 @@ internal readonly record struct ReplicaRequest(
 )
 {
     /// <summary>
-    /// The bit of <see cref="Argument"/> that stores <see cref="IsAwaitedByRead"/>. Nodes before 0.4.0 treat a generation
-    /// with this bit as outdated, and reject the write.
+    /// The bit of <see cref="Argument"/> that stores <see cref="IsAwaitedByRead"/>. Nodes before 0.4.0 treat a
+    /// generation with this bit as outdated, and reject the write.
     /// </summary>
     private const ulong AwaitedByReadFlag = 1ul << 63;
 
@@ -189,7 +189,8 @@ internal readonly record struct ReplicaResponse(ReplicaResponseKind Kind, ReadOn
         Kind == ReplicaResponseKind.Rejected && Record.Span is [var code] && code == (byte)reason;
 
     /// <summary>Creates a rejection.</summary>
-    public static ReplicaResponse Reject(ReplicaRejection reason) => new(ReplicaResponseKind.Rejected, new[] { (byte)reason });
+    public static ReplicaResponse Reject(ReplicaRejection reason) =>
+        new(ReplicaResponseKind.Rejected, new[] { (byte)reason });
 
     /// <summary>Creates a response with a record.</summary>
     public static ReplicaResponse WithRecord(ReadOnlyMemory<byte> record) => new(ReplicaResponseKind.Record, record);

@@ -213,7 +213,9 @@ internal sealed class ReplicaServer(
             return ReplicaResponse.Reject(ReplicaRejection.Superseded);
         }
 
-        return ReplicaRecord.HashOf(record.Span) == request.Argument ? ReplicaResponse.Same : ReplicaResponse.WithRecord(record);
+        return ReplicaRecord.HashOf(record.Span) == request.Argument
+            ? ReplicaResponse.Same
+            : ReplicaResponse.WithRecord(record);
     }
 
     /// <summary>Builds the change that removes a tombstone, unless its record no longer has the given hash.</summary>
@@ -251,7 +253,10 @@ internal sealed class ReplicaServer(
                     ? PartitionList.FindConflicts(replica, request.StorageKey, (int)request.Argument)
                     : replica.Conflicts.FindFirst(replica, rest, ReplicaPage.MaxRows);
                 return ReplicaResponse.WithRecord(
-                    RowHashes.Write([.. conflictKeys.Select(storageKey => new StoredReplicaRow(storageKey, []))], isComplete: true)
+                    RowHashes.Write(
+                        [.. conflictKeys.Select(storageKey => new StoredReplicaRow(storageKey, []))],
+                        isComplete: true
+                    )
                 );
             case ReplicaRequestKind.Ping:
                 await replica.DrainAsync().ConfigureAwait(false);

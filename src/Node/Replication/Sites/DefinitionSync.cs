@@ -28,8 +28,12 @@ internal sealed record LinkedTable(Table Local, TableDefinition RemoteDefinition
 internal sealed class DefinitionSync(LocalSite local)
 {
     private readonly LineageTracker _lineages = new(local);
-    private readonly Dictionary<string, (long Revision, TableDefinition Theirs)> _agreedDefinitions = new(StringComparer.Ordinal);
-    private readonly Dictionary<string, (string Text, TableDefinition Definition)> _parsedDefinitions = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, (long Revision, TableDefinition Theirs)> _agreedDefinitions = new(
+        StringComparer.Ordinal
+    );
+    private readonly Dictionary<string, (string Text, TableDefinition Definition)> _parsedDefinitions = new(
+        StringComparer.Ordinal
+    );
 
     /// <summary>Creates the tables that this site lacks, and adopts newer definitions.</summary>
     /// <returns>The tables that can be replicated, and the first reason why another one can't start.</returns>
@@ -146,7 +150,10 @@ internal sealed class DefinitionSync(LocalSite local)
             }
 
             // Every page lists all tables, and most are unchanged.
-            if (!IsAgreed(localTable, theirs) && ChooseDefinition(advertised.Name, localTable, theirs, self, head, joins) is { } adopted)
+            if (
+                !IsAgreed(localTable, theirs)
+                && ChooseDefinition(advertised.Name, localTable, theirs, self, head, joins) is { } adopted
+            )
             {
                 localTable = await local.DefineAsync(advertised.Name, localTable, adopted, stop);
             }

@@ -68,7 +68,8 @@ internal static class IncomingChanges
                     : "The link continues when all sites have state version 6, or when that time has come";
             throw new LinkException(
                 LinkReason.Clock,
-                $"it has a write of {change.Table} whose time is {secondsAhead} s ahead: a clock is wrong, or was. {remedy}"
+                $"it has a write of {change.Table} whose time is {secondsAhead} s ahead: a clock is wrong, "
+                    + $"or was. {remedy}"
             );
         }
 

@@ -73,7 +73,10 @@ internal sealed class IncomingPage(LocalSite local, OwnSite self, List<LinkedTab
                     var isJustLost = change.Kind == SiteChangeKind.Lost && self.Rules is not null;
                     Chunks.Add(rows, isJustLost ? change with { Kind = SiteChangeKind.JustLost } : change, record);
                     _written[table.Name] = table;
-                    if (self.Rules is not null && SharedLeases.FindLeaseExpiredEarly(local, rows, table, record) is > 0 and var id)
+                    if (
+                        self.Rules is not null
+                        && SharedLeases.FindLeaseExpiredEarly(local, rows, table, record) is > 0 and var id
+                    )
                     {
                         leasesToRenew.Add(id);
                     }

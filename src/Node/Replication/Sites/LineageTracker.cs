@@ -54,7 +54,8 @@ internal sealed class LineageTracker(LocalSite local)
 
         // A new table must choose the one table that it joins, so wait until the other site has done that. If two
         // unrelated tables chose it instead, it would connect them.
-        var mustWaitForOtherSite = there.IsNew && !here.IsNew && !here.IsSameTable(there) && site.Format >= PageFormats.Second;
+        var mustWaitForOtherSite =
+            there.IsNew && !here.IsNew && !here.IsSameTable(there) && site.Format >= PageFormats.Second;
         if (mustWaitForOtherSite)
         {
             return (ShareAdvice.OfNewcomer(advertised.Name, site.Name), false);

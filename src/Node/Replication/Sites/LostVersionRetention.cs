@@ -143,7 +143,8 @@ internal sealed class LostVersionRetention(IProposer consensus, IStateMachine st
             // Remove a tenth more than needed, or each new version would cause another full scan.
             retained.Sort(static (one, other) => one.Noted.CompareTo(other.Noted));
             due.AddRange(
-                retained.Take((int)(retained.Count - MaxVersions + (MaxVersions / 10)))
+                retained
+                    .Take((int)(retained.Count - MaxVersions + (MaxVersions / 10)))
                     .Select(static row => (row.Key, row.Length))
             );
         }

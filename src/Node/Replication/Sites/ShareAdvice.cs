@@ -11,7 +11,8 @@ internal static class ShareAdvice
 {
     /// <summary>The other site shares a table, and the local table of that name is not shared.</summary>
     public static string OfUnshared(string table, TableDefinition theirs, string remoteSite) =>
-        $"it shares {table}, and the table {table} here is not shared: {HowToShare(table, theirs, remoteSite)} here to merge "
+        $"it shares {table}, and the table {table} here is not shared: "
+        + $"{HowToShare(table, theirs, remoteSite)} here to merge "
         + $"the two{(MergeDefinition.HasSums(theirs) ? ", whose sums then add up" : "")}, or drop one of them";
 
     /// <summary>The other site still shares a table that this one has left.</summary>
@@ -20,11 +21,13 @@ internal static class ShareAdvice
 
     /// <summary>The other site has left the table here, and shares another one of that name.</summary>
     public static string OfLeftThere(string table) =>
-        $"it has stopped sharing the table {table} here, and its {table} is a later one. {ChooseEarlierOrLaterTable(table)}";
+        $"it has stopped sharing the table {table} here, and its {table} is a later one. "
+        + $"{ChooseEarlierOrLaterTable(table)}";
 
     /// <summary>Each of the two tables has been shared with others, and nothing connects them.</summary>
     public static string OfUnrelatedTables(string table) =>
-        $"its {table} and the {table} here are two tables, and each has been shared with other sites. {ChooseTable(table)}";
+        $"its {table} and the {table} here are two tables, and each has been shared with other sites. "
+        + $"{ChooseTable(table)}";
 
     /// <summary>The other site has just shared its table, which has not joined the local one yet.</summary>
     public static string OfNewcomer(string table, string remoteSite) =>
@@ -48,7 +51,8 @@ internal static class ShareAdvice
 
     /// <summary>This cluster replaces a lost one, and has not reached a third site of the table yet.</summary>
     public static string OfUnreachedSite(string table, string site) =>
-        $"its {table} may be a table that the other sites have dropped, so this site first synchronizes with {site}: link the two "
+        $"its {table} may be a table that the other sites have dropped, "
+        + $"so this site first synchronizes with {site}: link the two "
         + $"with 'raftctl site add'. If {site} is unreachable and the table is the right one, run 'raftctl table join "
         + $"{table}' here";
 
@@ -68,14 +72,16 @@ internal static class ShareAdvice
             ? $"both sites have defined the table {table}, and the definitions differ: "
                 + $"make them the same with PUT /v1/tables/{table}?force=true, or unshare it at one site"
             : $"it shares {table} with the rule {theirs.Conflicts.Name()}, and this site with {mine.Conflicts.Name()}: "
-                + $"to follow it, run 'raftctl table unshare {table}', and then {HowToShare(table, theirs, remoteSite)}";
+                + $"to follow it, run 'raftctl table unshare {table}', "
+                + $"and then {HowToShare(table, theirs, remoteSite)}";
 
     /// <summary>
     /// The advice if one table is the successor of the other. A site that has left a table rejoins it only under a new
     /// sharing.
     /// </summary>
     private static string ChooseEarlierOrLaterTable(string table) =>
-        $"{ChooseTable(table)}. If the earlier table stays, also unshare it at its sites, drop it at all of them but one, "
+        $"{ChooseTable(table)}. If the earlier table stays, also unshare it at its sites, "
+        + $"drop it at all of them but one, "
         + "and share it again there";
 
     /// <summary>
@@ -111,6 +117,7 @@ internal static class ShareAdvice
                 home.Prefix.Length == 0 ? $" {home.Site}" : $" {home.Prefix}={home.Site}"
             )
         );
-        return $"run 'raftctl table share {table} --with {remoteSite} --conflicts {rule}{(homes.Length > 0 ? " --home" : "")}{homes}'";
+        return $"run 'raftctl table share {table} --with {remoteSite} --conflicts "
+            + $"{rule}{(homes.Length > 0 ? " --home" : "")}{homes}'";
     }
 }

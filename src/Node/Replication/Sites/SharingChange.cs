@@ -77,7 +77,12 @@ internal static class SharingChange
     /// <param name="isForced">Whether this site overrules one that is lost.</param>
     /// <param name="after">The requested definition, and afterwards the one to store.</param>
     /// <returns>The validation error; null if it is valid.</returns>
-    public static ValidationError? ValidateAndApply(IRowReader rows, Table? known, bool isForced, ref TableDefinition after)
+    public static ValidationError? ValidateAndApply(
+        IRowReader rows,
+        Table? known,
+        bool isForced,
+        ref TableDefinition after
+    )
     {
         var self = OwnSite.Read(rows)?.Name;
         var before = known?.Definition;
@@ -132,7 +137,8 @@ internal static class SharingChange
             return hasSums && after.Sites[0] != self && hasRows
                 ? new ValidationError(
                     "sites",
-                    $"names {after.Sites[0]} first, and the sums in the rows here would be added to those there: drop the table here, and it is copied"
+                    $"names {after.Sites[0]} first, and the sums in the rows here would be added to those "
+                        + $"there: drop the table here, and it is copied"
                 )
                 : null;
         }
@@ -162,7 +168,8 @@ internal static class SharingChange
             ? null
             : new ValidationError(
                 "sites",
-                $"names {before.Sites[0]} first, where the table is defined: change it there, and the others follow. If that site is lost for good, add force=true"
+                $"names {before.Sites[0]} first, where the table is defined: change it there, "
+                    + $"and the others follow. If that site is lost for good, add force=true"
             );
     }
 }

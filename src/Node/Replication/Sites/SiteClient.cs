@@ -123,7 +123,12 @@ internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisp
         {
             using var rejection = response;
             await rejection.Content.LoadIntoBufferAsync(MaxRejectionLength, limit.Token);
-            throw ToLinkException(self.Name, site, rejection, await rejection.Content.ReadAsByteArrayAsync(limit.Token));
+            throw ToLinkException(
+                self.Name,
+                site,
+                rejection,
+                await rejection.Content.ReadAsByteArrayAsync(limit.Token)
+            );
         }
 
         var page = await body.ReadHeadAsync(response, self.Format, idleTimeout, stop);
@@ -151,7 +156,8 @@ internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisp
             (_, "no-such-resource") => new(LinkReason.Version, "it runs a version without shared tables: upgrade it"),
             (_, "unauthenticated" or "forbidden") => new(
                 LinkReason.Refused,
-                $"it rejects the request: {detail}. Run 'raftctl token create {self} --role site' there, and put the line '{site} TOKEN' into the file of --site-tokens here"
+                $"it rejects the request: {detail}. Run 'raftctl token create {self} --role site' there, "
+                    + $"and put the line '{site} TOKEN' into the file of --site-tokens here"
             ),
             (HttpStatusCode.Conflict, _) => new(LinkReason.OtherSite, $"it rejects the request: {detail}"),
             (>= HttpStatusCode.InternalServerError, _) => new(

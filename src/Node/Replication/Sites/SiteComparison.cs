@@ -61,7 +61,9 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
     )
     {
         // Continue with the current table, or else start the next one. If none is left, store the result.
-        var table = tables.Find(one => one.CopyRecord == _currentTable) ?? tables.Find(one => !_comparedTables.Contains(one.Local.Name));
+        var table =
+            tables.Find(one => one.CopyRecord == _currentTable)
+            ?? tables.Find(one => !_comparedTables.Contains(one.Local.Name));
         if (table is null)
         {
             Findings = Findings with { Skipped = SkippedTables.Find(local, self, head, tables) };

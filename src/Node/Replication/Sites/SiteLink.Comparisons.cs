@@ -21,7 +21,10 @@ internal sealed partial class SiteLink
         var isDue = followed.Count > 0 && age >= ComparisonPeriod;
         // The current round is the highest that either site has started, an operator has requested, or the timer calls
         // for.
-        var round = Math.Max(Math.Max(site.Round, head.Round), Math.Max(RequestedRound(), isDue ? lastResult.Round + 1 : 0));
+        var round = Math.Max(
+            Math.Max(site.Round, head.Round),
+            Math.Max(RequestedRound(), isDue ? lastResult.Round + 1 : 0)
+        );
         // Stop if that round is finished, or the page ends before the stored position.
         if (round == lastResult.Round || head.Next - 1 < site.Position)
         {

@@ -124,7 +124,8 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
         {
             throw new LinkException(
                 LinkReason.OtherSite,
-                "it shows an id that it has retired: its folders were rolled back. It gets a new id when it contacts this "
+                "it shows an id that it has retired: its folders were rolled back. "
+                    + "It gets a new id when it contacts this "
                     + "site"
             );
         }
@@ -174,7 +175,8 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
             _cursor = default;
             throw new LinkException(
                 LinkReason.OtherSite,
-                $"it has lost its revision {from - 1}: its folders were rolled back. It gets a new id when it contacts this "
+                $"it has lost its revision {from - 1}: its folders were rolled back. "
+                    + $"It gets a new id when it contacts this "
                     + $"site. "
                     + "If it runs 0.2.0, upgrade it, or restore it from a backup of itself"
             );
@@ -334,7 +336,9 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
         // confirmation that lets the other site compact its history.
         var isWorthStoring = moved || head.Confirmed - site.Confirmed >= MinRevisionsToStore;
         var isDue =
-            isWorthStoring && !head.Tables.IsEmpty && local.Time.GetElapsedTime(_cursor.Noted) >= SiteClient.LongPollTime / 2;
+            isWorthStoring
+            && !head.Tables.IsEmpty
+            && local.Time.GetElapsedTime(_cursor.Noted) >= SiteClient.LongPollTime / 2;
         var mustStore = hasRows || incoming.MayUnblockForwardedWrite || isDue;
         if (mustStore || !copied.SequenceEqual(site.Copied))
         {
@@ -424,7 +428,8 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
         {
             throw new LinkException(
                 LinkReason.OtherSite,
-                $"another cluster than before is called {name}. If it replaces a lost one, run 'raftctl site remove {name}' and add it again; otherwise rename it"
+                $"another cluster than before is called {name}. If it replaces a lost one, "
+                    + $"run 'raftctl site remove {name}' and add it again; otherwise rename it"
             );
         }
 
@@ -450,7 +455,8 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
             ? page
             : throw new LinkException(
                 LinkReason.Clock,
-                $"its clock is {(long)ahead.TotalSeconds} s ahead of this site's, so its writes would win for as long: set the clocks"
+                $"its clock is {(long)ahead.TotalSeconds} s ahead of this site's, "
+                    + $"so its writes would win for as long: set the clocks"
             );
     }
 
@@ -463,36 +469,4 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
             SiteRow.Read(rows, name) ?? throw new LinkException(LinkReason.Starting, "it was removed")
         );
     }
-
-    // Records why the link is stalled (null if it works), and logs only when that changes.
-    private void ReportFault(LinkException? fault)
-    {
-        if (fault is not null && fault.Reason != State.Fault?.Reason)
-        {
-            LogWaits(log, name, fault.Message);
-        }
-        else if (fault is null && State.Fault is not null)
-        {
-            LogWorks(log, name);
-        }
-
-        State = State with { Fault = fault };
-    }
-
-    [LoggerMessage(2301, LogLevel.Warning, "the link to the site {Site} waits: {Why}")]
-    private static partial void LogWaits(ILogger log, string site, string why);
-
-    [LoggerMessage(2302, LogLevel.Information, "the link to the site {Site} works")]
-    private static partial void LogWorks(ILogger log, string site);
-
-    [LoggerMessage(2303, LogLevel.Warning, "the site {Site} {Why}: all tables that are shared with it are compared")]
-    private static partial void LogCompares(ILogger log, string site, string why);
-
-    [LoggerMessage(
-        2320,
-        LogLevel.Warning,
-        "the folders of this site were rolled back, as the site {Site} shows: it has a new id, and all shared tables are "
-            + "compared"
-    )]
-    private static partial void LogSetBack(ILogger log, string site);
 }

@@ -38,7 +38,9 @@ internal sealed record SitePage(PageHead Head, ReadOnlyMemory<byte> Changes)
 
     /// <summary>The offset of the changes in a page that starts with these bytes.</summary>
     public static long StartOfChanges(ReadOnlySpan<byte> page) =>
-        page.Length < PrefixLength ? PrefixLength : PrefixLength + (long)BinaryPrimitives.ReadInt32LittleEndian(page[1..]);
+        page.Length < PrefixLength
+            ? PrefixLength
+            : PrefixLength + (long)BinaryPrimitives.ReadInt32LittleEndian(page[1..]);
 
     /// <summary>The same page with a hash in place of its changes.</summary>
     public SitePage ToDigest() =>

@@ -312,7 +312,10 @@ internal sealed class SitePageBuilder
                 // The transaction is read to its end. If it wrote rows and also dropped lost versions, a second pass
                 // tells the site to drop those too. Lost versions that are removed for their age or number come without
                 // a write, and each site removes them itself.
-                if (at is { HasRecords: true, DropsLostVersion: true, IsSecondPass: false } && Format >= PageFormats.Second)
+                if (
+                    at is { HasRecords: true, DropsLostVersion: true, IsSecondPass: false }
+                    && Format >= PageFormats.Second
+                )
                 {
                     iterator.Rewind();
                     at.IsSecondPass = true;

@@ -139,10 +139,7 @@ internal sealed record SiteRow(
         var list = JsonSerializer.SerializeToUtf8Bytes(Copied, SiteJson.Default.CopiedTables);
         return (
             site,
-            [
-                site.ToPut(),
-                new Operation.Put(SystemTables.Sites, KeyOfCopiedList(Name), list, SystemTables.ContentType),
-            ]
+            [site.ToPut(), new Operation.Put(SystemTables.Sites, KeyOfCopiedList(Name), list, SystemTables.ContentType)]
         );
     }
 

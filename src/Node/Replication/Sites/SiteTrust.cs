@@ -52,7 +52,8 @@ internal sealed class SiteTrust(string? siteAuthorities, string? clusterAuthorit
                     _serverAuthentication
                 )
                     is [var first, ..]
-                ? $"its certificate, issued by {certificate.Issuer}, is not trusted ({first.StatusInformation.Trim()}): --site-ca names the file with the CAs of other sites"
+                ? $"its certificate, issued by {certificate.Issuer}, is not trusted "
+                    + $"({first.StatusInformation.Trim()}): --site-ca names the file with the CAs of other sites"
                 : null;
         }
         catch (Exception unread) when (unread is IOException or UnauthorizedAccessException or InvalidDataException)

@@ -94,7 +94,8 @@ internal sealed partial class SiteWarnings(
                 OldVersion,
                 site,
                 $"the site {site} is below state version 6, so deleted rows can return and writes can be lost if it is "
-                    + "rolled back, restored or shares a table again. Upgrade it, and run 'raftctl upgrade finish' there"
+                    + "rolled back, restored or shares a table again. Upgrade it, "
+                    + "and run 'raftctl upgrade finish' there"
             );
         }
 
@@ -113,8 +114,10 @@ internal sealed partial class SiteWarnings(
         new(
             RolledBack,
             self,
-            $"the site {self} was rolled back, and noticed that at {time}. Its writes that had reached no other site are lost. "
-                + "If its processes were rolled back too, or it is below state version 6, its new writes may have replaced lost "
+            $"the site {self} was rolled back, and noticed that at {time}. "
+                + $"Its writes that had reached no other site are lost. "
+                + "If its processes were rolled back too, or it is below state version 6, "
+                + "its new writes may have replaced lost "
                 + "ones without a conflict: the other sites' history has the earlier values. To dismiss this, run "
                 + $"'raftctl site name {self}'"
         );
@@ -123,8 +126,10 @@ internal sealed partial class SiteWarnings(
         new(
             Gap,
             site,
-            $"the site {site} had dropped changes that were missing here at {time}. If a row with a ttl was changed and "
-                + "expired there while this site kept it alive, that change is lost, and the row may be gone. To dismiss "
+            $"the site {site} had dropped changes that were missing here at {time}. "
+                + $"If a row with a ttl was changed and "
+                + "expired there while this site kept it alive, that change is lost, "
+                + "and the row may be gone. To dismiss "
                 + $"this, run 'raftctl site name {self}'"
         );
 

@@ -88,7 +88,10 @@ internal sealed class TableAdmission(LocalSite local)
                     return ShareAdvice.OfUnreachedSite(table, site);
                 }
             }
-            else if (tables.FirstOrDefault(advertised => advertised.Name == table) is { } other && IsCompetingTable(pair, other))
+            else if (
+                tables.FirstOrDefault(advertised => advertised.Name == table) is { } other
+                && IsCompetingTable(pair, other)
+            )
             {
                 return ShareAdvice.OfTwoTables(table, site);
             }

@@ -94,7 +94,11 @@ internal sealed class TableTransfer(
 
             // A table's first page carries the version vector of its forgotten tombstones, which is applied after all
             // rows.
-            if (_after.Length == 0 && IncomingChanges.ForgottenTombstonesChange(local, localTables[_tableIndex], page.Head) is { } forgotten)
+            if (
+                _after.Length == 0
+                && IncomingChanges.ForgottenTombstonesChange(local, localTables[_tableIndex], page.Head)
+                    is { } forgotten
+            )
             {
                 _forgotten.Add(forgotten);
             }

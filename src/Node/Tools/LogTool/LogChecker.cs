@@ -118,7 +118,8 @@ internal sealed class LogChecker
 
         return entry.Index <= terms.Floor || terms.TermAt(entry.Index - 1) == written.PreviousTerm
             ? null
-            : $"a record that follows term {written.PreviousTerm} where the log has term {terms.TermAt(entry.Index - 1)}";
+            : $"a record that follows term {written.PreviousTerm} where the log has term "
+                + $"{terms.TermAt(entry.Index - 1)}";
     }
 
     // Adds a record's entry. As in Raft, it replaces the entries from its index on; those are returned.

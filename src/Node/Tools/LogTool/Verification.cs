@@ -38,7 +38,8 @@ internal sealed class Verification
     public string? FirstDamage =>
         _damage.Count == 0
             ? null
-            : $"{_damage[0].Finding.File} at offset {_damage[0].Finding.Offset}: {((LogFinding.Damaged)_damage[0].Finding).What}";
+            : $"{_damage[0].Finding.File} at offset {_damage[0].Finding.Offset}: "
+                + $"{((LogFinding.Damaged)_damage[0].Finding).What}";
 
     /// <summary>Reads and checks a whole log.</summary>
     /// <exception cref="IOException">A file can't be read.</exception>
@@ -70,19 +71,23 @@ internal sealed class Verification
         writer.WriteLine($"records   {_totals.Records}, by which {_totals.Replaced} entries were replaced");
         writer.WriteLine(
             _checker.FirstIndex == 0
-                ? $"entries   none{(_checker.LastIndex == 0 ? "" : $" after entry {_checker.LastIndex} of term {_checker.LastTerm}")}"
-                : $"entries   {_checker.FirstIndex} of term {_checker.FirstTerm?.ToString(System.Globalization.CultureInfo.InvariantCulture) ?? "?"} "
+                ? $"entries   "
+                    + $"none{(_checker.LastIndex == 0 ? "" : $" after entry {_checker.LastIndex} of term {_checker.LastTerm}")}"
+                : $"entries   {_checker.FirstIndex} of term "
+                    + $"{_checker.FirstTerm?.ToString(System.Globalization.CultureInfo.InvariantCulture) ?? "?"} "
                     + $"to {_checker.LastIndex} of term {_checker.LastTerm}"
         );
         writer.WriteLine(
             _voteTerm is { } term
-                ? $"vote      term {term}{(_voteNeedsRepair ? "; one copy is older or unreadable: the next start mends it" : "")}"
+                ? $"vote      term "
+                    + $"{term}{(_voteNeedsRepair ? "; one copy is older or unreadable: the next start mends it" : "")}"
                 : "vote      none"
         );
         if (_torn is { } torn)
         {
             writer.WriteLine(
-                $"tail      torn in {torn.File} at offset {torn.Offset}: what a crash left of a batch that was never reported as synced"
+                $"tail      torn in {torn.File} at offset {torn.Offset}: "
+                    + $"what a crash left of a batch that was never reported as synced"
             );
         }
 

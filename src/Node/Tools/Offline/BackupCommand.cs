@@ -283,14 +283,17 @@ internal static partial class BackupCommand
         }
 
         output.WriteLine(
-            $"it is node {identity.Node} of a new cluster {identity.ClusterId}, epoch {identity.Epoch}: session tokens and feed"
+            $"it is node {identity.Node} of a new cluster {identity.ClusterId}, epoch {identity.Epoch}: "
+                + $"session tokens and feed"
         );
         output.WriteLine("cursors of the cluster that was backed up are rejected there");
         output.WriteLine(
-            $"start it   {Product.Command} --node {identity.Node} --data {data} --http {identity.Http} --peer {identity.Peer}"
+            $"start it   {Product.Command} --node {identity.Node} --data {data} --http {identity.Http} "
+                + $"--peer {identity.Peer}"
         );
         output.WriteLine(
-            $"and more   {Product.Command} --node ID --data NEW-FOLDER --http URL --peer HOST:PORT --join {identity.Http}"
+            $"and more   {Product.Command} --node ID --data NEW-FOLDER --http URL --peer HOST:PORT --join "
+                + $"{identity.Http}"
         );
         return ExitCode.Ok;
     }

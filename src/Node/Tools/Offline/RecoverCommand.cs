@@ -101,7 +101,8 @@ internal static class RecoverCommand
         if (recovery.NewerUnusable is { } lost)
         {
             error.WriteLine(
-                $"raftcluster-node: WARNING: {lost.Path} may hold more, up to entry {lost.Last.Index} of term {lost.Last.Term}, but can't be used"
+                $"raftcluster-node: WARNING: {lost.Path} may hold more, "
+                    + $"up to entry {lost.Last.Index} of term {lost.Last.Term}, but can't be used"
             );
         }
 
@@ -126,7 +127,8 @@ internal static class RecoverCommand
         if (!asJson)
         {
             output.WriteLine(
-                $"DONE. {recovery.Newest!.Path} is now node {identity!.Node}, the only member of the new cluster {identity.ClusterId}, epoch {identity.Epoch}."
+                $"DONE. {recovery.Newest!.Path} is now node {identity!.Node}, "
+                    + $"the only member of the new cluster {identity.ClusterId}, epoch {identity.Epoch}."
             );
             if (recovery.RaisedTo is { } raised)
             {
@@ -155,7 +157,8 @@ internal static class RecoverCommand
 
             output.WriteLine($"start it   {Product.Command} --node {identity.Node} --data {recovery.Newest.Path}");
             output.WriteLine(
-                $"and more   {Product.Command} --node ID --data NEW-FOLDER --http URL --peer HOST:PORT --join {identity.Http}"
+                $"and more   {Product.Command} --node ID --data NEW-FOLDER --http URL --peer HOST:PORT "
+                    + $"--join {identity.Http}"
             );
         }
 

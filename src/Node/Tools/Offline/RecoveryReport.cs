@@ -16,7 +16,8 @@ internal static class RecoveryReport
             if (folder.Identity is { } identity)
             {
                 output.WriteLine(
-                    $"node       {identity.Node} of cluster {identity.Cluster}, {identity.ClusterId}, epoch {identity.Epoch}"
+                    $"node       {identity.Node} of cluster {identity.Cluster}, {identity.ClusterId}, "
+                        + $"epoch {identity.Epoch}"
                 );
             }
 
@@ -28,7 +29,8 @@ internal static class RecoveryReport
             if (folder.Last.Index > 0 || folder.Term > 0)
             {
                 output.WriteLine(
-                    $"log        ends at entry {folder.Last.Index} of term {folder.Last.Term}; the node was in term {folder.Term}"
+                    $"log        ends at entry {folder.Last.Index} of term {folder.Last.Term}; "
+                        + $"the node was in term {folder.Term}"
                 );
             }
 
@@ -37,7 +39,8 @@ internal static class RecoveryReport
                 output.WriteLine(
                     string.Create(
                         CultureInfo.InvariantCulture,
-                        $"rows       up to entry {position.Index}, revision {position.Revision}, state hash {position.StateHash}"
+                        $"rows       up to entry {position.Index}, revision {position.Revision}, "
+                            + $"state hash {position.StateHash}"
                     )
                 );
                 if (rows.Tables.Length > 0)
@@ -50,7 +53,8 @@ internal static class RecoveryReport
                 if (folder.Last.Index > position.Index)
                 {
                     output.WriteLine(
-                        $"           {folder.Last.Index - position.Index} more entries are in the log, and are applied at the next start"
+                        $"           {folder.Last.Index - position.Index} more entries are in the log, "
+                            + $"and are applied at the next start"
                     );
                 }
             }

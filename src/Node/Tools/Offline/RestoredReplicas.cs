@@ -24,7 +24,9 @@ internal sealed record RestoredTable(string Name, long Rows, string? File)
 /// <summary>Restores each table without a leader from the last backup that has its rows.</summary>
 internal static class RestoredReplicas
 {
-    /// <summary>Collects the rows of all such tables in the file <see cref="ReplicasFile.Name"/>, and syncs it.</summary>
+    /// <summary>
+    /// Collects the rows of all such tables in the file <see cref="ReplicasFile.Name"/>, and syncs it.
+    /// </summary>
     /// <param name="chain">The backups.</param>
     /// <param name="folder">The folder in which <see cref="BackupChain.Assemble"/> assembled them.</param>
     /// <param name="revision">The revision at which that stopped.</param>
@@ -53,7 +55,9 @@ internal static class RestoredReplicas
         // A table that the backup lacks is taken from the one before, if it existed by then. A table's id is the
         // revision that created it.
         var older = tables
-            .Where(table => !IsInLastBackup(table) && File.Exists(earlier) && table.Created <= chain.Backups[^2].Header.Revision)
+            .Where(table =>
+                !IsInLastBackup(table) && File.Exists(earlier) && table.Created <= chain.Backups[^2].Header.Revision
+            )
             .Select(table => table.Created)
             .ToHashSet();
         var olderCounts = older.Count > 0 ? Count(earlier, chain.Backups[^2].Header) : [];

@@ -24,7 +24,8 @@ internal static class RevisionRaise
 
     /// <summary>The warning for when <see cref="KeepsIdsApart"/> is false.</summary>
     public const string IdReuseWarning =
-        $"below state version 6 fences and ids of leases may be given out a second time: if you use locks, do this with {Raise}";
+        $"below state version 6 fences and ids of leases may be given out a second time: if you use locks, "
+        + $"do this with {Raise}";
 
     /// <summary>The hint for a cluster that may have got its first etcd clients after the backup.</summary>
     public const string NoEtcdClients =

@@ -89,7 +89,9 @@ internal sealed record SurvivingFolder(string Path)
             || LogTool
                 .LogLocation.Find(Path, out _)!
                 .Read()
-                .Any(finding => finding is LogFinding.Written written && written.Entry.Payload.Span.IndexOf(marker) >= 0);
+                .Any(finding =>
+                    finding is LogFinding.Written written && written.Entry.Payload.Span.IndexOf(marker) >= 0
+                );
     }
 
     /// <summary>Whether this folder, which has the newer log, belongs to a different history than the other.</summary>

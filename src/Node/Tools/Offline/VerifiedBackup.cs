@@ -150,7 +150,8 @@ internal static class VerifiedBackup
             $"stands at  revision {header.Revision}, entry {header.Index} of term {header.Term}, state hash {hash}"
         );
         output.WriteLine(
-            $"members    {string.Join(", ", header.Members.Select(member => $"{member.Id} ({member.Role}, {member.Url})"))}"
+            $"members    "
+                + $"{string.Join(", ", header.Members.Select(member => $"{member.Id} ({member.Role}, {member.Url})"))}"
         );
     }
 

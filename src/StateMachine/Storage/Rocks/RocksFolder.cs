@@ -71,7 +71,15 @@ internal sealed unsafe class RocksFolder : IDisposable
                         failOnLog: 0,
                         &error
                     )
-                    : RocksApi.rocksdb_open_column_families(options, folder, texts.Length, name, optionsOfFamily, family, &error);
+                    : RocksApi.rocksdb_open_column_families(
+                        options,
+                        folder,
+                        texts.Length,
+                        name,
+                        optionsOfFamily,
+                        family,
+                        &error
+                    );
             }
         }
         finally

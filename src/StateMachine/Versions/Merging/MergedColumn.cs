@@ -184,7 +184,11 @@ internal abstract record MergedColumn
         /// <param name="items">Each element's JSON, or each member's name and value.</param>
         /// <param name="rowExisted">Whether the row existed, so that its items can stay.</param>
         /// <param name="stamp">The write.</param>
-        public Collection Write(IEnumerable<(string Item, ReadOnlyMemory<byte> Says)> items, bool rowExisted, in Stamp stamp)
+        public Collection Write(
+            IEnumerable<(string Item, ReadOnlyMemory<byte> Says)> items,
+            bool rowExisted,
+            in Stamp stamp
+        )
         {
             var written = Items.Clear();
             foreach (var (item, memberValue) in items)

@@ -165,7 +165,8 @@ public sealed class MergedEdit
 
     /// <summary>Adds an element to a set. It survives a concurrent removal.</summary>
     public void AddElement(string column, ReadOnlyMemory<byte> element) =>
-        OpenCollection(column).Set(JsonIdentity.Of(element), Encoding.UTF8.GetString(element.Span), _writerStamp, default);
+        OpenCollection(column)
+            .Set(JsonIdentity.Of(element), Encoding.UTF8.GetString(element.Span), _writerStamp, default);
 
     /// <summary>Removes an element from a set.</summary>
     public void RemoveElement(string column, ReadOnlyMemory<byte> element) =>
@@ -187,7 +188,12 @@ public sealed class MergedEdit
         var seen = _row.Seen.With(_seen).With(_originalStamp);
         if (mayBranch || _row.IsBranched)
         {
-            return MergedRow.Of(seen, _originalStamp, [new Branch(_writerStamp, head, _seen, _columns.ToImmutable())], _row.Sums);
+            return MergedRow.Of(
+                seen,
+                _originalStamp,
+                [new Branch(_writerStamp, head, _seen, _columns.ToImmutable())],
+                _row.Sums
+            );
         }
 
         // The older form does not store how many decimal places a sum shows.

@@ -214,9 +214,16 @@ public sealed class MergedRow
             // A branch stays unless the other replica has seen its write and no longer has it.
             var branches = Dots.Merge(Writes, Seen, other.Writes, other.Seen)
                 .Select(write =>
-                    mine.TryGetValue(write, out var one) ? one.ChooseBetween(theirs.GetValueOrDefault(write, one)) : theirs[write]
+                    mine.TryGetValue(write, out var one)
+                        ? one.ChooseBetween(theirs.GetValueOrDefault(write, one))
+                        : theirs[write]
                 );
-            return Of(Seen.With(other.Seen), Last > other.Last ? Last : other.Last, branches, JoinSums(Sums, other.Sums));
+            return Of(
+                Seen.With(other.Seen),
+                Last > other.Last ? Last : other.Last,
+                branches,
+                JoinSums(Sums, other.Sums)
+            );
         }
 
         // Both have the older form: merge column by column. The later write gives the head.

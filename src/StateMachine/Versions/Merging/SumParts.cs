@@ -85,7 +85,8 @@ public static class SumParts
     }
 
     /// <summary>Returns a copy whose base is replaced by a default.</summary>
-    internal static Sum WithDefaultBase(this Sum sum, ReadOnlySpan<byte> number) => sum.WithBase(DefaultBaseNumber, number);
+    internal static Sum WithDefaultBase(this Sum sum, ReadOnlySpan<byte> number) =>
+        sum.WithBase(DefaultBaseNumber, number);
 
     /// <summary>Adds an amount to the writer's own part.</summary>
     internal static Sum Plus(this Sum sum, ReadOnlySpan<byte> amount, in Stamp stamp)

@@ -196,7 +196,8 @@ internal sealed class ThreeWayMerge
             : FirstNonEmpty(column.Earlier, column.Rule == ColumnRule.Newest ? _null : column.Default);
     }
 
-    private ReadOnlyMemory<byte> DefaultOf(TableColumn column) => FirstNonEmpty(_generated[column.Name], column.Default);
+    private ReadOnlyMemory<byte> DefaultOf(TableColumn column) =>
+        FirstNonEmpty(_generated[column.Name], column.Default);
 
     // For a table without a schema: treats each member of any of the three rows as a plain column that allows all
     // types.

@@ -10,8 +10,8 @@ using RaftCluster.Node.Consensus.Raft;
 using RaftCluster.Node.Consensus.Reads;
 using RaftCluster.Node.Consensus.Writes;
 using RaftCluster.StateMachine;
-using RaftCluster.Tests.Consensus.Simulation;
 using RaftCluster.Tests.Consensus.Log.Simulation;
+using RaftCluster.Tests.Consensus.Simulation;
 using RaftCluster.Tests.StateMachine;
 
 namespace RaftCluster.Tests.Consensus.StockDefects.Scripted;

@@ -86,7 +86,9 @@ internal sealed class ScriptedPeer : IPeerLink
             new VoteReply(
                 request.Term,
                 (byte)(
-                    Votes && request.Kind != VoteKind.PreVote ? PreVoteResult.Accepted : PreVoteResult.RejectedByFollower
+                    Votes && request.Kind != VoteKind.PreVote
+                        ? PreVoteResult.Accepted
+                        : PreVoteResult.RejectedByFollower
                 )
             )
         );

@@ -65,7 +65,9 @@ public sealed class LedgerTests
                 continue;
             }
 
-            Assert.Null(ledger.Settle(claim, events.ConvertAll(one => new WorkerVerdict(one.Position, IsDone: true)), out _));
+            Assert.Null(
+                ledger.Settle(claim, events.ConvertAll(one => new WorkerVerdict(one.Position, IsDone: true)), out _)
+            );
             done.AddRange(events.Select(one => one.Position.Revision));
         }
 

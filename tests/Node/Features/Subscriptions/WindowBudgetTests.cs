@@ -49,7 +49,10 @@ public sealed class WindowBudgetTests
         const int Count = 2000;
         var saved = new SubscriptionProgress(1, new EventPosition(Count + 1, 0))
         {
-            Open = [.. Enumerable.Range(1, Count).Select(at => new OpenEvent(new(at, 0), 1, 0, 0, 0, IsDeadLetter: false))],
+            Open =
+            [
+                .. Enumerable.Range(1, Count).Select(at => new OpenEvent(new(at, 0), 1, 0, 0, 0, IsDeadLetter: false)),
+            ],
         };
 
         var windows = Enumerable

@@ -77,7 +77,9 @@ public sealed class ReplicaBackupTests : IDisposable
         await copies[1].DeleteAsync("deleted", All);
         await copies[2]
             .Node.Local.Open()
-            .ApplyAsync([new ReplicaWrite(StorageKeys.Of(copies[2].Table.Created, "damaged"u8), _ => new byte[] { 9 })]);
+            .ApplyAsync([
+                new ReplicaWrite(StorageKeys.Of(copies[2].Table.Created, "damaged"u8), _ => new byte[] { 9 }),
+            ]);
         (copies[1].Time.Ahead, copies[2].Time.Ahead) = (TimeSpan.FromDays(1), TimeSpan.FromHours(2));
 
         using var file = await copies[1].BackUpAsync();

@@ -170,7 +170,9 @@ public sealed class SpaceReclaimerTests
         var index = new ConflictIndex(maxBytes: 1);
         Assert.Equal(
             4,
-            index.FindFirst(copies[1].Node.Local.Open(), StorageKeyRange.Of(copies[1].Table.Created), maxRows: 10).Length
+            index
+                .FindFirst(copies[1].Node.Local.Open(), StorageKeyRange.Of(copies[1].Table.Created), maxRows: 10)
+                .Length
         );
         Assert.Equal(1, index.Count);
     }

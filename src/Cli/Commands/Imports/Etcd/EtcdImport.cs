@@ -223,9 +223,8 @@ internal sealed class EtcdImport
                 );
             }
 
-            _progress.Show(_ =>
-                $"{(_transfer.Reached >= revision ? "equal" : "behind"), -7} revision {revision:N0} of etcd, {_leases.Count:N0} leases"
-            );
+            var state = _transfer.Reached >= revision ? "equal" : "behind";
+            _progress.Show(_ => $"{state, -7} revision {revision:N0} of etcd, {_leases.Count:N0} leases");
             var pause = Task.Delay(_period, _time, stop);
             _ = await Task.WhenAny(
                 watch.Responses.WaitToReadAsync(stop).AsTask(),
@@ -269,7 +268,10 @@ internal sealed class EtcdImport
             return true;
         }
 
-        var why = string.Create(CultureInfo.InvariantCulture, $"there are {inTarget} rows here, and {inSource} in etcd");
+        var why = string.Create(
+            CultureInfo.InvariantCulture,
+            $"there are {inTarget} rows here, " + $"and {inSource} in etcd"
+        );
         throw ++_differences < MaxDifferences
             ? new ResyncRequiredException(why)
             : new EtcdException(ExitCodes.Rejected, "others-write", $"{why}: is another client already writing here?");
@@ -344,7 +346,8 @@ internal sealed class EtcdImport
         await _context.Terminal.Error.WriteLineAsync(
             isLast
                 ? "If no client writes to etcd any more, give its clients the new address now."
-                : "Later changes are copied, too. To switch: stop the programs that write to etcd, press Ctrl-C here, and wait until this says 'Equal' again."
+                : "Later changes are copied, too. To switch: stop the programs that write to etcd, "
+                    + "press Ctrl-C here, and wait until this says 'Equal' again."
         );
     }
 

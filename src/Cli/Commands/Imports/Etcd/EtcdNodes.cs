@@ -127,7 +127,8 @@ internal sealed class EtcdNodes(
         };
 
     /// <summary>Moves to the next node, unless another call has already done so.</summary>
-    internal void MoveToNextNode(int at) => Interlocked.CompareExchange(ref _currentNode, (at + 1) % endpoints.Length, at);
+    internal void MoveToNextNode(int at) =>
+        Interlocked.CompareExchange(ref _currentNode, (at + 1) % endpoints.Length, at);
 
     /// <summary>Goes to the next node.</summary>
     internal void MoveToNextNode() => MoveToNextNode(Volatile.Read(ref _currentNode));

@@ -22,7 +22,8 @@ internal sealed class EtcdOptions
         new("--others")
         {
             Description =
-                "With --from-etcd: whether to keep or delete rows here that etcd does not have. Default: exit if there is one.",
+                "With --from-etcd: whether to keep or delete rows here that etcd does not have. Default: "
+                + "exit if there is one.",
             HelpName = "keep|delete",
         };
 
@@ -97,7 +98,13 @@ internal sealed class EtcdOptions
             timeLimit,
             context.Terminal
         );
-        using var target = new EtcdNodes("the cluster", context.Nodes, EtcdLogin.Of(clientOptions), timeLimit, context.Terminal);
+        using var target = new EtcdNodes(
+            "the cluster",
+            context.Nodes,
+            EtcdLogin.Of(clientOptions),
+            timeLimit,
+            context.Terminal
+        );
         return await new EtcdImport(context, client, source, target, plan, timeLimit).RunAsync();
     }
 

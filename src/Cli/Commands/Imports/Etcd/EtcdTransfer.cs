@@ -194,7 +194,8 @@ internal sealed class EtcdTransfer(
                 ExitCodes.Rejected,
                 "other-rows",
                 $"there is a row '{RowText.Escaped(row.Key.ToStringUtf8())}' here that etcd does not have",
-                "With '--others delete' such rows are deleted: an interrupted import leaves some. With '--others keep' they stay."
+                "With '--others delete' such rows are deleted: an interrupted import leaves some. "
+                    + "With '--others keep' they stay."
             );
         }
 

@@ -93,7 +93,8 @@ internal sealed class EtcdUsers(EtcdNodes source, EtcdNodes target, Action<strin
         if (await AddAsync((auth, options) => auth.UserAddAsync(newUser, options), stop))
         {
             ReportOnce(
-                $"The user '{displayName}' is here without a password, which etcd does not reveal: 'etcdctl user passwd "
+                $"The user '{displayName}' is here without a password, which etcd does not reveal: "
+                    + $"'etcdctl user passwd "
                     + $"{displayName}' sets it."
             );
         }

@@ -93,7 +93,8 @@ internal sealed class EtcdWatch : IAsyncDisposable
                         _responses.Writer.Complete(
                             response.CompactRevision > 0
                                 ? new ResyncRequiredException(
-                                    $"etcd compacted its history up to revision {response.CompactRevision} before it was read"
+                                    $"etcd compacted its history up to revision {response.CompactRevision} "
+                                        + $"before it was read"
                                 )
                                 : new EtcdException(
                                     ExitCodes.Rejected,

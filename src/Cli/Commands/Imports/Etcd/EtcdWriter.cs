@@ -150,7 +150,10 @@ internal sealed class EtcdWriter(
     /// <returns>How many of the changes are written.</returns>
     private async Task<int> TransactAsync(List<EtcdChange> batch, CancellationToken stop)
     {
-        var changes = batch.TakeWhile(change => change.Revision == batch[0].Revision).Take(MaxChangesPerTransaction).ToList();
+        var changes = batch
+            .TakeWhile(change => change.Revision == batch[0].Revision)
+            .Take(MaxChangesPerTransaction)
+            .ToList();
         var deletes = new TxnRequest();
         var puts = new TxnRequest();
         foreach (var change in changes)

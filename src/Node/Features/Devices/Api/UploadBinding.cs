@@ -74,7 +74,10 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
         );
 
         // A missing table must still be missing: this node may be behind, and a rejection is stored permanently.
-        var required = _lookedUpTables.Select(static table => new TableRequirement(table.Key, table.Value?.Revision ?? 0));
+        var required = _lookedUpTables.Select(static table => new TableRequirement(
+            table.Key,
+            table.Value?.Revision ?? 0
+        ));
         return new Transaction([.. required], [], [upload], []);
     }
 

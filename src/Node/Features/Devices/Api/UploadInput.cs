@@ -43,7 +43,9 @@ internal sealed record UploadInput(UploadSender? Sender, UploadWriteInput[] Writ
         reader.End();
         if (writes.Sum(static write => write.Rows.Length) > MaxRows)
         {
-            reader.Fail(new ValidationError("writes", $"have more than {MaxRows} rows together", ValidationErrorKind.TooLong));
+            reader.Fail(
+                new ValidationError("writes", $"have more than {MaxRows} rows together", ValidationErrorKind.TooLong)
+            );
         }
 
         // Only a hash is stored: a reader of $devices must not learn an id, because the id alone identifies a device.

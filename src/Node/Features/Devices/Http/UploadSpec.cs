@@ -72,7 +72,8 @@ internal static class UploadSpec
         new("upload", "Merges the writes that a device made offline.")
         {
             Description =
-                "Only columns that differ between base and value are written. Each write is applied completely or rejected, "
+                "Only columns that differ between base and value are written. "
+                + "Each write is applied completely or rejected, "
                 + "and blocks no other. A device's last upload is replayed when its bytes come again. "
                 + $"At most {UploadInput.MaxRows:N0} rows and {ByteSize.Format(RequestBody.MaxLength)}.",
             Parameters = RequestHeaders.OfWrites,

@@ -12,7 +12,8 @@ internal static class DocumentSpec
         {
             Description =
                 "On HTTP/2 the method is CONNECT. A page offers the subprotocols raftcluster and bearer.TOKEN. "
-                + "To reject a request, the node accepts the handshake and closes the socket with 4000 plus the status.",
+                + "To reject a request, the node accepts the handshake and closes the socket with 4000 "
+                + "plus the status.",
             Parameters =
             [
                 InPath("table", Text, "A table with a leader and without columns."),

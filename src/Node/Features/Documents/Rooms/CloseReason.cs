@@ -33,7 +33,8 @@ internal sealed record CloseReason(int Code, string Reason)
 
     public static CloseReason Removed { get; } = new(Rejected + 410, "the document was removed");
 
-    public static CloseReason LongMessage { get; } = TooLarge($"a message has at most {DocumentLimits.Update >> 20} MiB");
+    public static CloseReason LongMessage { get; } =
+        TooLarge($"a message has at most " + $"{DocumentLimits.Update >> 20} MiB");
 
     public static CloseReason LongUpdate { get; } =
         TooLarge(

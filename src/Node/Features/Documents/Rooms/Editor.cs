@@ -29,7 +29,9 @@ internal sealed class Editor(bool mayWrite, Func<CloseReason?>? check = null, Re
 
     private readonly Lock _lock = new();
     private readonly Channel<Outgoing> _outbox = Channel.CreateUnbounded<Outgoing>(new() { SingleReader = true });
-    private readonly TaskCompletionSource<CloseReason> _closed = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private readonly TaskCompletionSource<CloseReason> _closed = new(
+        TaskCreationOptions.RunContinuationsAsynchronously
+    );
 
     /// <summary>The save checks that wait for its first response, or for its complete state.</summary>
     private List<byte[]> _deferredSaveChecks = [];

@@ -42,7 +42,9 @@ internal sealed class FoldScheduler(StoredRows rows, int early)
     private int _nextEditor;
 
     private bool IsDue =>
-        _needsRepair || _bytes > MaxBytes || _updates + early >= Math.Max(MinUpdates, rows.FoldedBytes / RowBytesForUpdate);
+        _needsRepair
+        || _bytes > MaxBytes
+        || _updates + early >= Math.Max(MinUpdates, rows.FoldedBytes / RowBytesForUpdate);
 
     public void OnRowAdded(StoredRow row)
     {

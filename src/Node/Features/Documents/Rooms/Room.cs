@@ -94,7 +94,8 @@ internal sealed class Room
             case EditorMessage.Edit { Update.Outline.IsEmpty: false }:
                 editor.Send(Messages.PermissionDenied);
                 break;
-            case EditorMessage.LongResponse when editor is { HasResponded: true, RowsToFold: > 0, OverflowReason: null }:
+            case EditorMessage.LongResponse
+                when editor is { HasResponded: true, RowsToFold: > 0, OverflowReason: null }:
                 // The document is too large to be folded, which is no fault of the editor.
                 editor.RowsToFold = 0;
                 _foldScheduler.ResetCounts();
@@ -111,7 +112,8 @@ internal sealed class Room
             case EditorMessage.SaveCheck request when editor.MayWrite:
                 ReceiveSaveCheck(editor, request.Message);
                 break;
-            case EditorMessage.PresenceUpdate present when TryReserve(Presence.CostOf(present.States), Admission.OrAlone):
+            case EditorMessage.PresenceUpdate present
+                when TryReserve(Presence.CostOf(present.States), Admission.OrAlone):
                 BroadcastPresence(_presence.Apply(editor, present.States, _now), except: editor);
                 break;
             case EditorMessage.PresenceQuery:
@@ -302,7 +304,9 @@ internal sealed class Room
         if (isResponse && !editor.HasResponded)
         {
             editor.HasResponded = true;
-            editor.TakeDeferredSaveChecks().ForEach(saveCheck => _queue.Add(new PendingMessage(editor, null, saveCheck)));
+            editor
+                .TakeDeferredSaveChecks()
+                .ForEach(saveCheck => _queue.Add(new PendingMessage(editor, null, saveCheck)));
         }
     }
 

@@ -5,7 +5,12 @@ namespace RaftCluster.Node.Features.Documents;
 /// <param name="Update">The update or the fold; null for a save check, and for an update that was too long.</param>
 /// <param name="SaveCheck">The save check.</param>
 /// <param name="IsFold">Whether the update is the editor's whole state.</param>
-internal sealed record PendingMessage(Editor From, DocumentUpdate? Update, byte[]? SaveCheck = null, bool IsFold = false)
+internal sealed record PendingMessage(
+    Editor From,
+    DocumentUpdate? Update,
+    byte[]? SaveCheck = null,
+    bool IsFold = false
+)
 {
     /// <summary>Whether the editor made the update before it connected, or has it from elsewhere.</summary>
     public bool IsCopy { get; init; }

@@ -39,7 +39,8 @@ internal sealed partial class EtcdAudit(Call http)
         {
             return new EtcdStatus(
                 StatusCode.Unavailable,
-                $"raftcluster: the request can't be written to this node's audit log, so nothing was done: {OneLine.Of(failed)}"
+                $"raftcluster: the request can't be written to this node's audit log, so nothing was done: "
+                    + $"{OneLine.Of(failed)}"
             );
         }
 

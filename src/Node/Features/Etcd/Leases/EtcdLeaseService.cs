@@ -75,7 +75,8 @@ internal sealed class EtcdLeaseService(NodeServices api, EtcdHeaders headers, Et
             if (request.ID > 0)
             {
                 return EtcdStatus.Unsupported(
-                    "raftcluster: a lease's ID can be chosen when all members run this version: 'raftctl status' shows them"
+                    "raftcluster: a lease's ID can be chosen when all members run this version: "
+                        + "'raftctl status' shows them"
                 );
             }
 

@@ -162,7 +162,8 @@ internal sealed class KeyValueService(
     private static EtcdStatus Explain(EtcdStatus rejection, int key) =>
         rejection == EtcdStatus.NotCapable && key > FieldLimits.MaximumKeyLength
             ? EtcdStatus.Unsupported(
-                $"raftcluster: a key has at most {FieldLimits.MaximumKeyLength} bytes until all members run this version: 'raftctl status' shows them"
+                $"raftcluster: a key has at most {FieldLimits.MaximumKeyLength} bytes until all members "
+                    + $"run this version: 'raftctl status' shows them"
             )
             : rejection;
 

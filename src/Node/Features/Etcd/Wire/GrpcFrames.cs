@@ -208,7 +208,8 @@ internal static class GrpcFrames
                 null,
                 new EtcdStatus(
                     StatusCode.DeadlineExceeded,
-                    $"grpc: a message of {length} bytes began, and was not there after {EtcdLimits.MaxArrival.TotalSeconds} s"
+                    $"grpc: a message of {length} bytes began, "
+                        + $"and was not there after {EtcdLimits.MaxArrival.TotalSeconds} s"
                 )
             );
         }

@@ -53,7 +53,8 @@ internal static class SubscriptionChecks
     public static Problem Lost(SubscriptionStatus status) =>
         new(
             ProblemCode.Compacted,
-            $"subscription '{status.Name}' is lost: {status.Reason}; replay it from 0 for all rows, from a revision, or "
+            $"subscription '{status.Name}' is lost: {status.Reason}; replay it from 0 for all rows, "
+                + $"from a revision, or "
                 + "from \"now\""
         )
         {

@@ -32,7 +32,12 @@ internal sealed record SubscriptionInput(SubscriptionDefinition Definition, long
         var defaults = new SubscriptionDefinition();
         var words = SubscriptionDefinition.Operations.Select(SubscriptionDefinition.NameOf).ToArray();
         var on = ReadStrings(reader, "on", MaxListItems, word => words.Contains(word) ? null : NoneOf(word, words));
-        var retries = ReadStrings(reader, "retries", MaxRetries, text => CheckTime(text, default, Ledger.MaxPause, out _));
+        var retries = ReadStrings(
+            reader,
+            "retries",
+            MaxRetries,
+            text => CheckTime(text, default, Ledger.MaxPause, out _)
+        );
         var push = reader.Optional("push") is { } target ? PushInput.Read(reader, target) : null;
         var definition = new SubscriptionDefinition
         {
@@ -40,9 +45,14 @@ internal sealed record SubscriptionInput(SubscriptionDefinition Definition, long
             Prefix = reader.Text("prefix") ?? "",
             On = defaults.On.RemoveAll(operation => on?.Contains(SubscriptionDefinition.NameOf(operation)) == false),
             Where =
-                ReadStrings(reader, "where", MaxListItems, text => Where.Parse(text) is null ? $"is not {Where.Form}" : null)
-                ?? [],
-            Changed = ReadStrings(reader, "changed", MaxListItems, static name => name.Length == 0 ? "is empty" : null) ?? [],
+                ReadStrings(
+                    reader,
+                    "where",
+                    MaxListItems,
+                    text => Where.Parse(text) is null ? $"is not {Where.Form}" : null
+                ) ?? [],
+            Changed =
+                ReadStrings(reader, "changed", MaxListItems, static name => name.Length == 0 ? "is empty" : null) ?? [],
             HasTotalOrder = ReadChoiceIndex(reader, "order", "key", "total") == 1,
             By = reader.Text("by"),
             IncludesOtherSites = ReadChoiceIndex(reader, "origin", "own", "any") == 1,
@@ -87,7 +97,12 @@ internal sealed record SubscriptionInput(SubscriptionDefinition Definition, long
     /// <param name="name">The member.</param>
     /// <param name="max">The maximum number of items.</param>
     /// <param name="check">Returns an error message for an item, or null if it is valid.</param>
-    public static ImmutableArray<string>? ReadStrings(ObjectReader reader, string name, int max, Func<string, string?> check)
+    public static ImmutableArray<string>? ReadStrings(
+        ObjectReader reader,
+        string name,
+        int max,
+        Func<string, string?> check
+    )
     {
         var texts = ImmutableArray.CreateBuilder<string>();
         var isPresent = reader.Has(name);

@@ -32,7 +32,9 @@ internal static class SubscriptionRequests
 
                 var all = manager.FindAll();
                 var allowed = all.FindAll(one => SubscriptionChecks.Authorize(request.Caller, one.Definition) is null);
-                var found = await Task.WhenAll(allowed.Select(one => SaveAndGetStatusAsync(one, cancellation).AsTask()));
+                var found = await Task.WhenAll(
+                    allowed.Select(one => SaveAndGetStatusAsync(one, cancellation).AsTask())
+                );
                 // A status is null if its position could not be saved. Then, as after a lost leadership, the null
                 // result has the request tried again.
                 request.IsFresh =
@@ -71,7 +73,10 @@ internal static class SubscriptionRequests
             name,
             async (found, cancellation) =>
             {
-                if (await SaveAndGetStatusAsync(found, cancellation) is { Status: { State: SubscriptionState.Lost } lost })
+                if (
+                    await SaveAndGetStatusAsync(found, cancellation) is
+                    { Status: { State: SubscriptionState.Lost } lost }
+                )
                 {
                     return new Result.Rejected(SubscriptionChecks.Lost(lost));
                 }
@@ -114,7 +119,9 @@ internal static class SubscriptionRequests
             async (found, cancellation) =>
             {
                 request.MayBeApplied = true;
-                return await found.DiscardLettersAsync(cancellation) ? await SaveAndGetStatusAsync(found, cancellation) : null;
+                return await found.DiscardLettersAsync(cancellation)
+                    ? await SaveAndGetStatusAsync(found, cancellation)
+                    : null;
             }
         );
 

@@ -140,7 +140,8 @@ internal static class WorkerRequests
             if (unclaimed is { } position)
             {
                 return Conflict(
-                    $"claim {claim} does not hold event {found.Ids.Of(position)}: the claim ran out, gave the event back, "
+                    $"claim {claim} does not hold event {found.Ids.Of(position)}: the claim ran out, "
+                        + $"gave the event back, "
                         + "or never had it; nothing was settled"
                 );
             }
@@ -232,7 +233,9 @@ internal static class WorkerRequests
                 id =>
                 {
                     var error = ReadId(id, list, out var position);
-                    verdicts.Add(new WorkerVerdict(position, IsDone: list == "done") { IsReleased = list == "release" });
+                    verdicts.Add(
+                        new WorkerVerdict(position, IsDone: list == "done") { IsReleased = list == "release" }
+                    );
                     return error;
                 }
             );

@@ -82,7 +82,8 @@ internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, 
     }
 
     /// <summary>Renders a dead letter's event, with the number of its last attempt.</summary>
-    public byte[]? Render(DeadLetter letter) => Compose(HeadOf(letter.ToPosition(), letter.Time, letter.Attempts), letter);
+    public byte[]? Render(DeadLetter letter) =>
+        Compose(HeadOf(letter.ToPosition(), letter.Time, letter.Attempts), letter);
 
     /// <inheritdoc/>
     public void Dispose() => _json.Dispose();
@@ -193,7 +194,8 @@ internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, 
     /// <summary>
     /// A reservation is capped at the pool's size, so that a very long event does not overdraw other pools.
     /// </summary>
-    private long CostOf(long bytes) => bytes <= UnreservedBytes ? 0 : Math.Min(CopiesInMemory * bytes, memory.Pool.Maximum);
+    private long CostOf(long bytes) =>
+        bytes <= UnreservedBytes ? 0 : Math.Min(CopiesInMemory * bytes, memory.Pool.Maximum);
 
     /// <summary>Copies each piece to its offset in an array. Without an array it only counts.</summary>
     private sealed class PieceWriter(byte[]? target, int start) : IBufferWriter<byte>

@@ -286,14 +286,20 @@ internal sealed class EventWindow
     /// <param name="cluster">The cluster's id.</param>
     /// <param name="becomingLetters">Events that the same transaction writes as dead letters.</param>
     /// <param name="keepsLettersOpen">Whether those stay open, as by <see cref="KeepAsLetter"/>.</param>
-    public SubscriptionProgress ToProgress(ulong cluster, IReadOnlySet<PendingEvent> becomingLetters, bool keepsLettersOpen)
+    public SubscriptionProgress ToProgress(
+        ulong cluster,
+        IReadOnlySet<PendingEvent> becomingLetters,
+        bool keepsLettersOpen
+    )
     {
         var open = _changes.Values.TakeWhile(one => one.Position < _savedUpTo).ToList();
         var reached = _changes.Values.Skip(open.Count).FirstOrDefault()?.Position ?? _readUpTo;
 #if CHAOS
         open.RemoveAll(one => one.Claim < 0 && StateMachine.Mutant.Is(StateMachine.Mutant.ProgressBeforeResponse));
 #endif
-        var others = open.Concat(_letters.Values).Where(one => !becomingLetters.Contains(one)).Select(one => one.ToOpen());
+        var others = open.Concat(_letters.Values)
+            .Where(one => !becomingLetters.Contains(one))
+            .Select(one => one.ToOpen());
         var openLetters = becomingLetters
             .Where(one => keepsLettersOpen && !one.IsFinished)
             .Select(static one => one.ToOpen() with { IsDeadLetter = true });

@@ -96,7 +96,10 @@ internal sealed class Lanes
         return removed;
 
         static bool MustStay(PendingEvent one) =>
-            one.Claim != 0 || one.IsExpired || one.Due == PendingEvent.Never || one.Metadata!.Op == EventMetadata.Snapshot;
+            one.Claim != 0
+            || one.IsExpired
+            || one.Due == PendingEvent.Never
+            || one.Metadata!.Op == EventMetadata.Snapshot;
     }
 
     /// <summary>Makes the events ready that are due.</summary>

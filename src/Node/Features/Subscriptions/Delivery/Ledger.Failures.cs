@@ -59,7 +59,8 @@ internal sealed partial class Ledger
         foreach (var pending in Window.Changes.TakeWhile(one => one.Metadata!.Time < before))
         {
             var head = Window.Lanes.HeadOf(pending);
-            var isBecomingLetter = pending.IsExpired || (pending.Due == PendingEvent.Never && !_definition.StopsOnFailure);
+            var isBecomingLetter =
+                pending.IsExpired || (pending.Due == PendingEvent.Never && !_definition.StopsOnFailure);
             // Only unclaimed events in a lane whose first event has failed are affected.
             if (isBecomingLetter || !head.HasFailed || head.Claim != 0 || pending.Claim != 0)
             {

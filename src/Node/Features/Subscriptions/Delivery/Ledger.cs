@@ -106,7 +106,8 @@ internal sealed partial class Ledger
     public HashSet<EventPosition> RedeliveredLetters { get; } = [];
 
     /// <summary>Whether events can be handed out now.</summary>
-    public bool HasReady => PauseReason is null && Window is { IsLoaded: true, Lanes.Ready: > 0 } && _backoff.Until <= Now;
+    public bool HasReady =>
+        PauseReason is null && Window is { IsLoaded: true, Lanes.Ready: > 0 } && _backoff.Until <= Now;
 
     private long Now => _time.GetUtcNow().ToUnixTimeMilliseconds();
 

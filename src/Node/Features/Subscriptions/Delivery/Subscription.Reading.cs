@@ -174,7 +174,8 @@ internal sealed partial class Subscription : IEventSink
             {
                 State = SubscriptionState.Lost,
                 Reason =
-                    $"revisions {next} to {rows.OldestRevision} were dropped from the history before they were delivered",
+                    $"revisions {next} to {rows.OldestRevision} were dropped from the history before they "
+                    + $"were delivered",
                 Held = null,
                 Missed = new MissedRevisions(next, rows.OldestRevision),
             };

@@ -110,7 +110,9 @@ internal sealed partial class Subscription
             // The margin covers a running attempt, and writing the letters.
             var age = retention > Definition.Hold ? retention : Definition.Hold;
             var margin = TimeSpan.FromTicks(Math.Min(age.Ticks / 10, TimeSpan.TicksPerHour));
-            ledger.DeadLetterOldEvents((_services.Consensus.Clock.GetUtcNow() - age + margin).ToUnixTimeMilliseconds() * 1000);
+            ledger.DeadLetterOldEvents(
+                (_services.Consensus.Clock.GetUtcNow() - age + margin).ToUnixTimeMilliseconds() * 1000
+            );
         }
 
         if (!Definition.HasTotalOrder && _services.Consensus.StateVersion >= EntryFormats.OfSubscriptionInfo)

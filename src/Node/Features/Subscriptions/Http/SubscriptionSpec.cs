@@ -262,7 +262,8 @@ internal static class SubscriptionSpec
                                             Optional(
                                                 "after",
                                                 Period,
-                                                "The pause before the next attempt. By default, the next pause in retries."
+                                                "The pause before the next attempt. By default, "
+                                                    + "the next pause in retries."
                                             ),
                                             Optional("why", Text, "For the status and the dead letter.")
                                         )

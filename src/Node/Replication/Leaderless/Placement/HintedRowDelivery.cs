@@ -33,8 +33,8 @@ internal sealed class HintedRowDelivery(LeaderlessServices services)
     public int RemainingPartitions => _remainingPartitions;
 
     /// <summary>
-    /// Serves <see cref="ReplicaRequestKind.HintedRows"/>: returns the last sweep generation in which this replica had rows
-    /// of a partition. A tombstone sweep and a member's removal wait for such rows.
+    /// Serves <see cref="ReplicaRequestKind.HintedRows"/>: returns the last sweep generation in which this replica had
+    /// rows of a partition. A tombstone sweep and a member's removal wait for such rows.
     /// </summary>
     public static ReplicaResponse Respond(LocalReplica replica, long partition) =>
         ReplicaResponse.WithRecord(
@@ -112,7 +112,11 @@ internal sealed class HintedRowDelivery(LeaderlessServices services)
             return false;
         }
 
-        if (!_partialDeliveries.TryGetValue(partition, out var last) || last.SetVersion != now.SetVersion || last.Reached != now.Reached)
+        if (
+            !_partialDeliveries.TryGetValue(partition, out var last)
+            || last.SetVersion != now.SetVersion
+            || last.Reached != now.Reached
+        )
         {
             return true;
         }
@@ -144,7 +148,9 @@ internal sealed class HintedRowDelivery(LeaderlessServices services)
         {
             var response = await disks[node].WaitAsync(stop).ConfigureAwait(false);
             reached |=
-                response is { IsAccepted: true } reply && DiskReply.Of(reply).Id == replicaSet.Disks[at] ? 1ul << at : 0;
+                response is { IsAccepted: true } reply && DiskReply.Of(reply).Id == replicaSet.Disks[at]
+                    ? 1ul << at
+                    : 0;
         }
 
         return reached;
@@ -241,7 +247,12 @@ internal sealed class HintedRowDelivery(LeaderlessServices services)
     /// could act as an owner, stamp new versions with a writer id (origin) whose rows it has lost, or tell a sweep that
     /// it had no hinted rows.
     /// </summary>
-    private async Task RemoveAsync(LocalReplica replica, long partition, long setVersion, IReadOnlyList<StoredReplicaRow> rows)
+    private async Task RemoveAsync(
+        LocalReplica replica,
+        long partition,
+        long setVersion,
+        IReadOnlyList<StoredReplicaRow> rows
+    )
     {
         var generation = services.Gossip.State.Generation;
         await services.Layouts.PersistAsync(StorageKeys.TableOf(partition)).ConfigureAwait(false);

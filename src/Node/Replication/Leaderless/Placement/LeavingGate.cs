@@ -7,7 +7,12 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// Delays a member's removal, on the leader, until no placed table can lose a row by it. A live member gets the weight
 /// 0, and must hand off all its rows. A dead one may go if half of each partition's owners remain.
 /// </summary>
-internal sealed class LeavingGate(LeaderlessServices services, ReplicaServer server, DiskMonitor disks, Action wakeMaintenance)
+internal sealed class LeavingGate(
+    LeaderlessServices services,
+    ReplicaServer server,
+    DiskMonitor disks,
+    Action wakeMaintenance
+)
 {
     /// <summary>How long one removal request waits for the member to hand off its rows.</summary>
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(2);
@@ -59,7 +64,9 @@ internal sealed class LeavingGate(LeaderlessServices services, ReplicaServer ser
 
             // The weight 0 makes the leader move the member's partitions. Poll until it has no rows left.
             why = $"{node} is about to hand its partitions over, so retry";
-            await services.Layouts.Rows.ChangeSettingsAsync(now => MarkLeaving(now, node), cancellation).ConfigureAwait(false);
+            await services
+                .Layouts.Rows.ChangeSettingsAsync(now => MarkLeaving(now, node), cancellation)
+                .ConfigureAwait(false);
             wakeMaintenance();
             var started = services.Time.GetTimestamp();
             while (services.Time.GetElapsedTime(started) <= _timeLimit)
@@ -102,15 +109,18 @@ internal sealed class LeavingGate(LeaderlessServices services, ReplicaServer ser
             .Layouts.Of(table.Created)
             ?.Partitions.Count(layout =>
                 new[] { layout.Owners, layout.Next }.Any(set =>
-                    set.Any(disk => disk.Node == node) && 2 * PartitionMover.ExistingDisks(set, others).Count < set.Length
+                    set.Any(disk => disk.Node == node)
+                    && 2 * PartitionMover.ExistingDisks(set, others).Count < set.Length
                 )
             );
         return lost is null or 0
             ? null
             : new RemovalWait(
-                $"{node} does not respond, and without it {lost} partitions of {table.Name} would keep less than half of "
+                $"{node} does not respond, and without it {lost} partitions of {table.Name} would keep "
+                    + $"less than half of "
                     + $"their "
-                    + $"owners: start it, or abandon what only the absent disks have by 'raftctl table compare {table.Name} "
+                    + $"owners: start it, or abandon what only the absent disks have by 'raftctl table "
+                    + $"compare {table.Name} "
                     + "--accept-loss'",
                 IsFinal: true
             );

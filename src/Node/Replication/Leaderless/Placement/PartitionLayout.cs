@@ -46,8 +46,8 @@ internal sealed record PartitionLayout(long Version, ImmutableArray<Disk> Owners
     public int MinOverlap => (Owners.Length + 1) / 2;
 
     /// <summary>
-    /// Whether this layout may follow <paramref name="before"/> in the table's layout version <paramref name="version"/>:
-    /// it is unchanged, it keeps the owners, or it completes their move.
+    /// Whether this layout may follow <paramref name="before"/> in the table's layout version
+    /// <paramref name="version"/>: it is unchanged, it keeps the owners, or it completes their move.
     /// </summary>
     public bool MayReplace(PartitionLayout before, long version)
     {

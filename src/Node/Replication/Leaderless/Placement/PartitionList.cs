@@ -90,7 +90,11 @@ internal static class PartitionList
         return Enumerable
             .Range(0, partitions)
             .SelectMany(number =>
-                replica.Conflicts.FindFirst(replica, In(StorageKeys.Partition(table, number), range), ReplicaPage.MaxRows)
+                replica.Conflicts.FindFirst(
+                    replica,
+                    In(StorageKeys.Partition(table, number), range),
+                    ReplicaPage.MaxRows
+                )
             )
             .Select(storageKey => Partitions.WithPartition(table, storageKey))
             .Order(StorageKeyComparer.Instance)

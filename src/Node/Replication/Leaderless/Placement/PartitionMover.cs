@@ -259,7 +259,13 @@ internal sealed partial class PartitionMover(
     /// Starts moves toward the plan, first for partitions that lack a replica. It changes <paramref name="layouts"/> in
     /// place, and returns how many moves it has started.
     /// </summary>
-    private int StartMoves(Table table, TableLayout known, PartitionLayout[] layouts, List<Candidate> members, long version)
+    private int StartMoves(
+        Table table,
+        TableLayout known,
+        PartitionLayout[] layouts,
+        List<Candidate> members,
+        long version
+    )
     {
         var planner = new Planner(members, table.Definition.Leaderless!.N!.Value, table.Name);
         var plan = planner.Plan(layouts.Select(layout => layout.IsMoving ? layout.Next : layout.Owners));

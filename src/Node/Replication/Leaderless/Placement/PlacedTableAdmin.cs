@@ -48,7 +48,9 @@ internal sealed class PlacedTableAdmin(LeaderlessServices services, ReplicaServe
                 var replicaSet = services.ReplicasOf(StorageKeys.PartitionOf(range.From));
                 // The disk ids that the layout names for this node. They differ from the responding disk's if the node
                 // has lost its disk.
-                var expectedDisks = replicaSet.Disks.Where((id, at) => replicaSet.Nodes[at] == node && id != 0).ToList();
+                var expectedDisks = replicaSet
+                    .Disks.Where((id, at) => replicaSet.Nodes[at] == node && id != 0)
+                    .ToList();
                 byte[] next;
                 if (expectedDisks.Contains(response.Disk))
                 {

@@ -243,7 +243,8 @@ internal sealed class Placement(LeaderlessServices services, DiskMonitor disks, 
     {
         services.Gossip.ExpectReturningRows();
         // Find the disks that still respond: the owners, and the other members, which may take over lost partitions.
-        var layoutDisks = services.Layouts.Of(table.Created)?.Partitions.SelectMany(layout => layout.All).Distinct() ?? [];
+        var layoutDisks =
+            services.Layouts.Of(table.Created)?.Partitions.SelectMany(layout => layout.All).Distinct() ?? [];
         var responding = await admin.FindRespondingAsync(table, layoutDisks, stop).ConfigureAwait(false);
         await disks.RefreshAsync(isUrgent: true).WaitAsync(stop).ConfigureAwait(false);
         var living = disks.Candidates(disks.Update(Settings)).Where(member => disks.IsResponding(member.Disk)).ToList();

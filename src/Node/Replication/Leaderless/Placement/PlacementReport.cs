@@ -163,7 +163,8 @@ internal sealed record PlacementReport(
             if (owned > (1.2 * fairShare) + 2)
             {
                 yield return $"the zones can't be balanced: {member.Disk.Node} holds {owned} partitions where "
-                    + $"its weight calls for {Math.Round(fairShare)}, since its zone {member.Zone} has too little weight";
+                    + $"its weight calls for {Math.Round(fairShare)}, "
+                    + $"since its zone {member.Zone} has too little weight";
             }
         }
     }

@@ -121,7 +121,10 @@ internal sealed class PlacementRows(IStateMachine store, IPlacementLog? log)
 
     /// <summary>Changes the settings, and retries if they were changed concurrently.</summary>
     /// <returns>The outcome of the proposal; null when nothing had to change.</returns>
-    public async Task<Proposal?> ChangeSettingsAsync(Func<PlacementSettings, PlacementSettings> change, CancellationToken stop)
+    public async Task<Proposal?> ChangeSettingsAsync(
+        Func<PlacementSettings, PlacementSettings> change,
+        CancellationToken stop
+    )
     {
         while (true)
         {

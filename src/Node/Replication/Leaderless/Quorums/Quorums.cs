@@ -129,7 +129,11 @@ internal sealed class Quorums(LeaderlessServices services, HintedHandoff handOff
             if (drained.IsCanceled)
             {
                 // In the disk's queue, the record would outlive the request and its memory reservation.
-                return new QuorumWriteResult(options.QuorumOf(services.ReplicasOf(partition), isWrite: true), 0, IsReached: false);
+                return new QuorumWriteResult(
+                    options.QuorumOf(services.ReplicasOf(partition), isWrite: true),
+                    0,
+                    IsReached: false
+                );
             }
         }
 
@@ -222,7 +226,13 @@ internal sealed class Quorums(LeaderlessServices services, HintedHandoff handOff
     /// <summary>
     /// Sends a write to each replica. One that <paramref name="read"/> found up to date counts as acknowledged instead.
     /// </summary>
-    private void SendToReplicas(WriteRound round, Quorum quorum, LocalReplica replica, ReplicaRequest write, QuorumRecords? read)
+    private void SendToReplicas(
+        WriteRound round,
+        Quorum quorum,
+        LocalReplica replica,
+        ReplicaRequest write,
+        QuorumRecords? read
+    )
     {
         var replicaSet = quorum.ReplicaSet;
         // Write locally first: a hint, or a node that is refilling its disk, must find the record here.

@@ -16,7 +16,13 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <param name="LocalIndex">This node's index among them; -1 when it is none of them.</param>
 /// <param name="Current">The mask of those that own the partition now.</param>
 /// <param name="Next">The mask of those that own it after its move; 0 when it is not moving.</param>
-internal sealed record ReplicaSet(long Version, ImmutableArray<string> Nodes, int LocalIndex, ulong Current, ulong Next = 0)
+internal sealed record ReplicaSet(
+    long Version,
+    ImmutableArray<string> Nodes,
+    int LocalIndex,
+    ulong Current,
+    ulong Next = 0
+)
 {
     /// <summary>The disk id that each node must respond with; default when any disk counts.</summary>
     public ImmutableArray<ulong> Disks { get; init; }

@@ -90,11 +90,13 @@ internal sealed record RequestedWrite
     /// <summary>
     /// Approximately how many bytes the write may add to a record with merged columns, for reserving memory.
     /// </summary>
-    public long EstimatedMergedLength => EstimateLength(Value ?? default) + (Steps?.Sum(static step => EstimateLength(step.Json)) ?? 0);
+    public long EstimatedMergedLength =>
+        EstimateLength(Value ?? default) + (Steps?.Sum(static step => EstimateLength(step.Json)) ?? 0);
 
     /// <summary>
     /// Estimates the stored length of some JSON without parsing it: the commas approximate its number of elements and
     /// members.
     /// </summary>
-    private static long EstimateLength(ReadOnlyMemory<byte> json) => json.Length + (StampBytesPerItem * json.Span.Count((byte)','));
+    private static long EstimateLength(ReadOnlyMemory<byte> json) =>
+        json.Length + (StampBytesPerItem * json.Span.Count((byte)','));
 }

@@ -63,7 +63,8 @@ internal abstract record RowOutcome
     /// <param name="RemainingVersions">
     /// How many versions remain, because the writer's context does not cover them.
     /// </param>
-    public sealed record Removed(long Time, ReplicaCount Replicas, bool IsEnough, int RemainingVersions = 0) : RowOutcome;
+    public sealed record Removed(long Time, ReplicaCount Replicas, bool IsEnough, int RemainingVersions = 0)
+        : RowOutcome;
 
     /// <summary>Too few replicas are reachable. Nothing was done.</summary>
     /// <param name="Responded">How many responded.</param>

@@ -218,7 +218,12 @@ internal sealed class RowPages(LeaderlessServices services, ReplicaServer server
             ? null
             : covered with
             {
-                Rows = [.. differing.Select((storageKey, at) => new StoredReplicaRow(storageKey, records[at].Record.ToArray()))],
+                Rows =
+                [
+                    .. differing.Select(
+                        (storageKey, at) => new StoredReplicaRow(storageKey, records[at].Record.ToArray())
+                    ),
+                ],
             };
     }
 
@@ -230,12 +235,18 @@ internal sealed class RowPages(LeaderlessServices services, ReplicaServer server
         var now = services.Clock.Now;
         foreach (var (storageKey, record) in page.Rows)
         {
-            if (services.Metrics.DecodeOrCountUnreadable(record) is { } read && RowView.Live(read, now) is [var row, ..])
+            if (
+                services.Metrics.DecodeOrCountUnreadable(record) is { } read
+                && RowView.Live(read, now) is [var row, ..]
+            )
             {
                 // The page outlives its memory reservation, so it must not retain the other versions of a large record.
                 var hasLargeRemainder = record.Length - row.Value.Length > RecordReservation.SmallRecordBytes;
                 live.Add(
-                    (storageKey[StorageKeys.PrefixLength..], hasLargeRemainder ? row with { Value = row.Value.ToArray() } : row)
+                    (
+                        storageKey[StorageKeys.PrefixLength..],
+                        hasLargeRemainder ? row with { Value = row.Value.ToArray() } : row
+                    )
                 );
             }
             else

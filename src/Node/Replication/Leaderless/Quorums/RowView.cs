@@ -87,5 +87,6 @@ internal sealed record RowView(
     }
 
     /// <summary>Returns a copy whose <see cref="TtlMs"/> counts from a time.</summary>
-    private RowView WithTtlAt(long now) => Expires is { } expires ? this with { TtlMs = (expires - now + 999) / 1000 } : this;
+    private RowView WithTtlAt(long now) =>
+        Expires is { } expires ? this with { TtlMs = (expires - now + 999) / 1000 } : this;
 }

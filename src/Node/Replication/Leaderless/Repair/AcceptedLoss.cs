@@ -19,8 +19,13 @@ namespace RaftCluster.Node.Replication.Leaderless;
 internal readonly record struct AcceptedLoss(long Id, long Table, string Node, ulong Successor, long Layout)
 {
     /// <summary>Creates the record of a loss, with a new random id.</summary>
-    public static AcceptedLoss Of(ReplicaEnvironment machine, long table, string node, ulong successor = 0, long layout = 0) =>
-        new(machine.NextId(), table, node, successor, layout);
+    public static AcceptedLoss Of(
+        ReplicaEnvironment machine,
+        long table,
+        string node,
+        ulong successor = 0,
+        long layout = 0
+    ) => new(machine.NextId(), table, node, successor, layout);
 
     /// <summary>The union of two lists, ordered by id; the first list itself if the second adds nothing.</summary>
     public static ImmutableArray<AcceptedLoss> Union(

@@ -45,7 +45,8 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
             && CountCompared(members, table.Created, WasWithUsableReplica) >= othersNeeded
         );
 
-        static bool WasWithUsableReplica(FinishedComparison finished) => finished.Result.Completeness != Completeness.Incomplete;
+        static bool WasWithUsableReplica(FinishedComparison finished) =>
+            finished.Result.Completeness != Completeness.Incomplete;
     }
 
     /// <summary>
@@ -99,7 +100,12 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
     }
 
     /// <summary>Compares a partition with a node now, and records the comparison if it finishes.</summary>
-    public async Task<ComparisonResult> CompareAsync(string node, long partition, bool isRateLimited, CancellationToken stop)
+    public async Task<ComparisonResult> CompareAsync(
+        string node,
+        long partition,
+        bool isRateLimited,
+        CancellationToken stop
+    )
     {
         var startedAt = services.Time.GetTimestamp();
         var setVersion = services.ReplicasOf(partition).Version;
@@ -112,7 +118,13 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
         var result = await comparison.RunAsync(partition, stop).ConfigureAwait(false);
         if (result.IsFinished)
         {
-            _finished[(node, partition)] = new FinishedComparison(startedAt, services.Time.GetTimestamp(), setVersion, disk, result);
+            _finished[(node, partition)] = new FinishedComparison(
+                startedAt,
+                services.Time.GetTimestamp(),
+                setVersion,
+                disk,
+                result
+            );
             // The other node still had the table, so this node's earlier writes without a majority preceded any drop.
             services.Isolated.ConfirmTableExisted(StorageKeys.TableOf(partition), time);
             if (result.Fetched + result.Sent > 0)
@@ -189,7 +201,11 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
         }
 
         var members = services.Gossip.Membership;
-        var completeReplicas = CountCompared(members, table, finished => finished.Result.Completeness == Completeness.Complete);
+        var completeReplicas = CountCompared(
+            members,
+            table,
+            finished => finished.Result.Completeness == Completeness.Complete
+        );
         if (members.LocalIndex < 0)
         {
             // Learners receive no writes, so they are at best newcomers.
@@ -202,7 +218,8 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
             // Together with this replica, those are a majority.
             Completeness.Newcomer when completeReplicas >= members.Majority - 1 => Completeness.Complete,
             // Every write that this replica acknowledged was on a majority, so one of this many others has it.
-            Completeness.Incomplete when completeReplicas > members.Nodes.Length - members.Majority => Completeness.Complete,
+            Completeness.Incomplete when completeReplicas > members.Nodes.Length - members.Majority =>
+                Completeness.Complete,
             _ => completeness,
         };
     }
@@ -263,7 +280,13 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
     /// <summary>
     /// A finished comparison. It counts only as long as this disk has the id that it had at the start.
     /// </summary>
-    private sealed record FinishedComparison(long StartedAt, long EndedAt, long SetVersion, ulong Disk, ComparisonResult Result);
+    private sealed record FinishedComparison(
+        long StartedAt,
+        long EndedAt,
+        long SetVersion,
+        ulong Disk,
+        ComparisonResult Result
+    );
 
     private static partial class Log
     {

@@ -54,7 +54,9 @@ internal sealed partial class FolderMerge(LeaderlessServices services, Quorums q
         var records = 0L;
         foreach (var table in services.Tables.Leaderless.Where(table => table.Created <= fork))
         {
-            foreach (var page in Partitions.Of(table).SelectMany(one => ReplicaPage.ReadAll(old, StorageKeyRange.Of(one))))
+            foreach (
+                var page in Partitions.Of(table).SelectMany(one => ReplicaPage.ReadAll(old, StorageKeyRange.Of(one)))
+            )
             {
                 // Retry each page until a majority has it, or the table is dropped.
                 while (

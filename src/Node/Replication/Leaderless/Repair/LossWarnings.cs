@@ -36,7 +36,8 @@ internal static partial class LossWarnings
     [LoggerMessage(
         1930,
         LogLevel.Warning,
-        "a client has retried a write to {Table}, and only its specified age tells when the first attempt began. If the "
+        "a client has retried a write to {Table}, "
+            + "and only its specified age tells when the first attempt began. If the "
             + "retry was delayed on its way, it may replace a later write of that row. This is logged once a minute at "
             + "most"
     )]

@@ -35,7 +35,13 @@ internal sealed partial class LostRows(LeaderlessOptions options, TimeProvider t
     /// <param name="reason">Why they are saved.</param>
     /// <param name="since">Rows that were last written before this time are left out.</param>
     /// <exception cref="IOException">The disk is low, or has failed.</exception>
-    public void Save(LocalReplica replica, long table, IEnumerable<StorageKeyRange> ranges, string reason, long since = 0)
+    public void Save(
+        LocalReplica replica,
+        long table,
+        IEnumerable<StorageKeyRange> ranges,
+        string reason,
+        long since = 0
+    )
     {
         var now = time.GetUtcNow().ToUnixTimeMilliseconds();
         var path = Path.Combine(options.Data, $"{Prefix}{table}-{now}.json");

@@ -10,7 +10,13 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <param name="Sent">How many were missing or older on the other node.</param>
 /// <param name="IsFinished">Whether it reached the end. The other node may have stopped responding.</param>
 /// <param name="Completeness">The lowest completeness that the other replica reported meanwhile.</param>
-internal readonly record struct ComparisonResult(long Rows, long Fetched, long Sent, bool IsFinished, Completeness Completeness)
+internal readonly record struct ComparisonResult(
+    long Rows,
+    long Fetched,
+    long Sent,
+    bool IsFinished,
+    Completeness Completeness
+)
 {
     /// <summary>
     /// Whether the other replica rejected the rows that it was sent, as it does when its disk is low. This node has
@@ -47,8 +53,8 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
     public ulong Disk { get; init; }
 
     /// <summary>
-    /// If set, the comparison stops when the partition's owners change, so that <see cref="ReplicaSet.Version"/> differs
-    /// from this value.
+    /// If set, the comparison stops when the partition's owners change, so that <see cref="ReplicaSet.Version"/>
+    /// differs from this value.
     /// </summary>
     public long? SetVersion { get; init; }
 
@@ -70,7 +76,8 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
 
         for (var remaining = StorageKeyRange.Of(partition); !remaining.IsEmpty; )
         {
-            var haveOwnersChanged = SetVersion is { } setVersion && services.ReplicasOf(partition).Version != setVersion;
+            var haveOwnersChanged =
+                SetVersion is { } setVersion && services.ReplicasOf(partition).Version != setVersion;
             if (haveOwnersChanged || services.Abandoned.Blocks(StorageKeys.TableOf(partition)))
             {
                 return _total;
@@ -148,7 +155,8 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
 
         var merges = differing
             .Select(
-                (storageKey, at) => services.PrepareMerge(ReplicaRequest.Write(storageKey, remote[at].Record, generation))
+                (storageKey, at) =>
+                    services.PrepareMerge(ReplicaRequest.Write(storageKey, remote[at].Record, generation))
             )
             .ToList();
         var merged = await replica.WriteAsync(merges.ConvertAll(merge => merge.Write)).ConfigureAwait(false);

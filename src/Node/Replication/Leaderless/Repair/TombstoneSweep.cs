@@ -62,7 +62,12 @@ internal sealed class TombstoneSweep(LeaderlessServices services, ReplicaServer 
         {
             var replica = await services.Local.OpenAsync(table.Created).ConfigureAwait(false);
             var replicaSet = services.ReplicasOf(partition);
-            var swept = new SweptPartition(members, partition, replicaSet, services.CheckRequest(table, default) is not null);
+            var swept = new SweptPartition(
+                members,
+                partition,
+                replicaSet,
+                services.CheckRequest(table, default) is not null
+            );
             // Scan this node's rows of the partition page by page, and sweep the dead ones: those without a live
             // version.
             for (var unscanned = StorageKeyRange.Of(partition); !unscanned.IsEmpty && replicaSet.LocalIndex >= 0; )
@@ -71,7 +76,9 @@ internal sealed class TombstoneSweep(LeaderlessServices services, ReplicaServer 
                 var at = agreedTime ?? services.Clock.Now;
                 var page = ReplicaPage.Read(replica, unscanned);
                 var dead = page
-                    .Rows.Where(row => services.Metrics.DecodeOrCountUnreadable(row.Record) is { } read && Tombstones.IsDead(read, at))
+                    .Rows.Where(row =>
+                        services.Metrics.DecodeOrCountUnreadable(row.Record) is { } read && Tombstones.IsDead(read, at)
+                    )
                     .ToList();
                 if (agreedTime is not null)
                 {
@@ -366,6 +373,7 @@ internal sealed class TombstoneSweep(LeaderlessServices services, ReplicaServer 
         /// members stay the same.
         /// </summary>
         public ulong MarkOf(StoredReplicaRow row) =>
-            ReplicaPage.HashOf(row) ^ (ReplicaSet.IsPlaced ? (ulong)(ReplicaSet.Version ^ (Members.Configuration << 24)) : 0);
+            ReplicaPage.HashOf(row)
+            ^ (ReplicaSet.IsPlaced ? (ulong)(ReplicaSet.Version ^ (Members.Configuration << 24)) : 0);
     }
 }

@@ -57,7 +57,8 @@ internal sealed class VoterGate(LeaderlessServices services, ReplicaServer serve
         if (caughtUp <= staying.Length / 2)
         {
             var areCaughtUp = await Task.WhenAll(responses).ConfigureAwait(false);
-            return "too few replicas of the tables without a leader are complete and compared since the members changed "
+            return "too few replicas of the tables without a leader are complete and compared since the "
+                + "members changed "
                 + $"last, so this waits for {string.Join(", ", staying.Where((_, at) => !areCaughtUp[at]))}: {Advice}";
         }
 

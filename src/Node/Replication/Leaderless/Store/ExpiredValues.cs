@@ -24,7 +24,9 @@ internal static class ExpiredValues
             var (storageKey, record) = dead[at];
             if (TombstoneOf(ReplicaRecord.Read(record), rule) is { } tombstone)
             {
-                writes.Add(new ReplicaWrite(storageKey, stored => stored.Span.SequenceEqual(record) ? tombstone : stored));
+                writes.Add(
+                    new ReplicaWrite(storageKey, stored => stored.Span.SequenceEqual(record) ? tombstone : stored)
+                );
                 dead[at] = new StoredReplicaRow(storageKey, tombstone);
             }
         }

@@ -113,7 +113,9 @@ internal sealed partial class LocalReplica
 
     /// <summary>The time in milliseconds, followed by 20 random bits.</summary>
     private ulong NewRunId() =>
-        (ulong)((_environment.Clock.GetUtcNow().ToUnixTimeMilliseconds() << 20) | _environment.Random.NextInt64(1 << 20));
+        (ulong)(
+            (_environment.Clock.GetUtcNow().ToUnixTimeMilliseconds() << 20) | _environment.Random.NextInt64(1 << 20)
+        );
 
     private void StoreDropped(long[] tables) =>
         StoreMetadata(_droppedKey, MemoryMarshal.AsBytes(tables.AsSpan()).ToArray());

@@ -41,7 +41,12 @@ internal sealed partial class LocalReplica : IAsyncDisposable
     private bool _stopping;
     private bool _isScheduled;
 
-    private LocalReplica(IRaftLog log, ReplicaStore store, Action<StorageException> failed, ReplicaEnvironment environment)
+    private LocalReplica(
+        IRaftLog log,
+        ReplicaStore store,
+        Action<StorageException> failed,
+        ReplicaEnvironment environment
+    )
     {
         _log = log;
         _store = store;
@@ -149,8 +154,13 @@ internal sealed partial class LocalReplica : IAsyncDisposable
         ReadOrFail(storageKey, static (store, storageKey) => store.Find(storageKey));
 
     /// <inheritdoc cref="ReplicaStore.Read"/>
-    public IReadOnlyList<StoredReplicaRow> Read(byte[] from, byte[] to, int max, long maxBytes, bool descending = false) =>
-        ReadOrFail(from, (store, first) => store.Read(first, to, max, maxBytes, descending));
+    public IReadOnlyList<StoredReplicaRow> Read(
+        byte[] from,
+        byte[] to,
+        int max,
+        long maxBytes,
+        bool descending = false
+    ) => ReadOrFail(from, (store, first) => store.Read(first, to, max, maxBytes, descending));
 
     /// <summary>The length of a row's record.</summary>
     public int LengthOf(byte[] storageKey) =>

@@ -99,7 +99,8 @@ internal sealed partial class LocalReplicaManager(
                 // recording the current history, an older version ran it.
                 var isOfFormerHistory =
                     FolderMetadata.Of(replica, options.Node) is { } metadata && metadata.History != nodes.HistoryId;
-                HasRunUnderOlderVersion = isOfFormerHistory && !_servedTables.HasHistory(nodes.HistoryId) && HasServed(replica);
+                HasRunUnderOlderVersion =
+                    isOfFormerHistory && !_servedTables.HasHistory(nodes.HistoryId) && HasServed(replica);
                 TablesAtStart = [.. replica.Tables.States.Keys];
                 ImportRestored(replica);
                 Attempts.Load(replica.FindMetadata(MetadataKeys.Retries));
@@ -368,7 +369,8 @@ internal sealed partial class LocalReplicaManager(
     [LoggerMessage(
         1911,
         LogLevel.Warning,
-        "this node's replica of the tables without a leader is reset, to be filled by the others: {Reason}; the old folder is now {Aside}"
+        "this node's replica of the tables without a leader is reset, to be filled by the others: "
+            + "{Reason}; the old folder is now {Aside}"
     )]
     private static partial void LogSetAside(ILogger logger, string reason, string aside);
 

@@ -71,7 +71,9 @@ internal static class ReplicaDump
         var tables = placed.ToDictionary(table => table.Created);
         foreach (var (storageKey, record) in Read(path))
         {
-            batch.Add(new ReplicaWrite(StorageKeyIn(tables, storageKey), stored => ReplicaRecord.Merge(stored, record)));
+            batch.Add(
+                new ReplicaWrite(StorageKeyIn(tables, storageKey), stored => ReplicaRecord.Merge(stored, record))
+            );
             bytes += record.Length;
             if (batch.Count == RowsPerBatch || bytes >= BytesPerBatch)
             {

@@ -53,7 +53,9 @@ internal sealed record ReplicaLineage(ulong History, ImmutableArray<Ancestor> An
         // Version 0.3.0 kept naming a former history after a recovery, so the stored configuration decides. The folder
         // has run past every fork that is not later than that configuration, and ends at the oldest fork that is.
         var candidates = at < 0 ? Ancestors : Ancestors[..(at + 1)];
-        var laterForks = candidates.Where(ancestor => ancestor.Index > metadata.GossipState.Members.Configuration).ToList();
+        var laterForks = candidates
+            .Where(ancestor => ancestor.Index > metadata.GossipState.Members.Configuration)
+            .ToList();
         if (laterForks.Count > 0)
         {
             return laterForks[^1].Revision;

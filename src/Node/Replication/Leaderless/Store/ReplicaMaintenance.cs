@@ -83,7 +83,10 @@ internal sealed class ReplicaMaintenance(
 
             if (services.Abandoned.Pending.Any())
             {
-                StartJobIfIdle("abandoned rows", token => services.Abandoned.HandlePendingAsync(antiEntropy.Forget, token));
+                StartJobIfIdle(
+                    "abandoned rows",
+                    token => services.Abandoned.HandlePendingAsync(antiEntropy.Forget, token)
+                );
             }
 
             // Compare with each other member. Voters compare the tables that all voters store, and so does a learner

@@ -22,7 +22,8 @@ internal readonly record struct StorageKeyRange(byte[] From, byte[] To, bool Des
         storageKey.AsSpan().SequenceCompareTo(From) >= 0 && storageKey.AsSpan().SequenceCompareTo(To) < 0;
 
     /// <summary>The part that a scan has covered once it has read the key <paramref name="last"/>.</summary>
-    public StorageKeyRange UpTo(byte[] last) => Descending ? this with { From = last } : this with { To = [.. last, 0] };
+    public StorageKeyRange UpTo(byte[] last) =>
+        Descending ? this with { From = last } : this with { To = [.. last, 0] };
 
     /// <summary>The part that remains after <paramref name="first"/> was scanned.</summary>
     public StorageKeyRange After(StorageKeyRange first) =>

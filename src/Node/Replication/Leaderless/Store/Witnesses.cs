@@ -43,7 +43,8 @@ internal sealed class Witnesses(
     }
 
     /// <summary>The witnesses that may not know this replica's current mark.</summary>
-    public IEnumerable<string> OutdatedWitnesses => All.Where(node => _sentMarks.GetValueOrDefault(node) != local.Open().Mark);
+    public IEnumerable<string> OutdatedWitnesses =>
+        All.Where(node => _sentMarks.GetValueOrDefault(node) != local.Open().Mark);
 
     /// <summary>The witnesses: the first other members, voters first.</summary>
     private IEnumerable<string> All => gossip.Members.Where(node => node != self).Take(MaxWitnesses);
