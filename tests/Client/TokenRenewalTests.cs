@@ -80,7 +80,8 @@ public sealed class TokenRenewalTests : IDisposable
         await Assert.ThrowsAsync<OutcomeUnknownException>(() => PutAsync(client));
     }
 
-    private static Task PutAsync(RaftClusterClient client) => client.PutAsync("a", new byte[1], null, Cancellation);
+    private static Task<PutResult> PutAsync(RaftClusterClient client) =>
+        client.PutAsync("a", new byte[1], null, Cancellation);
 
     private static Script Unauthenticated(Script script) =>
         script.Problem(401, "unauthenticated", "not-applied", false);

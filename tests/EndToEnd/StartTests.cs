@@ -5,7 +5,6 @@ using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.StateMachine;
 using RaftCluster.Tests.EndToEnd.Cluster;
-using Consensus = RaftCluster.Tests.Consensus.TestCluster;
 using ExitCode = RaftCluster.Node.ExitCode;
 
 namespace RaftCluster.Tests.EndToEnd;
@@ -101,7 +100,7 @@ public sealed class StartTests(SharedCluster shared) : SharedClusterTests(shared
         var entry = EntryCodec.ComposeEntry(
             RequestId.From(Guid.NewGuid()),
             (at - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond,
-            Consensus.Put("a", "1")
+            Consensus.TestCluster.Put("a", "1")
         );
         Assert.True(await storage.Log.SyncAsync(storage.Log.Append(storage.Votes.Term, LogEntryKind.Command, entry)));
         foreach (var each in storage.Log.Read(storage.Rows.Applied.Index + 1, storage.Log.LastIndex, int.MaxValue))

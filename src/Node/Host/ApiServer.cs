@@ -58,7 +58,7 @@ internal sealed class ApiServer(
         await freshness.DisposeAsync();
         foreach (var feature in Enumerable.Reverse(api.Features))
         {
-            await feature.StopAsync();
+            await feature.DisposeAsync();
         }
 
         await api.Sites!.DisposeAsync();

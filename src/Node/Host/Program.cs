@@ -1,5 +1,4 @@
 using RaftCluster.Node;
-using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Host;
 using RaftCluster.Node.Http.OpenApi;
 using RaftCluster.Node.Operations.Supervision;

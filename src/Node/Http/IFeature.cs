@@ -7,7 +7,7 @@ namespace RaftCluster.Node.Http;
 /// A feature on top of the core, such as subscriptions. The core reaches a feature only through this interface and
 /// through what <see cref="Register"/> adds to the node. Each node has its own instance of every feature.
 /// </summary>
-internal interface IFeature
+internal interface IFeature : IAsyncDisposable
 {
     /// <summary>Its routes. The OpenAPI document is generated from them, without a node.</summary>
     IReadOnlyList<Route> Routes => [];
@@ -25,7 +25,7 @@ internal interface IFeature
     Route? FindRoute(Call call) => null;
 
     /// <summary>Writes the response for one of its own cases of <see cref="Result"/>; null for any other.</summary>
-    ValueTask? TryRespond(Call call, Result result) => null;
+    Task? TryRespond(Call call, Result result) => null;
 
     /// <summary>Starts its background work, once the node listens.</summary>
     void Start() { }
@@ -34,5 +34,9 @@ internal interface IFeature
     void BeginStop() { }
 
     /// <summary>Stops its background work and waits for it, before the core's services are disposed.</summary>
-    ValueTask StopAsync() => default;
+    ValueTask IAsyncDisposable.DisposeAsync()
+    {
+        GC.SuppressFinalize(this);
+        return default;
+    }
 }

@@ -1,5 +1,4 @@
 using System.Text.Json.Nodes;
-using RaftCluster.Tests.EndToEnd.Security;
 using RaftCluster.Tests.Node.Features.Etcd;
 using RaftCluster.Tests.StateMachine;
 using static RaftCluster.Tests.EndToEnd.Security.SignInCluster;

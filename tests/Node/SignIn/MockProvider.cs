@@ -1,6 +1,5 @@
 using System.Net;
 using System.Text;
-using RaftCluster.Tests.EndToEnd.Cluster;
 
 namespace RaftCluster.Tests.Node.SignIn;
 

@@ -50,6 +50,6 @@ internal sealed class DevicesFeature : IFeature
     }
 
     /// <inheritdoc/>
-    public ValueTask? TryRespond(Call call, Result result) =>
-        result is Uploaded uploaded ? PostUpload.WriteResponseAsync(call, uploaded) : null;
+    public Task? TryRespond(Call call, Result result) =>
+        result is Uploaded uploaded ? PostUpload.WriteResponseAsync(call, uploaded).AsTask() : null;
 }

@@ -63,7 +63,7 @@ internal sealed class DocumentsFeature : IFeature, IWebSocketEndpoint
     public void BeginStop() => BackgroundTasks.StartJob("closing of rooms", _rooms.StopAsync);
 
     /// <inheritdoc/>
-    public ValueTask StopAsync() => _rooms.DisposeAsync();
+    public ValueTask DisposeAsync() => _rooms.DisposeAsync();
 
     private static bool IsForDocument(Call call) =>
         call.Target.Path.StartsWith(OpenDocument.Root, StringComparison.Ordinal);

@@ -50,15 +50,15 @@ internal sealed class SubscriptionsFeature : IFeature
     public Route? FindRoute(Call call) => SubscriptionRoutes.Find(call.Target.Path);
 
     /// <inheritdoc/>
-    public ValueTask? TryRespond(Call call, Result result) =>
+    public Task? TryRespond(Call call, Result result) =>
         result switch
         {
-            EventsTaken taken => SubscriptionResponses.WriteResponseAsync(call, taken),
-            ClaimUpdated kept => SubscriptionResponses.WriteResponseAsync(call, kept),
-            SubscriptionDefined defined => SubscriptionResponses.WriteResponseAsync(call, defined),
-            SubscriptionFound found => SubscriptionResponses.WriteResponseAsync(call, found),
-            SubscriptionsListed listed => SubscriptionResponses.WriteResponseAsync(call, listed),
-            LettersListed listed => SubscriptionResponses.WriteResponseAsync(call, listed),
+            EventsTaken taken => SubscriptionResponses.WriteResponseAsync(call, taken).AsTask(),
+            ClaimUpdated kept => SubscriptionResponses.WriteResponseAsync(call, kept).AsTask(),
+            SubscriptionDefined defined => SubscriptionResponses.WriteResponseAsync(call, defined).AsTask(),
+            SubscriptionFound found => SubscriptionResponses.WriteResponseAsync(call, found).AsTask(),
+            SubscriptionsListed listed => SubscriptionResponses.WriteResponseAsync(call, listed).AsTask(),
+            LettersListed listed => SubscriptionResponses.WriteResponseAsync(call, listed).AsTask(),
             _ => null,
         };
 
@@ -66,5 +66,5 @@ internal sealed class SubscriptionsFeature : IFeature
     public void Start() => _subscriptions.Start();
 
     /// <inheritdoc/>
-    public ValueTask StopAsync() => _subscriptions.DisposeAsync();
+    public ValueTask DisposeAsync() => _subscriptions.DisposeAsync();
 }

@@ -88,7 +88,7 @@ internal static class ResultResponses
         {
             if (feature.TryRespond(call, result) is { } response)
             {
-                return response;
+                return new ValueTask(response);
             }
         }
 

@@ -10,7 +10,6 @@ using RaftCluster.Node.Platform.Faults;
 using RaftCluster.Node.Tools.LogTool;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
-using LogPlace = RaftCluster.Node.Consensus.Snapshots.LogPosition;
 
 namespace RaftCluster.Node.Tools.Offline;
 

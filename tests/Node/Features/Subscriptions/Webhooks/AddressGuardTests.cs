@@ -1,6 +1,5 @@
 using System.Collections;
 using System.Net;
-using RaftCluster.Node.Features.Subscriptions.Webhooks;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Platform.Outbound;
 
