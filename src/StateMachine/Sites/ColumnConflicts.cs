@@ -7,6 +7,10 @@ namespace RaftCluster.StateMachine.Sites;
 /// Finds the writes that lose when two sites' states of a row are merged by columns: where both set the same column or
 /// map member, or a delete meets an update. The caller stores them as lost versions, so that they can still be read.
 /// Two writes are concurrent if neither row's version vector (<c>Seen</c>) has the other's.
+/// <para>
+/// Example: eu and us concurrently update one row. If eu sets <c>name</c> and us sets <c>city</c>, both values stay,
+/// and nothing loses. If both set <c>name</c> to different values, the write with the earlier stamp loses.
+/// </para>
 /// </summary>
 internal static class ColumnConflicts
 {
@@ -18,7 +22,8 @@ internal static class ColumnConflicts
     {
         if (!one.Exists)
         {
-            // The row is deleted, and a delete loses to any concurrent write.
+            // This side has deleted the row, and Last is the stamp of that delete. It loses if the other side has not
+            // seen it, and has a write that this side has not seen.
             if (!other.Seen.Has(one.Last) && other.Writes.Any(write => !one.Seen.Has(write)))
             {
                 yield return (one.Last, other.Writes.Last(write => !one.Seen.Has(write)));
@@ -36,12 +41,12 @@ internal static class ColumnConflicts
                     when Loses(new(mine.Stamp, mine.Json ?? default), new(theirs.Stamp, theirs.Json ?? default)):
                     yield return (mine.Stamp, theirs.Stamp);
                     break;
-                // The column was re-added with another merge rule, so the two store it in different forms, of which one
-                // is dropped.
+                // The column was dropped and added again with another merge rule, so the two sides store it in
+                // different forms (Rank identifies the form). The form with the later concurrent write wins.
                 case (_, { } theirs) when theirs.Rank != column.Rank && (one.IsBranched || other.IsBranched):
                     var lost = column.LatestUnseen(one.Seen, other.Seen);
                     var winner = theirs.LatestUnseen(other.Seen, one.Seen);
-                    // The time 1 marks a default, which no client wrote.
+                    // The time 1 marks a default, which no client wrote, and 0 means that there is no concurrent write.
                     if (lost.Time > 1 && lost < winner)
                     {
                         yield return (lost, winner);

@@ -42,6 +42,7 @@ public sealed class ConflictCounts
 
         if (SharedRows.IsLostVersionKey(key))
         {
+            // The key starts with the table's name, which a zero byte ends.
             var table = Encoding.UTF8.GetString(key[..key.IndexOf((byte)0)]);
             if (_lost.AddOrUpdate(table, static (_, by) => by, static (_, count, by) => count + by, change) <= 0)
             {

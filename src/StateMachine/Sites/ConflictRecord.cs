@@ -30,9 +30,13 @@ public static class ConflictRecord
         ulong copiedFrom = 0
     ) => Write(key, "lost", lost, lostAt, winners, copiedFrom);
 
-    /// <summary>The writes that a lost version lost to: all other writes that its record has seen.</summary>
+    /// <summary>
+    /// The winners of a lost version: the writes that it lost to. They are stored in the version vector of its record,
+    /// which has nothing else but the version's own stamp.
+    /// </summary>
     /// <remarks>
-    /// One of them is from its own site if a writer there resolved a conflict without naming this version.
+    /// A winner can have the same origin as the lost version. That happens if a client at that site resolved a conflict
+    /// without having read this version.
     /// </remarks>
     public static VersionVector WinnersOf(SharedRecord lost)
     {
@@ -43,8 +47,8 @@ public static class ConflictRecord
     }
 
     /// <summary>
-    /// Adds further winners to those of a stored version, keeping the earliest of each origin; null if they add
-    /// nothing.
+    /// Returns the winners of a stored lost version together with further ones, keeping the earliest write of each
+    /// origin. Null if that changes nothing.
     /// </summary>
     public static VersionVector? AddWinners(SharedRecord stored, VersionVector further)
     {

@@ -7,10 +7,11 @@ namespace RaftCluster.StateMachine.Sites;
 /// Revives the writes of a shared row that expired at one site while another site kept the row alive.
 /// </summary>
 /// <remarks>
-/// Expiry removes a write from its row. But the row's record goes on listing that write's stamp with the deadline at
-/// which it expired, and the write returns if another site has a later deadline for it. A write that a record has seen
-/// and does not list is removed for good, which wins every merge. So sites that keep no such lists converge to the same
-/// rows.
+/// Expiry removes a write from its row, but the row's record goes on listing the write's stamp and deadline. If another
+/// site has a later deadline for that write, the write returns. Example: while the sites are cut off, a client at us
+/// keeps a row alive until 10:09, and eu expires it at 10:05. When the record of us arrives, 10:09 is later than the
+/// listed 10:05, so eu restores the write. In contrast, a write that a record has seen, and neither has nor lists, is
+/// removed for good at all sites. So older sites, which keep no such list, still end with the same rows.
 /// </remarks>
 internal static class ExpiredWrites
 {
@@ -47,7 +48,8 @@ internal static class ExpiredWrites
                 && later.Deadline > record.Expiries.Of(stamp).Deadline
             )
             .ToList();
-        // A row of whole versions gets them back from the other record.
+        // The table does not merge by columns. The renewed versions are taken from the other record, which still has
+        // their values.
         if (mine.Merged is null && theirs.Merged is null)
         {
             var versions = theirs.Versions.Where(version => !version.IsDelete && renewed.Contains(version.Stamp));
@@ -66,7 +68,10 @@ internal static class ExpiredWrites
             : RowVersions.Of(MergedRow.Of(row.Seen, row.Last, row.Branches.Concat(branches), row.Sums));
     }
 
-    /// <summary>Lists the writes that are expired after two records were merged.</summary>
+    /// <summary>
+    /// Adds to a merged row's expiries the writes that stay expired: those that either record lists, unless the merge
+    /// has revived them, or either record has removed them for good.
+    /// </summary>
     /// <param name="expiries">The expiries of the merged row.</param>
     /// <param name="merged">The merged row.</param>
     /// <param name="one">One record.</param>
@@ -86,7 +91,10 @@ internal static class ExpiredWrites
         return AddToList(expiries, expired, one.Expiries.With(other.Expiries));
     }
 
-    /// <summary>Carries the listed writes over a local write. A delete or a new row has none.</summary>
+    /// <summary>
+    /// Keeps a record's expired writes listed after a local update. A delete, or a write that creates the row, starts
+    /// with an empty list.
+    /// </summary>
     public static Expiries AfterWrite(Expiries expiries, RowVersions written, SharedRecord before) =>
         written.Newest is { IsDelete: false } && before.Versions.Newest is { IsDelete: false }
             ? AddToList(expiries, Of(before), before.Expiries)
@@ -111,6 +119,7 @@ internal static class ExpiredWrites
             ? Of(record).Append(last.Stamp)
             : Of(record);
 
+    // The record has seen the write, and keeps no expiry for it by which it could be revived.
     private static bool IsRemovedForGood(SharedRecord record, Stamp write) =>
         record.Versions.Seen.Has(write) && record.Expiries.Of(write).IsNever;
 

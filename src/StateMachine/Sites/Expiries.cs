@@ -8,8 +8,9 @@ namespace RaftCluster.StateMachine.Sites;
 /// record, and is merged between sites.
 /// </summary>
 /// <remarks>
-/// An expired version becomes a delete with the same stamp, and stays listed here. So every site may expire it, without
-/// affecting any other version.
+/// A row's last version does not vanish when it expires. It becomes a delete with the same stamp, and its expiry stays
+/// listed here. So eu and us can each expire it by their own clocks, and produce the same tombstone. That tombstone is
+/// no new write, so it can't replace a version that another site has written meanwhile.
 /// </remarks>
 public sealed class Expiries
 {
@@ -57,8 +58,8 @@ public sealed class Expiries
     public bool IsExpiredVersion(RowVersion version) => version.IsDelete && !Of(version.Stamp).IsNever;
 
     /// <summary>
-    /// Returns the newest live version, if all versions are on one lease, and its deadline is later than those of the
-    /// expired versions: a keep-alive has outlived their expiry. Otherwise null.
+    /// Finds a version that a keep-alive has saved from expiry. That is the newest live version, if all versions are on
+    /// the same lease, and its deadline is later than those of the expired ones. Otherwise null.
     /// </summary>
     public RowVersion? FindKeptAlive(RowVersions row)
     {
@@ -77,7 +78,10 @@ public sealed class Expiries
         return isKeptAlive ? live : null;
     }
 
-    /// <summary>Whether one version lasts at least as long as another. A client's lease may last forever.</summary>
+    /// <summary>
+    /// Whether one version is certain to last at least as long as another. The end of a client's lease is unknown, so
+    /// it counts as never.
+    /// </summary>
     public bool Outlasts(in Stamp one, in Stamp other)
     {
         var first = Of(one);
@@ -126,8 +130,8 @@ public sealed class Expiries
 
     /// <summary>Keeps only the expiries of the versions that a row has.</summary>
     /// <remarks>
-    /// A live version gets the latest deadline of its lease: a patch stays on the lease of the version that it
-    /// replaces, so a concurrent keep-alive of that version counts.
+    /// A live version also gets the latest deadline that any version on its lease had. For example, eu patches a row,
+    /// which stays on its lease, while us keeps the old version alive. The patched version gets the later deadline.
     /// </remarks>
     public Expiries RetainOnly(RowVersions row)
     {
@@ -165,6 +169,8 @@ public sealed class Expiries
             var stamp = Stamp.At(reader.I64("time"), (ulong)reader.I64("origin"));
             var expiry = new Expiry(reader.I64("deadline"), reader.I64("time to live"), reader.I64("lease"));
             reader.Require(expiry.Deadline is > 0 and <= Expiry.MaxDeadline, "a deadline is no time");
+            // The deadline is in microseconds, and the TTL in milliseconds. A longer TTL would mean a renewal before
+            // 1970.
             reader.Require(
                 expiry.TtlMs > 0 && expiry.TtlMs <= expiry.Deadline / 1000 && expiry.SharedId > 0,
                 "a deadline has no lease"

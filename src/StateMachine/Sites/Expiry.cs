@@ -4,6 +4,11 @@ namespace RaftCluster.StateMachine.Sites;
 /// When a version of a shared row expires, in the form that is sent between sites. It is either a deadline, or a
 /// reference to a client's lease at one site. The default means never.
 /// </summary>
+/// <remarks>
+/// The value of <c>Deadline</c> selects one of four meanings. 0 is never. A value below <c>FirstClientLeaseDeadline</c>
+/// is a real time. The next 2^32 values mean "until a client's lease ends", and their offset is the hash of the name of
+/// that lease's site. <c>MaxDeadline</c> itself means "expired for good".
+/// </remarks>
 /// <param name="Deadline">
 /// When the version expires, in microseconds since 1970. The highest values encode a site instead.
 /// </param>
@@ -11,7 +16,9 @@ namespace RaftCluster.StateMachine.Sites;
 /// <param name="SharedId">Identifies the lease at all sites: see <see cref="Leases.LeaseRecord.SharedId"/>.</param>
 public readonly record struct Expiry(long Deadline, long TtlMs, long SharedId)
 {
-    /// <summary>The maximum deadline.</summary>
+    /// <summary>
+    /// The maximum deadline, in microseconds since 1970. It is after the year 5000, so real times stay far below it.
+    /// </summary>
     internal const long MaxDeadline = 100_000_000_000_000_000;
 
     /// <summary>
@@ -37,7 +44,7 @@ public readonly record struct Expiry(long Deadline, long TtlMs, long SharedId)
     /// <summary>If it <see cref="IsOnClientLease"/>: the <see cref="SiteNames.HashOf"/> of the lease's site.</summary>
     public ulong LeaseSite => (ulong)(Deadline - FirstClientLeaseDeadline);
 
-    /// <summary>When the lease was last renewed.</summary>
+    /// <summary>When the lease was last renewed: the deadline minus the TTL, in microseconds since 1970.</summary>
     internal long RenewedAt => Deadline - (1000 * TtlMs);
 
     /// <summary>The expiry of the versions on a lease that a client of a site has created.</summary>

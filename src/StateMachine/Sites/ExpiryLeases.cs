@@ -10,8 +10,10 @@ namespace RaftCluster.StateMachine.Sites;
 /// lease has a different local id at each site, and one shared id at all of them.
 /// </summary>
 /// <remarks>
-/// A row on a client's lease at another site is on a proxy lease here, which never expires by itself. So a write keeps
-/// the row on that lease, and such rows can be found when their site is gone.
+/// Example: a put with a TTL at eu creates an implicit lease there. Its deadline travels with the row, and us creates
+/// an implicit lease with the same deadline and shared id. If instead a client of eu puts the row on its own lease, no
+/// deadline is known. Then us puts the row on a proxy lease, which never expires by itself. The proxy keeps the row
+/// tied to the lease at eu when us writes it, and lets us find the row if eu leaves.
 /// </remarks>
 public static class ExpiryLeases
 {
@@ -19,8 +21,8 @@ public static class ExpiryLeases
     public const long Unlimited = long.MaxValue;
 
     /// <summary>
-    /// The lowest id of a lease from another site. No revision is as high, and JavaScript numbers are still exact
-    /// there.
+    /// The lowest local id of a lease that represents one from another site. Ids that derive from revisions never get
+    /// this high. The ids stay below 2^53, so JavaScript clients can still represent them exactly.
     /// </summary>
     private const long FirstId = 1L << 52;
 
@@ -40,10 +42,11 @@ public static class ExpiryLeases
             )
             : default;
 
-    /// <summary>The expiry that is sent to the other sites with a row on a lease.</summary>
+    /// <summary>The expiry to send to the other sites with a row on a lease; never if its end is unknown.</summary>
     /// <remarks>
-    /// A lease without shared rows is kept alive outside the log. If it still exists after its first deadline, its end
-    /// is unknown, and the other sites must wait to be told.
+    /// A lease without a shared id is kept alive in the leader's memory, so the log has only its original deadline. If
+    /// it still exists after that, its real deadline is unknown. The other sites then keep the row until its expiry
+    /// arrives as a delete.
     /// </remarks>
     public static Expiry ExpiryOf(long id, LeaseRecord lease, long now) =>
         ExpiryOf(id, lease) is var expiry && (lease.SharedId != 0 || expiry.Deadline > now) ? expiry : default;
@@ -57,6 +60,8 @@ public static class ExpiryLeases
     /// <summary>The proxy leases in a view, each with the revision that created it.</summary>
     public static IEnumerable<(long Id, long Created, Expiry Expiry)> Proxies(IRowReader view)
     {
+        // A proxy's id starts within FirstId / 4 of FirstProxyId (see FindOrCreate), and moves up if it is taken.
+        // Scanning FirstId / 3 ids leaves a margin for that.
         var keys = new KeyRange(LeaseRecord.KeyOf(FirstProxyId), LeaseRecord.KeyOf(FirstProxyId + (FirstId / 3)));
         foreach (var row in view.Range(SystemTables.Leases, keys, view.Position.Revision))
         {
@@ -73,12 +78,13 @@ public static class ExpiryLeases
 
     /// <summary>The milliseconds that a leader must still give a lease that other sites know.</summary>
     /// <remarks>
-    /// A site whose history is ahead of its clock sets deadlines in the far future, and moves them with each
-    /// keep-alive. So no deadline counts for more than one TTL from its arrival.
+    /// The result is at most one TTL. A site whose log's time is ahead of its clock sets deadlines in the far future,
+    /// and its rows would otherwise stay here long after the keep-alives have ended.
     /// </remarks>
     internal static long TimeLeft(long id, LeaseRecord lease, long now)
     {
         var expiry = ExpiryOf(id, lease);
+        // Adding 999 rounds the microseconds up to whole milliseconds.
         return expiry.IsOnClientLease ? Unlimited : Math.Min((expiry.Deadline - now + 999) / 1000, lease.TtlMs);
     }
 
@@ -96,8 +102,9 @@ public static class ExpiryLeases
         Find(rows, id) is { } lease ? ExpiryOf(id, lease, rows.Time) : default;
 
     /// <summary>
-    /// The expiry for a write of a row. A row that already has the lease's deadline keeps it even when it is due: the
-    /// lease ends a little later, and a write without a deadline would make a merged row last forever.
+    /// The expiry to record for a write of a row. A lease ends a little after its deadline, so a write can arrive in
+    /// between. If the row's record already has that deadline, the write keeps it. Recording no deadline instead would
+    /// make a row that is merged by columns last forever.
     /// </summary>
     /// <param name="rows">The rows.</param>
     /// <param name="shared">The shared tables.</param>
@@ -168,7 +175,9 @@ public static class ExpiryLeases
             return currentLease;
         }
 
-        // Derive a local id from the shared one, and probe upward past the ids of other leases and of full ones.
+        // Derive a local id from the shared one, so that rows with the same expiry find the same lease. The remainder
+        // keeps it in the range of proxies, or in the range below that. If the id belongs to another lease, or its
+        // lease has the maximum number of rows, try the next id.
         var firstCandidate = expiry.IsOnClientLease
             ? FirstProxyId + (expiry.SharedId % (FirstId / 4))
             : FirstId + (expiry.SharedId % (FirstId / 2));
@@ -205,8 +214,8 @@ public static class ExpiryLeases
 
         if (current.Deadline < expiry.Deadline)
         {
-            // The lease's row is recreated, so that an expiry which the leader has proposed for the old deadline misses
-            // it.
+            // Delete and recreate the lease's row, which changes its creation revision. The leader may already have
+            // proposed to expire the lease at its old deadline, and that proposal then no longer matches it.
             rows.Delete(SystemTables.Leases, LeaseRecord.KeyOf(id));
             Create(rows, id, expiry);
         }
@@ -250,7 +259,8 @@ public static class ExpiryLeases
         Span<byte> bytes = stackalloc byte[2 * sizeof(long)];
         BinaryPrimitives.WriteInt64LittleEndian(bytes, id);
         BinaryPrimitives.WriteInt64LittleEndian(bytes[sizeof(long)..], lease.Created);
-        // 0 means none, and 1 is the id of Expiry.Final.
+        // The shift makes the hash non-negative. It is at least 2, because 0 means none, and 1 is the id of
+        // Expiry.Final.
         return Math.Max(2, (long)(XxHash3.HashToUInt64(bytes, seed: lease.TtlMs) >> 1));
     }
 

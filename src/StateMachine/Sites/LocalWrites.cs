@@ -8,9 +8,14 @@ namespace RaftCluster.StateMachine.Sites;
 /// written row gets a record in <c>$versions</c> with its stamp (time and writer id) and version vector, which is what
 /// the other sites replicate. Version 2 of the merge rules adds the row's expiry to the record, and version 3 its
 /// <see cref="ExpiredWrites"/>.
+/// <para>
+/// Example: eu has a version of a row from us with the time 105, and its own clock shows 100. A write at eu gets the
+/// time 106, and a version vector that covers the write of us. So it replaces that version at both sites.
+/// </para>
 /// </summary>
 internal static class LocalWrites
 {
+    // How many rows of a transaction keep their earlier versions in memory between the two passes of StampAll.
     private const int MaxCachedRows = 8;
 
     /// <summary>
@@ -114,7 +119,8 @@ internal static class LocalWrites
             var (table, row, recordKey, cached) = written[at];
             var before = cached ?? VersionsBefore(rows, table, row, rows.Find(SystemTables.Versions, recordKey));
             var stamp = Stamp.At(time, shared.OriginIn(table));
-            // A stored row may have any time, even the maximum, which no write can exceed.
+            // The new time must exceed all that the row has seen. The exception is a row that already has the maximum
+            // time.
             Invariant.Holds(
                 SharedRows.LatestIn(before.Seen) is var latest && (time > latest || latest == long.MaxValue),
                 "a write is later than all that its site has seen of the row"
@@ -154,8 +160,9 @@ internal static class LocalWrites
             return SharedRecord.Read(record.Value).Versions;
         }
 
-        // A row without a record is from before the sharing, or else new. A new row counts as having seen all
-        // tombstones that the table has forgotten, one of which may have been its own.
+        // A row without a record is from before the sharing, or else new. A new row starts with the table's vector of
+        // forgotten tombstones. Its key may have been deleted earlier, and the write must also replace what that delete
+        // replaced.
         return row.Before.Exists
             ? SharedRows.Of(row.Id.Key, null, rows.ValueBefore(row), table.BaseOrigin).Versions
             : RowVersions.Of(table.Forgotten(rows), []);

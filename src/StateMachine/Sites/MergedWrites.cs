@@ -32,7 +32,7 @@ internal static class MergedWrites
     )
     {
         var row = SharedRows.ToMergedRow(before, table.Columns!);
-        // Under the first version of the merge rules, a write must produce the same bytes as it always has.
+        // Version 1 of the merge rules uses the original code path, so that old log entries keep their exact effect.
         if (!shared.UsesRulesV2 && !row.IsBranched)
         {
             return RowVersions.Of(row.Write(stamp, value, default, table.Columns));
@@ -49,7 +49,10 @@ internal static class MergedWrites
         return RowVersions.Of(edit.End(head: default, mayBranch));
     }
 
-    /// <summary>The stamp that keeps a newly written row alive, and under which its expiry is listed.</summary>
+    /// <summary>
+    /// The stamp under which a newly written row's expiry is listed. For a row that is merged by columns and has
+    /// exactly one live write, it is that write's stamp. Otherwise it is the stamp of the newest version.
+    /// </summary>
     public static Stamp StampOf(RowVersions written) =>
         written.Merged is { Writes: [var only] } ? only : written.Newest!.Stamp;
 

@@ -9,6 +9,11 @@ namespace RaftCluster.StateMachine.Sites;
 /// is on the lease of its newest version. If it has older concurrent versions, its entry in <c>$conflicts</c> is on the
 /// lease of the first of them to expire. From version 3 of the merge rules on, a record also lists its
 /// <see cref="ExpiredWrites"/>.
+/// <para>
+/// Example: a row has a version from eu that expires at 10:05, and an older concurrent one from us that expires at
+/// 10:09. The row is on a lease that ends at 10:05, and its entry in <c>$conflicts</c> on one that ends at 10:09. At
+/// 10:05 the version of eu is dropped, and that of us becomes the row.
+/// </para>
 /// </summary>
 internal static class RowExpiry
 {
@@ -47,8 +52,9 @@ internal static class RowExpiry
             return true;
         }
 
-        // From version 3 on, the deadline always advances: while the log's time is ahead of the clock it stands still,
-        // and the other sites must still notice the keep-alive.
+        // From version 3 of the merge rules on, each keep-alive moves the deadline by at least a microsecond. The log's
+        // time stands still while it is ahead of the clock, and the other sites notice a keep-alive only by a later
+        // deadline.
         var earliest = shared.UsesRulesV3 ? expiry.Deadline + 1 : expiry.Deadline;
         var deadline = Math.Max(earliest, rows.Time + (1000 * lease.TtlMs));
         expiry = expiry with { Deadline = Math.Min(deadline, Expiry.MaxDeadline) };
@@ -142,8 +148,8 @@ internal static class RowExpiry
         {
             record = record with { Expiries = renewed };
 
-            // The record's list of agreed versions is sent only with the revision that found them, so a later revision
-            // clears it.
+            // Agreed is sent to the other sites with each revision that writes the record. Keep it only if this same
+            // revision has set it, or it would be sent again.
             SharedRows.Store(
                 rows,
                 recordKey,
@@ -168,9 +174,9 @@ internal static class RowExpiry
         var expiries = before.Expiries;
         if (table.Columns is not null)
         {
-            // A row that is merged by columns is deleted, with the earliest possible stamp. A stamp supersedes all
-            // earlier writes of its site, so one with the clock's time would also supersede those that a rolled-back
-            // site has lost.
+            // A row that is merged by columns expires by a delete. Its time is just after the latest write that the row
+            // has seen, and not the clock's time. A stamp replaces all earlier writes of its origin. So with the
+            // clock's time, it would also replace writes that this site made and then lost in a rollback.
             var stamp = Stamp.At(SharedRows.LatestIn(versions.Seen) + 1, shared.OriginIn(table));
             versions = MergedWrites.Write(rows, shared, table, versions, stamp, value: null);
         }
@@ -212,6 +218,7 @@ internal static class RowExpiry
     /// </summary>
     private static void ExpireOlderVersion(Overlay rows, SharedTables shared, byte[] recordKey)
     {
+        // The record key starts with the table's name, which a zero byte ends.
         if (
             shared.Find(Encoding.UTF8.GetString(recordKey, 0, Array.IndexOf(recordKey, (byte)0))) is not { } table
             || rows.Find(SystemTables.Versions, recordKey) is not { } stored

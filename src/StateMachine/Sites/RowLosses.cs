@@ -6,9 +6,10 @@ namespace RaftCluster.StateMachine.Sites;
 /// Stores the versions of one shared row that lost a conflict, in <c>$conflicts</c>, so that they can still be read.
 /// </summary>
 /// <remarks>
-/// A site that was cut off sends its writes one by one, and each loses here in turn, although its writer had itself
-/// replaced all but the last. So a lost version records its winners (the writes that it lost to), and is dropped when a
-/// write replaces it that had not seen any of them. Winners are recorded from version 2 of the merge rules on.
+/// Example: while the sites are cut off, us writes A and then B to a row, and eu later writes C. At eu, A arrives and
+/// loses to C, and is stored as lost. Then B arrives and loses too. But us had itself replaced A by B, so only B is a
+/// real loss. To tell that, a lost version records its winners: the writes that it lost to, here C. It is dropped when
+/// a write replaces it that had seen none of them. Winners are recorded from version 2 of the merge rules on.
 /// </remarks>
 internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTable table, ReadOnlyMemory<byte> key)
 {
@@ -46,9 +47,9 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
 
     /// <summary>
     /// Stores a version that has just lost at another site. It is skipped if the local row has seen it and has since
-    /// replaced it, so that a lost version that was dropped here does not return. One exception: in a table that merges
-    /// by columns, it is always stored if its own site sends it, because here a later lost version may have stood in
-    /// for it.
+    /// replaced it, so that a lost version that was dropped here does not return. There is one exception, in tables
+    /// that merge by columns: a version is always stored if the site that wrote it sends it. The merge here may have
+    /// stored only a later lost write of that site in its place.
     /// </summary>
     /// <param name="received">The version.</param>
     /// <param name="sender">The id of the site that sent it.</param>
@@ -58,7 +59,8 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
         var stored = rows.Find(SystemTables.Versions, SharedRows.KeyOf(table.Name, key.Span));
         var mine = SharedRows.Of(key, stored?.Value, rows.Find(table.Name, key.Span)?.Value, table.BaseOrigin);
         var winners = ConflictRecord.WinnersOf(received);
-        // A forgotten tombstone can still lose to a write of a restored site.
+        // If the row is gone here and its tombstone is forgotten, the table's vector decides. It must cover the winners
+        // too, because a forgotten delete can still lose to a new write from a restored site.
         var forgotten = table.Forgotten(rows);
         var isSuperseded = mine.Versions.Newest is null
             ? forgotten.Has(lost.Stamp) && forgotten.Covers(winners)
@@ -74,6 +76,8 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
         }
     }
 
+    // Whether a site wrote a version. From version 2 of the merge rules on, a site's stamps have different origins in
+    // different tables, so only the half that identifies its name is compared.
     private bool IsWrittenBy(RowVersion version, ulong site) =>
         shared.UsesRulesV2 ? SiteNames.AreOfOneSite(version.Stamp.Origin, site) : version.Stamp.Origin == site;
 
@@ -83,8 +87,8 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
     /// <param name="mine">The local row.</param>
     /// <param name="theirs">The row at the other site.</param>
     /// <param name="losesAgain">
-    /// For a row that is merged by columns: whether a later write of the same origin loses too, whose value includes
-    /// the given one.
+    /// Only for a row that is merged by columns. It returns whether a later write of the same origin loses in this
+    /// merge too. That one is stored with the complete row, so the earlier one need not be kept.
     /// </param>
     public void DropReplaced(RowVersions mine, SharedRecord theirs, Func<Stamp, bool>? losesAgain = null)
     {
@@ -105,7 +109,9 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
     public void Drop(Stamp stamp) => rows.Delete(SystemTables.Conflicts, KeyOf(stamp));
 
     /// <summary>Whether a row has seen a write, and no longer has anything of it.</summary>
-    /// <remarks>An expired version yields without being stored as lost, so its site has not moved past it.</remarks>
+    /// <remarks>
+    /// A write that has only expired there does not count, because no writer has replaced it, and it may be revived.
+    /// </remarks>
     private bool HasMovedPast(SharedRecord row, Stamp write) =>
         row.Versions.Seen.Has(write)
         && (
@@ -118,12 +124,13 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
     private byte[] KeyOf(Stamp stamp) => SharedRows.LostKey(table.Name, key.Span, stamp);
 
     /// <summary>
-    /// The stored lost versions that an incoming write may have replaced: the last write of each origin, as known here
-    /// or to its writer.
+    /// The stored lost versions that an incoming write may have replaced. Instead of scanning all of them, this looks
+    /// up the last write of each origin in the local version vector and in the incoming one.
     /// </summary>
     private List<SharedRecord> FindReplaceable(RowVersions mine, RowVersions theirs)
     {
         var candidates = new List<Row?>();
+        // The incoming vector's entries for which the local row has seen a later write of the same origin.
         var earlier = theirs.Seen.Origins.Where(one => mine.Seen.Has(Stamp.At(one.Number + 1, one.Origin)));
         foreach (var (origin, time) in mine.Seen.Origins.Concat(earlier))
         {
@@ -133,8 +140,8 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
         var rowKey = key;
         if (table.Columns is not null)
         {
-            // With merged columns, later writes of other columns may hide it in the vectors, so add the row's latest
-            // lost version.
+            // With merged columns, the origin may have written other columns since, so that neither vector has the lost
+            // version's time any more. So also take the row's last lost version in key order, which is the latest.
             var losses = KeyRange.Prefix((byte[])[.. SharedRows.KeyOf(table.Name, key.Span), 0]);
             candidates.Add(rows.Scan(SystemTables.Conflicts, losses, descending: true).FirstOrDefault());
         }

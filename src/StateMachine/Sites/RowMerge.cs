@@ -11,6 +11,11 @@ namespace RaftCluster.StateMachine.Sites;
 /// It also applies a resolution (a local write that names the versions it replaces), and forgets tombstones. The merge
 /// rules are versioned, so that old log entries keep their effect: version 2 adds expiries, and version 3 clients'
 /// leases and <see cref="ExpiredWrites"/>.
+/// <para>
+/// Example: eu has a row's version A, and us sends version B. If the vector of us covers A, the writer of B knew A, and
+/// B replaces it. If the vector of eu covers B, B is old, and nothing changes. If neither does, they are concurrent.
+/// The rule <c>newest</c> then keeps the later one, and stores the other as a lost version.
+/// </para>
 /// </summary>
 internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable table, ReadOnlyMemory<byte> key)
 {
@@ -52,8 +57,8 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
             row?.Value,
             table.BaseOrigin
         );
-        // The row has expired here, and reviving it now would hide writes that the sender has not seen. It is sent
-        // again later.
+        // The row has expired here, and the sender would revive it without some writes that expired with it. Skip the
+        // change. The sender sends the row again once it has those writes.
         if (shared.UsesRulesV3 && !theirs.IsResolution && stored.MustDelayRevival(theirs))
         {
             return false;
@@ -209,9 +214,10 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
             return isSameWrite;
         }
 
-        // After an earlier sharing ended, the other sites kept copies of the rows, without the lease. Such a copy comes
-        // back with a stamp from before the sharing, or, if they continued to share among themselves, with this site's
-        // stamp. It is no new content.
+        // The row may return from another site unchanged. When an earlier sharing ended, that site kept its copy of the
+        // row, without the lease. In a new sharing, the copy arrives stamped as a row from before the sharing. Or, if
+        // the other sites went on sharing among themselves, it still has this site's old stamp. With the same content,
+        // such a copy is nothing new, and the row may stay on its lease.
         var isFromBeforeSharing = SharedRows.IsBeforeSharing(mine.Newest.Stamp);
         var localOrigin = shared.Origin;
         bool MayBeCopyOfLocalRow(Stamp write) =>
@@ -232,9 +238,9 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
     }
 
     /// <summary>
-    /// Merges the versions of two records. The result can be empty, because each site may have expired or replaced all
-    /// that the other has left. Unless a version was kept alive, the row is then gone, and the newest version becomes
-    /// its tombstone. Bringing the versions back instead could let a replaced value return.
+    /// Merges the versions of two records. That can leave none: for example, eu has expired A and still has B, while us
+    /// has expired B and still has A. Unless a keep-alive has saved one, the row is then gone, and the newest version
+    /// becomes its tombstone. Restoring both instead could let a replaced value return.
     /// </summary>
     private RowVersions MergeVersions(SharedRecord mine, SharedRecord theirs, ref Expiries expiries)
     {
@@ -309,9 +315,10 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
         var forgotten = table.Forgotten(rows);
         if (!theirs.Versions.Any(version => forgotten.Has(version.Stamp)))
         {
-            // None of the versions was deleted. But an unknown origin may be a restored site, which may later pass on
-            // old versions of this row, so the record must cover the forgotten tombstones. Other writers' records are
-            // stored unchanged, so that they need not be sent back.
+            // The forgotten tombstones cover none of the versions, so all are accepted. But an origin that the table's
+            // vector lacks may be a restored site, which may later send old, deleted versions of this row. Those would
+            // be checked against the new record only, so it must include the table's vector. Any other record is stored
+            // unchanged, so that it need not be sent back.
             var mayBeRestored =
                 shared.UsesRulesV3
                 && theirs.Versions.Any(version => forgotten.Origins.All(one => one.Origin != version.Stamp.Origin));
@@ -325,8 +332,9 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
             Losses.Store(version);
         }
 
-        // The new record represents the forgotten one. With a smaller version vector, later versions of the row would
-        // return, and its delete would look like a writer who replaced a lost version without knowing of the winner.
+        // The new record takes the place of the forgotten tombstone, so it includes the table's vector. Otherwise other
+        // deleted versions of the row could return. Its delete would also seem to come from a writer who had not seen
+        // the winners of the row's lost versions, and so cause those to be dropped.
         var seen = shared.UsesRulesV2 ? theirs.Seen.With(forgotten) : theirs.Seen;
         var remaining = RowVersions.Of(seen, theirs.Versions.Where(version => !forgotten.Has(version.Stamp)));
         var stamp = Stamp.At(SharedRows.LatestIn(seen) + 1, shared.OriginIn(table));
@@ -348,6 +356,7 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
         var theirs = shared.UsesRulesV3 ? ExpiredWrites.Revive(received, stored) : received.Versions;
         var here = SharedRows.ToMergedRow(mine, columns);
         var there = SharedRows.ToMergedRow(theirs, columns);
+        // Writes can lose only if each side has one that the other has not seen.
         if (!here.Seen.Covers(there.Seen) && !there.Seen.Covers(here.Seen))
         {
             var lostHere = LostBy(here, there, expiries);
@@ -428,6 +437,7 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
         {
             // All versions stay, except for the expired ones. If all have expired, the newest is the tombstone.
             var live = distinctVersions.FindAll(version => !expiries.IsExpiredVersion(version));
+            // Count only the versions that this merge adds to the conflict. A row's first version is no conflict.
             shared.Conflicts.Add(table.Rule, Math.Max(0, live.Count - Math.Max(1, before.Versions.Length)));
             return (RowVersions.Of(result.Seen, live.Count > 0 ? live : [distinctVersions[0]]), []);
         }

@@ -21,8 +21,9 @@ namespace RaftCluster.StateMachine.Sites;
 public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions)
 {
     /// <summary>
-    /// The origin of a version that gets its stamp only when it is applied. It replaces the versions in the record's
-    /// version vector.
+    /// A placeholder origin for a resolution: a client's write that names the versions it replaces. The write gets its
+    /// real stamp when its entry is applied. Until then, the record's version vector is the one that the client has
+    /// read.
     /// </summary>
     public const ulong Unstamped = ulong.MaxValue;
 
@@ -40,9 +41,9 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
     public ulong Sender { get; init; }
 
     /// <summary>
-    /// The versions that this merge dropped because a later one has the same value. A site that got the writes in
-    /// another order may have stored them as lost, so it is told to drop them, by separate changes: the list itself is
-    /// never sent.
+    /// The stamps of the concurrent versions that this merge dropped because a later one has the same value, which is
+    /// no conflict. A site that got the writes in another order may have stored them as lost. So a page has a
+    /// <c>Replaced</c> change for each of them. The list itself is never sent.
     /// </summary>
     public ImmutableArray<Stamp> Agreed { get; init; } = [];
 
@@ -110,7 +111,10 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
     /// <summary>Whether it is a client's write that names the versions it replaces, and has no stamp yet.</summary>
     public bool IsResolution => Versions.Newest is { Stamp.Origin: Unstamped };
 
-    /// <summary>Builds a write that replaces exactly the versions that its client has read.</summary>
+    /// <summary>
+    /// Builds a write that replaces exactly the versions that its client has read. Its stamp, with the time 1, is only
+    /// a placeholder.
+    /// </summary>
     /// <param name="key">The row's key.</param>
     /// <param name="seen">The version vector that the client has read.</param>
     /// <param name="value">The new value; null to delete the row.</param>
@@ -150,13 +154,14 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
         RevivedBy(other, revives).Merge(other.RevivedBy(this, revives));
 
     /// <summary>
-    /// Whether a merge with <paramref name="other"/> must wait. That is so if the row has expired here, including
-    /// writes that the other site has not seen, and that site only adds a later deadline. Reviving the row now would
-    /// let a client overwrite those writes without having read them. The other site sends the row again once it has
-    /// them.
+    /// Whether a merge with another site's record must be skipped for now. Example: a row had a write A from us and a
+    /// write B from eu, and both have expired at eu. Meanwhile us has kept A alive, and has not received B. Reviving
+    /// only A at eu would let a client overwrite B without having read it. So eu waits: us sends the row again once it
+    /// has B.
     /// </summary>
     public bool MustDelayRevival(SharedRecord other)
     {
+        // Only a row that has expired here can be revived, by a record that has a value and brings no new write.
         if (Expiries.IsEmpty || HasValue || !other.HasValue || !Versions.Seen.Covers(other.Versions.Seen))
         {
             return false;

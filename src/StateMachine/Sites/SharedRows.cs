@@ -24,8 +24,8 @@ public static class SharedRows
     private const int MaxVerbatimKeyLength = 800;
 
     /// <summary>
-    /// The length of the suffix that turns a record key into the key of a lost version: a NUL, the time, a hyphen and
-    /// the origin.
+    /// The length of the suffix that turns a record key into the key of a lost version: a zero byte, the time in 19
+    /// decimal digits, a hyphen, and the origin in 16 hexadecimal digits.
     /// </summary>
     private const int StampLength = 1 + 19 + 1 + 16;
 
@@ -106,8 +106,8 @@ public static class SharedRows
     }
 
     /// <summary>
-    /// Whether a key of <see cref="SystemTables.Conflicts"/> is that of a lost version, rather than of an open
-    /// conflict.
+    /// Whether a key of <c>$conflicts</c> is that of a lost version, rather than of an open conflict. It is if a zero
+    /// byte starts the stamp's suffix, and that is not the first zero byte, which ends the table's name.
     /// </summary>
     public static bool IsLostVersionKey(ReadOnlySpan<byte> key) =>
         key.Length > StampLength && key[^StampLength] == 0 && key.IndexOf((byte)0) < key.Length - StampLength;
@@ -124,7 +124,10 @@ public static class SharedRows
             ),
         ];
 
-    /// <summary>The time of the latest write that was seen. Sites number their writes by their times.</summary>
+    /// <summary>
+    /// The time of the latest write in a version vector; at least 1. For shared rows, the numbers in a vector are the
+    /// times of the writes.
+    /// </summary>
     public static long LatestIn(VersionVector seen)
     {
         var latest = BeforeSharing;

@@ -25,8 +25,8 @@ internal sealed class SharedTable(string name)
     public IReadOnlyDictionary<string, ColumnRule>? Columns { get; private init; }
 
     /// <summary>
-    /// If the table merges by columns: all of them, each with its rule and the value that rows from before it was added
-    /// show.
+    /// If the table merges by columns: every column, with its merge rule and its value in the rows that were written
+    /// before the column was added.
     /// </summary>
     public IReadOnlyDictionary<string, ColumnForm> Forms { get; private init; } =
         ImmutableDictionary<string, ColumnForm>.Empty;
@@ -84,8 +84,9 @@ internal sealed class SharedTable(string name)
     }
 
     /// <summary>
-    /// Once all sites have a tombstone, it is removed. This version vector covers all removed ones, and stands in for
-    /// them for every row without a record.
+    /// The version vector of the table's forgotten tombstones. Once all sites have a tombstone, it is removed, and its
+    /// vector is added to this one. If a version arrives for a row without a record and this vector covers it, that
+    /// version was deleted.
     /// </summary>
     public VersionVector Forgotten(Overlay rows) =>
         _forgotten ??= ReplicaRecord

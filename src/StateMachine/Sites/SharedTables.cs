@@ -60,9 +60,10 @@ internal sealed class SharedTables
 
     /// <summary>The origin in the stamps of this cluster's writes of a table.</summary>
     /// <remarks>
-    /// A stamp supersedes all earlier writes of the row with its origin, and a site forgets those when it stops sharing
-    /// a table. So each time a table is shared, its random base origin makes the lower half differ. The upper half
-    /// stays, because it identifies the site's name.
+    /// A stamp replaces all earlier writes of the row with the same origin. But a site discards its records when it
+    /// stops sharing a table, so after sharing it again, it no longer knows those writes. So each sharing writes under
+    /// a different origin: the lower half of the site's origin is XORed with that of the sharing's base origin, which
+    /// is random. The upper half stays, because it identifies the site's name.
     /// </remarks>
     public ulong OriginIn(SharedTable table) => UsesRulesV2 ? Origin ^ (uint)table.BaseOrigin : Origin;
 

@@ -5,6 +5,10 @@ using System.Text;
 namespace RaftCluster.StateMachine.Sites;
 
 /// <summary>The kinds of <see cref="SiteChange"/>, as they are numbered between sites and in entries.</summary>
+/// <remarks>
+/// The numbers are stored in logs and sent in pages, so they must not change. Kinds 75 to 78 came with version 2 of the
+/// merge rules.
+/// </remarks>
 public enum SiteChangeKind : byte
 {
     /// <summary>The changes before it are one transaction, and get one revision.</summary>
@@ -23,8 +27,9 @@ public enum SiteChangeKind : byte
     Forget = 3,
 
     /// <summary>
-    /// A <see cref="Lost"/> that came from the other site's log rather than from a table copy, and is skipped if this
-    /// site has already moved past it. It occurs only in a cluster's own entries.
+    /// A <c>Lost</c> that came from the other site's log rather than from a table copy. It is skipped if the local row
+    /// has seen that version and has since replaced it. The receiving link assigns this kind, so it occurs only in a
+    /// cluster's own entries.
     /// </summary>
     JustLost = 75,
 
@@ -41,8 +46,8 @@ public enum SiteChangeKind : byte
     Replaced = 77,
 
     /// <summary>
-    /// A <see cref="Lost"/> that the other site has copied from a third one. It arrives after the row that replaced it,
-    /// so it is stored even if the local row has moved past it.
+    /// A <c>Lost</c> that the other site got in a table copy from a third site. A copy has the lost versions after the
+    /// rows, so the local row has usually replaced it already. Unlike a <c>JustLost</c>, it is stored all the same.
     /// </summary>
     CopiedLost = 78,
 }
@@ -92,6 +97,8 @@ public readonly record struct SiteChange(SiteChangeKind Kind, string Table, Read
     internal static int LengthOfComplete(ReadOnlySpan<byte> chunk)
     {
         var rest = chunk;
+        // A change starts with 2 bytes (the kind, and the length of the table's name), then the name, and then 4 bytes
+        // with the length of the record.
         while (rest is [_, var table, ..] && rest.Length >= 2 + table + 4)
         {
             var length = 2L + table + 4 + BinaryPrimitives.ReadUInt32LittleEndian(rest[(2 + table)..]);

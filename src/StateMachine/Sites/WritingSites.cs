@@ -7,6 +7,10 @@ namespace RaftCluster.StateMachine.Sites;
 /// Determines which site wrote each change of a shared row. It compares the row's record (its versions and version
 /// vector) at that revision with the one before, in one read view.
 /// </summary>
+/// <remarks>
+/// Example: a concurrent version from us arrives at eu, and is older than the one that eu has. The row's newest version
+/// is still that of eu, but the change is reported as one by us.
+/// </remarks>
 /// <param name="rows">The view.</param>
 internal sealed class WritingSites(IRowReader rows)
 {
@@ -17,6 +21,7 @@ internal sealed class WritingSites(IRowReader rows)
     /// <summary>The site whose write changed a row in a revision; null when its table was not shared then.</summary>
     public string? Of(ReadOnlySpan<byte> table, ReadOnlySpan<byte> key, long revision)
     {
+        // No site is reported for the system tables, or for the built-in table kv.
         if (!_isSite || SystemTables.IsSystem(table) || table.SequenceEqual("kv"u8))
         {
             return null;
@@ -57,8 +62,8 @@ internal sealed class WritingSites(IRowReader rows)
                 return arrived.Stamp.Origin;
             }
 
-            // An expiry counts as a change by the site that wrote the version. A version that can't expire was
-            // replaced by a write, which the row may know only from its version vector.
+            // No version has arrived. If one that could expire is gone, report the site that wrote it. If one without
+            // an expiry is gone, a write has replaced it, and that write is found in the version vector below.
             var expired = before.Versions.FirstOrDefault(old =>
                 !earlier.Expiries.Of(old.Stamp).IsNever && after.Versions.All(one => one.Stamp != old.Stamp)
             );

@@ -6,11 +6,14 @@ using RaftCluster.StateMachine.Sites;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// Buffers the changes from another site, and applies them in chunks of a bounded size, each as one log entry. The rows
-/// that they replace count toward the size, because a short page of tombstones may remove gigabytes. A chunk that grows
-/// too long for memory is staged: its start is written to the store, and takes effect only with its end. A chunk's
-/// weight estimates the disk space that applying it needs.
+/// Buffers the changes from another site, and applies them in chunks of a bounded size, each atomically. The local rows
+/// that the changes replace count toward the size, because a short page of tombstones may remove gigabytes.
 /// </summary>
+/// <remarks>
+/// The caller decides where a chunk may end, such as between two transactions. So a chunk can grow too long for memory.
+/// Its start is then staged: written to the store, where it has no effect until the end arrives. A chunk's weight is an
+/// estimate of the disk space that applying it needs, in bytes.
+/// </remarks>
 /// <param name="maxBytes">A chunk ends at the first <see cref="EndChunkIfFull"/> beyond this size.</param>
 internal sealed class ChangeChunks(long maxBytes)
 {
@@ -40,7 +43,8 @@ internal sealed class ChangeChunks(long maxBytes)
         Add(change);
         var replaced = isSmall ? 0 : rows.Get(change.Table, record.Key.Span, rows.Position.Revision)?.Value.Length ?? 0;
         _bytes += replaced;
-        // A removed row only moves into the history, but a merge may write it again.
+        // A delete counts half of the old value, which only moves into the history. Any other change counts all of it,
+        // because the merge may write that value again.
         _weight += record.Versions.Newest!.IsDelete ? replaced / 2 : replaced;
     }
 

@@ -18,12 +18,16 @@ internal sealed record LinkedTable(Table Local, TableDefinition RemoteDefinition
 }
 
 /// <summary>
-/// Reconciles the local table definitions with those that another site advertises in each page of changes. It creates
-/// missing tables, and adopts definitions with a higher edition (a counter of the definition's changes). Only a table's
-/// owner, the first of its sites, normally changes the definition. If two definitions are incompatible, the table is
-/// not replicated. A table is followed once its initial copy is complete, and <see cref="TableSharing.Base"/> is the id
-/// of one period in which a site shares it.
+/// Reconciles the local table definitions with those that another site advertises in each page. It creates the tables
+/// that are missing here, and adopts definitions with a higher edition. Normally only a table's owner, the first of its
+/// sites, changes the definition. A table whose two definitions are incompatible is not replicated.
 /// </summary>
+/// <remarks>
+/// Example: <c>orders</c> has the sites eu and us, so eu is its owner. When eu adds a column, its edition rises from 1
+/// to 2, and us adopts that definition from the next page. If us has meanwhile forced a different change, both have
+/// edition 2, and the link waits until an operator makes the definitions equal. In this class, <c>mine</c> is the local
+/// definition, and <c>theirs</c> is the other site's.
+/// </remarks>
 /// <param name="local">This cluster.</param>
 internal sealed class DefinitionSync(LocalSite local)
 {
@@ -73,8 +77,8 @@ internal sealed class DefinitionSync(LocalSite local)
     }
 
     /// <summary>
-    /// Adopts changes of the homes (which site writes which rows). Everything that the other site wrote before it
-    /// changed them must have arrived.
+    /// Adopts the other site's changes of the homes (which site writes which rows). Call it only after all writes that
+    /// the other site made before that change have arrived, so that a new home starts with the latest rows.
     /// </summary>
     public async Task AdoptHomesAsync(LinkedTable table, string self, string remoteSite, CancellationToken stop)
     {
@@ -91,9 +95,15 @@ internal sealed class DefinitionSync(LocalSite local)
         }
     }
 
-    /// <summary>Whether rows that were written under one definition can be read under a later one.</summary>
+    /// <summary>
+    /// Whether rows that were written under one definition can be read under a later one. <c>hasJoined</c> says that
+    /// the site with the older definition already takes part in the shared table.
+    /// </summary>
     private static bool IsValidSuccessor(TableDefinition older, TableDefinition newer, bool hasJoined) =>
-        // The owner has checked each single change of the columns, and several changes can do what one can't.
+        // A site that has joined may have missed several editions. The owner has validated each of them, but their
+        // combined effect can be invalid as a single change: for example, dropping a column and adding it again with
+        // another type. So the columns are left out of the check, by giving both definitions the same ones. They are
+        // still checked if only one of the two is free (has no declared columns).
         DefinitionChange.Decide(
             hasJoined && older.IsFree == newer.IsFree ? older with { Columns = newer.Columns } : older,
             newer,
@@ -121,7 +131,8 @@ internal sealed class DefinitionSync(LocalSite local)
 
         var localTable = local.FindTable(advertised.Name);
 
-        // The table is followed if its initial copy was made under the current sharing at both sites.
+        // The table is followed if its initial copy was made under the current sharing at both sites. This line checks
+        // the local sharing (Here), and the other one (There) is checked once its definition is parsed.
         var isFollowed = copy is { Here: not 0 } && copy.Here == localTable?.Definition.Sharing.Base;
         try
         {
@@ -130,13 +141,15 @@ internal sealed class DefinitionSync(LocalSite local)
             var isSharedHere = localTable is { Definition.Sites.IsEmpty: false };
             if (!isSharedHere && copy?.There == theirs.Sharing.Base)
             {
-                // This site has ended the sharing, and the other one has yet to learn that.
+                // The table is not shared here, but was once copied from this very sharing of the other site. So this
+                // site has left it, and must not create it again just because the other site has not noticed yet.
                 return default;
             }
 
             if (localTable is { Definition.Sites: { IsEmpty: false } sites } && !sites.Contains(site.Name))
             {
-                // Only a site that already shares the table can add another one.
+                // The local definition does not name the other site. A site can't add itself: one of the table's sites
+                // must add it.
                 return default;
             }
 
@@ -180,11 +193,13 @@ internal sealed class DefinitionSync(LocalSite local)
     }
 
     /// <summary>
-    /// Reports that this site's history is ahead of its clock. The other site only sees writes from the future, but
-    /// this one knows that all its later writes will be too.
+    /// Returns an error if the time of this site's log is too far ahead of its clock, and the sites don't accept writes
+    /// from the future; otherwise null. The log's time never goes back, so after a wrong clock was corrected, new
+    /// writes still get future stamps. The other site's link stalls at them, and this reports the cause here.
     /// </summary>
     private LinkException? CheckHistoryAheadOfClock(List<LinkedTable> tables)
     {
+        // Both times are in microseconds, and the result is in seconds.
         var ahead = (local.Store.Applied.Time - local.Now) / 1_000_000;
         if (tables.Count == 0 || ahead <= IncomingChanges.MaxClockLead.TotalSeconds)
         {
@@ -223,12 +238,15 @@ internal sealed class DefinitionSync(LocalSite local)
         bool joins
     )
     {
+        // In this method, the parameter site is this site, and head describes the other one.
         var self = site.Name;
         var remoteSite = head.Site.Name;
         if (localTable is not { Definition: var mine })
         {
-            // This cluster may replace a lost one, whose rows the others have. So its homes wait until it has caught
-            // up.
+            // The table is missing here, so create it with a sharing of its own. If the definition names this site as a
+            // home, this cluster may replace a lost one, whose last writes only the other sites have. So writes to
+            // those rows are blocked until it has caught up. Only sites from the second page format on can store that
+            // block.
             var blocksHomes = site.Format >= PageFormats.Second && theirs.Homes.Any(home => home.Site == self);
             return theirs with
             {
@@ -251,7 +269,9 @@ internal sealed class DefinitionSync(LocalSite local)
         // Positive if the other site's definition is the newer one.
         var editionOrder = theirs.Sharing.Edition.CompareTo(mine.Sharing.Edition);
         var isSame = SitesDefinition.IsSameShape(mine, theirs);
-        // The sites disagree on the owner, and the one that would have to yield is joining, or claims to be the owner.
+        // The owner is Sites[0]. If the definitions name different owners, the higher edition normally wins. It does
+        // not if the site with the older definition names itself as the owner, because then both sites may have changed
+        // the table independently. Nor does it if the local table is only now joining.
         var olderClaimsOwnership = editionOrder > 0 ? mine.Sites[0] == self : theirs.Sites[0] == remoteSite;
         var isContested = mine.Sites[0] != theirs.Sites[0] && (joins || olderClaimsOwnership);
         var older = editionOrder > 0 ? mine : theirs;
@@ -270,12 +290,14 @@ internal sealed class DefinitionSync(LocalSite local)
             throw new LinkException(LinkReason.Definition, ShareAdvice.OfDifferent(table, mine, theirs, remoteSite));
         }
 
+        // Every version after 0.2.0 sends the list Without, even an empty one.
         var runsOldestVersion = head.Without is null;
         var dropsOwner = editionOrder > 0 && !theirs.Sites.Contains(mine.Sites[0]);
         if (runsOldestVersion && dropsOwner && IsFollowed(localTable, mine.Sites[0]))
         {
-            // A site of version 0.2.0 that the owner has removed believes that the owner has left. Ignore its
-            // definition, because the owner still shares the table with this site.
+            // The other site runs 0.2.0, and its newer definition omits the owner. That version does so when the owner
+            // has removed it, because it believes that the owner has left. The owner still shares the table with this
+            // site, so ignore that definition.
             return null;
         }
 
@@ -293,7 +315,8 @@ internal sealed class DefinitionSync(LocalSite local)
             && mine.Sites.Contains(theirs.Sites[0])
         )
         {
-            // The other site learns of additional sites only through a new edition.
+            // Keep the sites of both lists. If that adds any to the other site's list, raise the edition, so that the
+            // other site adopts the longer list.
             ImmutableArray<string> both = [.. theirs.Sites.Union(mine.Sites)];
             return Adopt(both, theirs.Sharing.Edition + (both.Length > theirs.Sites.Length ? 1 : 0));
         }
@@ -301,6 +324,7 @@ internal sealed class DefinitionSync(LocalSite local)
         _agreedDefinitions[table] = (localTable.Revision, theirs);
         return null;
 
+        // The other site's definition, with the local homes and sharing. Homes are adopted later, by AdoptHomesAsync.
         TableDefinition Adopt(ImmutableArray<string> sites, long edition) =>
             theirs with
             {
@@ -329,7 +353,8 @@ internal sealed class DefinitionSync(LocalSite local)
             );
         }
 
-        // A home may belong to a site that has left, until another takes it over. So validate with the homes replaced.
+        // Validate the definition as if a client had sent it. A home may still name a site that has left, which a
+        // client's definition must not. So for this check only, all homes are assigned to the other site.
         using var json = JsonDocument.Parse(
             DefinitionWriter.ForSites(
                 definition with
@@ -357,8 +382,8 @@ internal sealed class DefinitionSync(LocalSite local)
     }
 
     /// <summary>
-    /// Whether the rows here were only ever written under the definitions that all sites of the table follow: the table
-    /// is empty, or its initial copy from some site is complete.
+    /// Whether this site has no rows that were written under an unrelated definition: the table is empty, or its
+    /// initial copy from some site is complete.
     /// </summary>
     private bool HasJoined(Table table)
     {

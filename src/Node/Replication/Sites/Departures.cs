@@ -5,10 +5,14 @@ namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
 /// Handles a shared table that another site no longer advertises in the heads of its pages. Either that site has left
-/// the table, or this site was removed from it. Confusing the two would remove the wrong site, so a definition changes
-/// only on what the other site states explicitly. Until then, that site is marked as silent about the table. A sharing
-/// is one period in which a site shares a table, and its id is called its base.
+/// the table, or this site was removed from it. Confusing the two would remove the wrong site, so the definition
+/// changes only when the head shows which it is. Until then, that site is marked as silent about the table.
 /// </summary>
+/// <remarks>
+/// Example: eu, us and asia share <c>orders</c>, and the pages that us sends to eu stop listing it. If us no longer
+/// shares it at all, us has left, and eu removes us from the definition. If us still shares it with asia under a higher
+/// edition, eu was removed, and stops sharing the table. Otherwise eu waits.
+/// </remarks>
 /// <param name="local">This cluster.</param>
 internal sealed class Departures(LocalSite local)
 {
@@ -20,7 +24,7 @@ internal sealed class Departures(LocalSite local)
     {
         if (head.Site.Id != site.Id || head.Revision < site.Position)
         {
-            // A site that was restored or rolled back can't report on what it has forgotten.
+            // The other site was restored or rolled back. It may have lost the table instead of leaving it.
             return false;
         }
 
@@ -51,7 +55,9 @@ internal sealed class Departures(LocalSite local)
                 }
             }
 
-            // While the reason is unknown, stop following the table, but keep its entry, marked as silent.
+            // While the reason is unknown, stop following the table (Here = 0), and remember the local base origin in
+            // Silent. One of Here and Silent is always 0, so the | picks the other, also if the entry was silent
+            // already.
             copied = isUndecided
                 ? copied.Replace(copy, copy with { Here = 0, Silent = copy.Here | copy.Silent })
                 : copied.Remove(copy);
@@ -146,7 +152,10 @@ internal sealed class Departures(LocalSite local)
     private static bool IsSilent(CopiedTable copy, Table table) =>
         copy.Silent != 0 && copy.Silent == table.Definition.Sharing.Base;
 
-    /// <summary>Removes a site from the tables that it left before this site had copied them from it.</summary>
+    /// <summary>
+    /// Removes the other site from the tables that it left before this site had copied them. Such a table has no entry
+    /// in <c>Copied</c>, so only the head's list <c>Left</c> reveals the departure.
+    /// </summary>
     private async Task HandleLeftBeforeCopyAsync(OwnSite self, SiteRow site, PageHead head, CancellationToken stop)
     {
         foreach (var left in head.Left ?? [])
@@ -160,8 +169,8 @@ internal sealed class Departures(LocalSite local)
                 continue;
             }
 
-            // The site must have confirmed the current definition, because a later definition than it knows may have
-            // added it again.
+            // Act only if the other site has received the current local definition. Otherwise its report may be out of
+            // date, because that definition may have added it again.
             var mine = table.Definition;
             if (mine.Sharing.Base == left.Base && mine.Sites.Contains(site.Name) && head.Confirmed >= table.Revision)
             {

@@ -9,6 +9,11 @@ namespace RaftCluster.Node.Replication.Sites;
 /// other sites may have newer versions: after a restore, or in a new cluster. It also lets a table's owner (the first
 /// of its sites) take over the rows of a home that has left. In each case this site must first catch up with all other
 /// sites of the table.
+/// <para>
+/// Example: eu is the home of a row, and is restored from a backup. Its last write of the row now exists only at us. So
+/// eu rejects writes of its rows until that write has come back. The block is <c>IsHeld</c> in the table's sharing
+/// state.
+/// </para>
 /// </summary>
 /// <param name="local">This cluster.</param>
 /// <param name="caughtUpHead">
@@ -72,11 +77,12 @@ internal sealed class HomeManager(LocalSite local, Func<string, PageHead?> caugh
             return WithWritesBlocked(mine, isBlocked: false);
         }
 
-        // A home may be taken over only if every site knows that it has left, and none has received its rows from it.
+        // Keep only the homes that are safe to take over. A home is not if another site still lists its site as a
+        // member, or has a different entry for it, for example because the home was handed to that site.
         departed.RemoveAll(home =>
             theirs.Exists(other => other.Sites.Contains(home.Site) || !other.Homes.Contains(home))
         );
-        // Only the owner takes over. The higher turn makes the other sites adopt the new home.
+        // Only the owner takes over. Turn counts the moves of a home, and the other sites adopt the higher count.
         return mine.Sites[0] != self || departed.Count == 0
             ? null
             : mine with

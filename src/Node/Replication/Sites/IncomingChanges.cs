@@ -16,8 +16,8 @@ internal static class IncomingChanges
     public static readonly TimeSpan MaxClockLead = TimeSpan.FromSeconds(60);
 
     /// <summary>
-    /// The latest time that is ever accepted, in the year 2250. Sum columns shift a time left by ten bits, so it must
-    /// not be much larger.
+    /// The latest time that is ever accepted, in microseconds since 1970: about the year 2250. Sum columns shift a time
+    /// left by ten bits, and the result must still fit into a <c>long</c>.
     /// </summary>
     private const long MaximumTime = 8_836_000_000_000_000;
 
@@ -46,7 +46,8 @@ internal static class IncomingChanges
         var hasBadSize =
             record.Key.Length is 0 or > FieldLimits.MaximumKeyLength || row.Versions.Length is 0 or > byte.MaxValue;
 
-        // Writes without a stamp, and the list of agreed versions, never leave the cluster that has them.
+        // Writes without a stamp, and the list of agreed versions, never leave the cluster that has them. Times start
+        // at 1, so Has(Stamp.At(1, origin)) tests whether the vector has that origin at all.
         var hasLocalParts =
             row.Seen.Has(Stamp.At(1, SharedRecord.Unstamped)) || record.IsResolution || !record.Agreed.IsEmpty;
         var hasWrongForm = row.Merged is not null && table.Definition.Conflicts != ConflictRule.Merge;
@@ -58,8 +59,8 @@ internal static class IncomingChanges
         var latest = SharedRows.LatestIn(row.Seen);
         var secondsAhead = (latest - now) / 1_000_000;
 
-        // A write from the future is accepted if all sites can take it: once the sender's clock is corrected, waiting
-        // would only delay the same result.
+        // A write from the future is accepted if all sites accept such writes. Its stamp stays the same even after the
+        // sender's clock is corrected, so waiting would only delay the same result.
         if (secondsAhead > MaxClockLead.TotalSeconds && (latest > MaximumTime || !PageFormats.AcceptsFutureTimes(rows)))
         {
             var remedy =
@@ -100,9 +101,9 @@ internal static class IncomingChanges
             );
 
     /// <summary>
-    /// A site forgets the tombstones that all sites have, and keeps one version vector in their place. This returns the
-    /// change that adopts the other site's vector; null if it adds nothing or is unusable. It must be applied after all
-    /// rows of the copy, or those would count as deleted.
+    /// Returns the change that adds the other site's vector of forgotten tombstones to the local one; null if that
+    /// vector adds nothing or is unusable. The change must be applied after all rows of the copy. A version that the
+    /// vector covers counts as deleted if its row is missing here, so rows that arrived later could be discarded.
     /// </summary>
     public static SiteChange? ForgottenTombstonesChange(LocalSite local, Table table, PageHead firstPageHead)
     {
@@ -113,7 +114,8 @@ internal static class IncomingChanges
 
         using var rows = local.Store.Read();
         var seen = Parse(encoded, SharedRecord.Read).Versions.Seen;
-        // Adopting times from the future would push later local writes beyond them.
+        // Reject a vector with future times, which would push the stamps of later local writes beyond them. Also reject
+        // one that has the origin Unstamped at any time (1 is the earliest), which no site may send.
         var isAhead = TimeSpan.FromMicroseconds(SharedRows.LatestIn(seen) - local.Now) > MaxClockLead;
         if (isAhead || seen.Has(Stamp.At(1, SharedRecord.Unstamped)))
         {

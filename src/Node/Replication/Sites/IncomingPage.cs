@@ -32,8 +32,8 @@ internal sealed class IncomingPage(LocalSite local, OwnSite self, List<LinkedTab
     public int TransactionCount { get; private set; }
 
     /// <summary>
-    /// Whether the page touches a table with homes, so that a forwarded write may be waiting for the link's position to
-    /// pass it.
+    /// Whether the page touches a table with homes. A write that this site has forwarded to its home may be waiting
+    /// until the link's stored position passes it, so the position must be stored even if no row is new.
     /// </summary>
     public bool MayUnblockForwardedWrite { get; private set; }
 

@@ -6,6 +6,10 @@ namespace RaftCluster.Node.Replication.Sites;
 /// Prevents another site's table from being merged with the local one if the two only have their name in common. It
 /// compares their <see cref="TableLineage"/>s, which list the sharings (periods in which a site shared the table) whose
 /// rows a table has merged, and records each merge in the local one. A lineage is new while it has merged with nothing.
+/// <para>
+/// Example: eu and us each share a new table <c>orders</c>. Both lineages are new, so the tables merge. If each had
+/// already merged with the table of a different third site, they would be unrelated, and stay apart.
+/// </para>
 /// </summary>
 /// <param name="local">This cluster.</param>
 internal sealed class LineageTracker(LocalSite local)
@@ -20,7 +24,7 @@ internal sealed class LineageTracker(LocalSite local)
     /// <summary>Makes the next page check all tables again.</summary>
     public void ClearCache() => _recorded.Clear();
 
-    /// <summary>Checks a table that is not followed yet.</summary>
+    /// <summary>Decides whether another site's table may merge with the local one, before its initial copy.</summary>
     /// <param name="advertised">What the other site advertises about it.</param>
     /// <param name="theirs">Its definition there.</param>
     /// <param name="mine">Its definition here; null for none.</param>
@@ -28,7 +32,8 @@ internal sealed class LineageTracker(LocalSite local)
     /// <param name="site">The other site.</param>
     /// <param name="self">This site's name.</param>
     /// <returns>
-    /// Why its rows must not be replicated, or null; and whether the local table joins an older sharing.
+    /// <c>Refusal</c> is why the tables must not merge now, or null. <c>Joins</c> is true if the local table is new,
+    /// and the other one has already merged with further sharings. The local table then accepts the other's owner.
     /// </returns>
     public (string? Refusal, bool Joins) Check(
         ToldTable advertised,
@@ -42,6 +47,8 @@ internal sealed class LineageTracker(LocalSite local)
         using var rows = local.Store.Read();
         var here = TableLineage.Of(TableLineage.Read(rows, advertised.Name).Text, mine?.Sharing ?? default);
         var there = TableLineage.Of(advertised.Lineage, theirs.Sharing);
+        // The last argument is the other site's sharing that this site has copied. It counts only if that copy was made
+        // under the current local sharing.
         if (Reject(advertised, here, there, copy?.Here == here.Base ? copy.There : 0) is { } rejection)
         {
             return (rejection, false);
@@ -52,8 +59,9 @@ internal sealed class LineageTracker(LocalSite local)
             return (blocked, false);
         }
 
-        // A new table must choose the one table that it joins, so wait until the other site has done that. If two
-        // unrelated tables chose it instead, it would connect them.
+        // The other site's table is new, and the local one is not. Wait until that site has recorded that it joins this
+        // table, which it does for one table only. If two unrelated tables each merged the new one on their own, their
+        // rows would mix through it. A site with the first page format records no lineage, so it is not awaited.
         var mustWaitForOtherSite =
             there.IsNew && !here.IsNew && !here.IsSameTable(there) && site.Format >= PageFormats.Second;
         if (mustWaitForOtherSite)
@@ -92,6 +100,7 @@ internal sealed class LineageTracker(LocalSite local)
 
         var here = TableLineage.Of(row.Text, table.Local.Definition.Sharing);
         var there = TableLineage.Of(advertised.Lineage, table.RemoteDefinition.Sharing);
+        // Check again, because the link to a third site may have changed the lineage since Check read it.
         if (!isFollowed && Reject(advertised, here, there, followedBase: 0) is not null)
         {
             throw new LinkException(LinkReason.Starting, $"the table {name} has merged with another one meanwhile");
@@ -102,8 +111,8 @@ internal sealed class LineageTracker(LocalSite local)
         // This site owns the table, and a site that had left it has returned.
         if (mine.Sites[0] == self && here.ShowsReturningSite(merged))
         {
-            // A site that was away may have mistaken the old departure for a new one. A new edition restates the list
-            // of sites.
+            // A third site may learn of the departure only after the return, and remove the returned site from its
+            // definition. A higher edition makes it adopt the owner's list of sites again.
             var nextEdition = mine with
             {
                 Sharing = mine.Sharing with { Edition = mine.Sharing.Edition + 1 },
@@ -139,7 +148,7 @@ internal sealed class LineageTracker(LocalSite local)
             return ShareAdvice.OfLeftThere(advertised.Name);
         }
 
-        // A newly shared table is meant to merge with the first one that it meets.
+        // A new table may merge with any table. Two tables that have each merged with others stay apart.
         return here.IsNew || there.IsNew ? null : ShareAdvice.OfUnrelatedTables(advertised.Name);
     }
 }

@@ -22,7 +22,9 @@ internal sealed record LinkState(LinkException? Fault, long CaughtUpAt)
     /// <summary>How far its clock is ahead of this cluster's; null before its first response.</summary>
     public TimeSpan? ClockOffset { get; init; }
 
-    /// <summary>How far the time of its history is ahead of its own clock.</summary>
+    /// <summary>
+    /// How far the time of its log is ahead of its own clock, as after a clock that ran ahead was corrected.
+    /// </summary>
     public TimeSpan HistoryAhead { get; init; }
 
     /// <inheritdoc cref="PageHead.MaxWeight"/>
@@ -43,8 +45,8 @@ internal sealed record LinkState(LinkException? Fault, long CaughtUpAt)
     public ImmutableArray<ToldTable> AdvertisedTables { get; init; } = [];
 
     /// <summary>
-    /// The last head from the site up to which all its changes have arrived, with only the followed tables; null for
-    /// none.
+    /// The head of the last page that reached the site's newest revision; null for none. All changes up to that head
+    /// have arrived. Its list of tables has only those that the link follows.
     /// </summary>
     public PageHead? CaughtUpHead { get; init; }
 
@@ -58,8 +60,8 @@ internal sealed record LinkState(LinkException? Fault, long CaughtUpAt)
     public ComparedRows? RemoteComparison { get; init; }
 
     /// <summary>
-    /// The tables that the site does not advertise, although it has confirmed the revision of their definition here.
-    /// Their rows are not replicated.
+    /// The tables that the other site has not accepted: it has received their definitions from this site, and still
+    /// does not advertise them. Their rows are not replicated.
     /// </summary>
     /// <param name="shared">The tables that this site shares with it.</param>
     public List<string> FindRejected(IEnumerable<Table> shared) =>

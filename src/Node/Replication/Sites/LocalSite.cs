@@ -28,13 +28,15 @@ internal sealed record LocalSite(
     Func<byte[], long, string?> CheckDiskSpace
 )
 {
+    // A longer list of copied tables moves out of the site's row: see MayStoreCopiedSeparately.
     private const int MaxCopiedTablesInRow = 4;
 
     private static readonly TimeSpan _proposalTimeout = TimeSpan.FromSeconds(60);
 
     /// <summary>
-    /// The greatest weight that each link has tried to stage since it last applied staged changes. Each attempt leaves
-    /// its chunks in the history, so a link must not start again until there is space for that much.
+    /// For each link, the greatest weight that it has tried to stage since it last applied staged changes. A failed
+    /// attempt leaves its chunks in the history, where they use disk space. So the next attempt checks for this much
+    /// free space from its first chunk on, instead of failing at the same point again.
     /// </summary>
     private readonly ConcurrentDictionary<string, long> _maxTriedWeight = new(StringComparer.Ordinal);
 
@@ -166,7 +168,10 @@ internal sealed record LocalSite(
         return FindTable(table);
     }
 
-    /// <summary>Writes a transaction, in the entry format that only nodes with shared tables apply.</summary>
+    /// <summary>
+    /// Writes a transaction in entry format 4, or 5 once this site uses later merge rules. Format 4 is the oldest with
+    /// shared tables. It also added tables without a leader, after which its constant <c>OfLeaderless</c> is named.
+    /// </summary>
     /// <returns>The revision afterwards.</returns>
     /// <exception cref="LinkException">It was not written, or may not have been.</exception>
     public Task<long> ProposeAsync(Transaction transaction, CancellationToken stop) =>
@@ -180,8 +185,8 @@ internal sealed record LocalSite(
         ProposeAsync(transaction, EntryFormats.OfSpareOrigin, stop);
 
     /// <summary>
-    /// Switches to a later version of the rules by which entries are applied. Nodes of older versions can't apply this
-    /// entry.
+    /// Switches this site to version 2 or 3 of the merge rules. The entry has format 5 or 6 respectively, so nodes that
+    /// don't know those rules can't apply it.
     /// </summary>
     public Task AdoptRulesAsync(int rules, CancellationToken stop)
     {
@@ -197,8 +202,8 @@ internal sealed record LocalSite(
             Rules is null ? format : Math.Max(format, EntryFormats.OfSharedExpiry),
             transaction
         );
-        // Only changes of rows are checked against the free space. Positions and names need almost none, and storing a
-        // confirmation lets history be compacted.
+        // Only changes of rows are checked against the free disk space. An entry that only stores a position or a name
+        // needs almost none. It must also pass on a full disk, because a stored confirmation lets history be compacted.
         if (
             (weight > 0 || transaction.Then is [Operation.MergeChanges { Changes.IsEmpty: false }, ..])
             && CheckDiskSpace(encoded, weight) is { } spaceProblem
@@ -244,7 +249,8 @@ internal sealed record LocalSite(
     }
 
     /// <summary>
-    /// Drops the staged chunks of an interrupted attempt, whose changes a third site may have delivered first.
+    /// Returns the operation that drops the chunks which an interrupted attempt left staged, if there are any. The link
+    /// may never stage them again, because a third site may have delivered the same changes meanwhile.
     /// </summary>
     private Operation[] DropAbandonedChunks(string site, StagedChunks staged)
     {

@@ -20,8 +20,8 @@ internal sealed class LostVersionRetention(IProposer consensus, IStateMachine st
     private const int BytesPerBatch = 1 << 20;
 
     /// <summary>
-    /// The disk must be low for this many checks in a row. A rewrite of files makes it low for a moment, which must not
-    /// cost any version.
+    /// The disk must be low for this many checks in a row before versions are removed early. RocksDB's rewriting of
+    /// files can make it low for a moment, which is no reason to remove any.
     /// </summary>
     internal const int ChecksWhileLow = 10;
 

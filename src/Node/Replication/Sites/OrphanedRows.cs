@@ -10,6 +10,10 @@ namespace RaftCluster.Node.Replication.Sites;
 /// sites put it on a local proxy lease, and remove it when that site reports the lease's end. The row is an orphan if
 /// no such report will come: that site has left the table, or it is this site and the client's lease ended before the
 /// row arrived.
+/// <para>
+/// Example: a client of us puts a row on its lease, and eu stores the row on a proxy lease. Then us leaves the table.
+/// Nothing would ever end the row at eu, so eu expires it after one TTL of that lease.
+/// </para>
 /// </summary>
 /// <param name="local">This cluster.</param>
 /// <param name="log">Warned before rows of another site's clients expire.</param>
@@ -71,7 +75,8 @@ internal sealed partial class OrphanedRows(LocalSite local, ILogger log)
         HashSet<Expiry>? localLeases = null;
         foreach (var (id, created, expiry) in ExpiryLeases.Proxies(rows))
         {
-            // The client's lease is this site's own. If it no longer exists, the rows are due at once.
+            // The proxy represents a lease of this site's own client: the row came back from another site. If that
+            // lease no longer exists, the rows are due at once.
             if (self is not null && expiry.LeaseSite == SiteNames.HashOf(self))
             {
                 localLeases ??=

@@ -35,6 +35,8 @@ internal sealed class PageBody(int maxBytes, TimeProvider time) : IDisposable
     {
         _response = response;
         _idleTimeout = idleTimeout;
+        // The buffer starts at no more than 4 MiB, whatever length the response declares. The extra byte leaves space
+        // for the read that finds the end, so the buffer need not grow for it.
         _bytes = new((int)Math.Min(response.Content.Headers.ContentLength ?? maxBytes, 4 << 20) + 1);
         _body = await response.Content.ReadAsStreamAsync(stop);
         await FillAsync(maxBytes, stop);

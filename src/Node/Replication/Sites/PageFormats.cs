@@ -20,8 +20,9 @@ internal static class PageFormats
     private const int StateVersionOfSecond = 5;
 
     /// <summary>
-    /// The newest format under a state version. A site announces the format of its cluster's state version, not of its
-    /// programs. Otherwise a page from another site would raise the state version here, and prevent a downgrade.
+    /// The newest page format that a cluster with this state version accepts. It depends on the state version, and not
+    /// on the version of the running programs. Otherwise applying another site's page could need a newer entry format,
+    /// which would raise the state version here, and prevent a downgrade.
     /// </summary>
     public static byte OfNode(int stateVersion) =>
         stateVersion switch
@@ -35,7 +36,8 @@ internal static class PageFormats
     /// Whether this site accepts writes whose times are in the future. It does if all sites accept the third format.
     /// </summary>
     /// <remarks>
-    /// Its later writes of those rows get such times too, and an older site's link would stall at them.
+    /// After it has accepted such a write, its own later writes of that row get future times too. The link of a site
+    /// with an older format would stall at them.
     /// </remarks>
     public static bool AcceptsFutureTimes(IRowReader rows)
     {

@@ -76,8 +76,8 @@ internal static class ShareAdvice
                 + $"and then {HowToShare(table, theirs, remoteSite)}";
 
     /// <summary>
-    /// The advice if one table is the successor of the other. A site that has left a table rejoins it only under a new
-    /// sharing.
+    /// The advice if one site has left a table, and shares a later one of the same name. Keeping the earlier table
+    /// takes extra steps, because the site that left it can rejoin only a new sharing of it.
     /// </summary>
     private static string ChooseEarlierOrLaterTable(string table) =>
         $"{ChooseTable(table)}. If the earlier table stays, also unshare it at its sites, "

@@ -10,6 +10,10 @@ namespace RaftCluster.Node.Replication.Sites;
 /// normally stay in the leader's memory. But other sites expire a shared row at the deadline in its record, so a
 /// renewal here must go through the log and move that deadline. A lease has a shared id once its deadline is
 /// replicated.
+/// <para>
+/// Example: a row is put at eu at 10:00 with a TTL of five minutes, so us would expire it at 10:05. A keep-alive at eu
+/// at 10:04 moves the deadline in the row's record to 10:09, and the link carries that record to us.
+/// </para>
 /// </summary>
 internal static class SharedLeases
 {
@@ -43,8 +47,8 @@ internal static class SharedLeases
     }
 
     /// <summary>
-    /// Logs the keep-alives from before a table was shared. Otherwise the other sites would expire those rows at their
-    /// first deadlines.
+    /// Renews, through the log, the leases that were kept alive before their rows' table was shared. Those keep-alives
+    /// were only in the leader's memory, so the other sites would expire the rows at their original deadlines.
     /// </summary>
     public static Task RenewKeptAliveAsync(LocalSite local, IEnumerable<LinkedTable> tables, CancellationToken stop)
     {
@@ -64,13 +68,16 @@ internal static class SharedLeases
         var leases = new List<long>();
         foreach (var (id, created, lease) in LeaseRecord.All(rows))
         {
+            // Only a lease that a put has created, and whose deadline is not replicated yet, can have such keep-alives.
             if (lease is not { Implicit: true, SharedId: 0 })
             {
                 continue;
             }
 
-            // An earlier leader may have received keep-alives. One TTL after the sharing started, those have run out,
-            // and a renewal would only bring back rows that the other sites have expired.
+            // This leader does not know which keep-alives an earlier leader received. So assume that there were some,
+            // if the lease is older than both the sharing and this leader's term. That holds only for one TTL after the
+            // sharing started (1000 converts it to microseconds). Later, a renewal would only bring back rows that the
+            // other sites have expired.
             bool MayHaveBeenKeptAlive(HistoryMark? sharing) =>
                 created < sharing?.Revision
                 && local.Now < sharing?.Time + (1000 * lease.TtlMs)
@@ -117,7 +124,8 @@ internal static class SharedLeases
             return 0;
         }
 
-        // If the first deadline is still far away, the other site has revoked the lease, and the row must go.
+        // The other site has expired the row by its clock only if the lease's original deadline is about due. If that
+        // deadline is still far away, a client there has revoked the lease, and the row must go.
         var lease = LeaseRecord.Read(rows.Get(SystemTables.Leases, LeaseRecord.KeyOf(id), revision)!.Value.Span);
         return
             lease is { Implicit: true, SharedId: 0 }
@@ -152,7 +160,8 @@ internal static class SharedLeases
             return false;
         }
 
-        // A lease that other sites have known may get shared rows again, so its deadline must stay true.
+        // Once a lease has a shared id, it is always renewed through the log, even while it has no shared rows. It may
+        // get some again, and its stored deadline must be right then.
         return lease.SharedId != 0
             || rows.RowsOfLease(id)
                 .Any(row => definitions.Find(rows, row.Table, revision) is { Definition.Sites.IsEmpty: false });

@@ -10,6 +10,11 @@ namespace RaftCluster.Node.Replication.Sites;
 /// Removes the tombstones of shared tables, on the leader, once every site of the table has confirmed them and all
 /// earlier writes of those sites have arrived. Age alone never removes one, because a site that is away would keep the
 /// row.
+/// <para>
+/// Example: eu deletes a row at its revision 50. It forgets the tombstone once us has confirmed revision 50, and all
+/// writes that us made up to the time of the delete have arrived at eu. The table then keeps only one version vector
+/// for all its forgotten tombstones.
+/// </para>
 /// </summary>
 /// <param name="local">This cluster.</param>
 /// <param name="caughtUpHead">
@@ -81,7 +86,8 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
             }
 
 #endif
-            // A confirmation counts only from a site that follows the current sharing of the table.
+            // A site's confirmation counts only if it has copied the current sharing of the table. Otherwise its link
+            // has passed those revisions without applying the table's changes.
             if (
                 heads.TrueForAll(head =>
                     head?.Tables.Any(advertised =>

@@ -37,17 +37,18 @@ internal static class SharingChange
     }
 
     /// <summary>
-    /// Keeps the columns' merge rules after a sharing ends, because uploads and the next sharing merge by them. Such a
-    /// definition needs state version 5, so a cluster that may still be downgraded to 0.2.0 loses them.
+    /// Keeps the columns' merge rules in a definition whose sharing ends, because devices' uploads and a later sharing
+    /// merge by them. An unshared table with merge rules needs state version 5. So a cluster that may still be
+    /// downgraded to 0.2.0 drops the rules instead.
     /// </summary>
     /// <param name="rows">A read view.</param>
     /// <param name="before">The current definition; null for a new table.</param>
     /// <param name="after">The new definition.</param>
     public static TableDefinition RetainMergeRules(IRowReader rows, TableDefinition? before, TableDefinition after)
     {
-        // Nothing is retained unless a sharing ends and leaves a table with columns, some of which have merge rules.
-        // The last term is true while the cluster may still be downgraded: it has neither later merge rules nor
-        // devices.
+        // Return the definition unchanged in four cases, one for each line below. The table was not shared. Or the new
+        // definition is shared, leaderless, without columns, or merges by columns anyway. Or no column had a merge
+        // rule. Or the cluster may still be downgraded, as it uses neither later merge rules nor devices.
         if (
             before is not { Sites.IsEmpty: false }
             || after is not { Sites.IsEmpty: true, Leaderless: null, IsFree: false, Conflicts: not ConflictRule.Merge }
@@ -131,6 +132,7 @@ internal static class SharingChange
         if (before is not { Sites.IsEmpty: false })
         {
             var hasRows = known is not null && rows.SizeOf(known.Name).Rows > 0;
+            // The sharing starts at edition 1, after the current revision, and with a new base origin.
             var sharing = new TableSharing(1, rows.Position.Revision, SiteIds.NewBase(self, hasRows));
             after = after with { Homes = homes, Sharing = sharing };
             var hasSums = MergeDefinition.HasSums(after);
@@ -145,8 +147,8 @@ internal static class SharingChange
 
         // Case 3: the table stays shared. Only its owner may change the definition, unless the change is forced.
         var isSame = SitesDefinition.IsSameShape(before, after) && before.Sites.SequenceEqual(after.Sites);
-        // Forcing a lost site out does not unblock writes to this site's homes: it must still catch up with the others.
-        // Only forcing an unchanged definition does.
+        // If writes to this site's homes are blocked until it has caught up, they stay blocked. That holds even if the
+        // change forces a lost site out. An operator lifts the block by forcing an unchanged definition.
         var blocksHomes = before.Sharing.IsHeld && !(isForced && isSame);
         after = after with
         {
@@ -158,8 +160,8 @@ internal static class SharingChange
             return null;
         }
 
-        // The overruling site becomes the owner, so that the others can detect it if the former owner kept changing the
-        // table.
+        // This site is not the owner, so the change must be forced, and makes this site the owner. If the former owner
+        // has changed the table too, the sites then see two definitions with different owners, and report that.
         after = after with
         {
             Sites = [self, .. after.Sites.Remove(self)],

@@ -26,7 +26,9 @@ internal readonly record struct SiteBacklog(long Revisions, TimeSpan Age)
         iterator.ShowsRanges = true;
         for (var skipped = 0; iterator.NextTransaction(); skipped++)
         {
-            // Skip up to 1000 revisions that only store a link's position, because no site confirms those.
+            // The backlog starts at the first revision that does more than write $sites. Revisions that only store a
+            // link's position are not confirmed on their own, so an idle site would seem to lag. The scan skips at most
+            // 1000 of them, to stay short.
             if (skipped == 1000 || !iterator.NextChange() || !iterator.Table.SequenceEqual("$sites"u8))
             {
                 return new SiteBacklog(

@@ -62,7 +62,9 @@ internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisp
     /// </summary>
     public IEnumerable<Uri> AddressesOf(SiteRow site) => site.Urls.OrderBy(url => _failed.GetValueOrDefault(url));
 
-    /// <summary>Records that an address has failed.</summary>
+    /// <summary>
+    /// Records that an address has failed. The stored number rises with each failure, and orders the addresses.
+    /// </summary>
     public void MarkFailed(Uri url) => _failed[url] = Interlocked.Increment(ref _failures);
 
     /// <summary>Sends a request.</summary>

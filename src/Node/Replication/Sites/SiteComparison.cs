@@ -4,7 +4,9 @@ using RaftCluster.StateMachine.Sites;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>What a site found when it compared another site's rows with its own.</summary>
-/// <param name="Round">The comparison's number, which both sites share; 0 for the first copy.</param>
+/// <param name="Round">
+/// The comparison's number, which is the same at both sites; 0 for the result that the initial copy stores.
+/// </param>
 /// <param name="Ended">When it ended, in microseconds since 1970; 0 while it runs.</param>
 /// <param name="Rows">The rows and tombstones that the other site has.</param>
 /// <param name="Repaired">Those that were missing or outdated here, and are now repaired.</param>
@@ -20,7 +22,8 @@ internal sealed record ComparedRows(long Round, long Ended = 0, long Rows = 0, l
 /// what this site lacks. The other site does the same in the other direction.
 /// </summary>
 /// <remarks>
-/// Each page is read at the revision that the link has reached, so writes in flight don't count as differences.
+/// Example: the link at eu has applied the changes of us up to revision 500. So eu requests the rows of us as of
+/// revision 500, and should already have every one of them. Later writes at us don't count as differences.
 /// </remarks>
 /// <param name="local">This cluster.</param>
 /// <param name="round">The comparison's number.</param>
@@ -39,7 +42,8 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
     public ComparedRows Findings { get; private set; } = new(round, Repaired: repaired);
 
     /// <summary>
-    /// Whether the link has everything that the site had at the start. An earlier page would lack rows.
+    /// Whether the link has applied everything that the other site had when the comparison started. Pages are read at
+    /// the link's position, so before that they would omit rows.
     /// </summary>
     public bool IsReady(SiteRow site, PageHead head) => site.Position >= Math.Min(startRevision, head.Revision);
 
@@ -85,7 +89,8 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
         page = identicalRows is null ? await fetch(query) : page!;
         if (page.Head.Next == 0 || page.Head.Site.Id != site.Id)
         {
-            // The site has lost that history or has a new id. The link handles that.
+            // The other site has compacted that revision (Next is 0), or has a new id. The link's next step handles
+            // both.
             return false;
         }
 

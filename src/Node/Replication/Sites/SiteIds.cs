@@ -5,14 +5,15 @@ using RaftCluster.StateMachine.Sites;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// Generates and formats origins: the ids with which a site stamps its writes to shared rows. The upper half is a hash
-/// of the site's name, and the lower half is random. So a site never uses an origin twice, and versions from before a
-/// restore still map to its name.
+/// Generates and formats origins: the 64-bit ids with which a site stamps its writes to shared rows. The upper 32 bits
+/// are a hash of the site's name, and the lower ones are random. So eu gets a different origin after a restore, and all
+/// its origins can still be traced to the name eu.
 /// </summary>
 internal static class SiteIds
 {
     /// <summary>
-    /// The bit of a base origin that says that the table had rows. The random half of an origin never has it set.
+    /// The bit of a base origin that says that the table had rows when its sharing started. <c>New</c> draws only the
+    /// 31 bits below it, so it never sets this one.
     /// </summary>
     private const ulong WithRows = 1UL << 31;
 

@@ -12,7 +12,8 @@ internal sealed partial class SiteLink
     /// <summary>The number of the last comparison that an operator has requested; 0 for none.</summary>
     public Func<long> RequestedRound { get; init; } = static () => 0;
 
-    // Runs one step of a comparison, if one is due. Comparisons are numbered in rounds, which both sites share.
+    // Runs one step of a comparison, if one is due. Each comparison has a number, its round. When eu starts round 5, us
+    // sees that number in the next page head from eu, and runs round 5 in the other direction.
     private async Task CompareAsync(PageHead head, List<LinkedTable> followed, CancellationToken stop)
     {
         var (self, site) = ReadSites();
@@ -31,6 +32,8 @@ internal sealed partial class SiteLink
             return;
         }
 
+        // Compare at the revision that this page has reached. The stored position may be older, because it is not
+        // written for every page.
         site = site with { Position = head.Next - 1, Mark = head.Last };
         if (round > site.Round)
         {
@@ -51,7 +54,7 @@ internal sealed partial class SiteLink
             return;
         }
 
-        // A comparison uses at most half of the link's time.
+        // Pause for as long as the last step took, so that a comparison uses at most half of the link's time.
         if (local.Time.GetElapsedTime(_lastComparedPage.Ended) < _lastComparedPage.Took)
         {
             return;

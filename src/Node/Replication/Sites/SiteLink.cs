@@ -11,6 +11,11 @@ namespace RaftCluster.Node.Replication.Sites;
 /// back, reconciles the table definitions, and copies any table that is not followed yet (a table is followed once its
 /// initial copy is complete). Finally it applies the page together with the link's new position, which is stored in the
 /// site's row. After any error it retries with the site's next address.
+/// <para>
+/// Example: the link at eu has the position 100 for us, so it requests the changes from revision 101. The page covers
+/// 101 to 120, and its <c>Next</c> is 121. One entry at eu merges the changes and stores the position 120. Writes from
+/// eu to us travel over a separate link, which runs at us.
+/// </para>
 /// </summary>
 /// <param name="name">The site.</param>
 /// <param name="local">This cluster.</param>
@@ -19,7 +24,8 @@ namespace RaftCluster.Node.Replication.Sites;
 internal sealed partial class SiteLink(string name, LocalSite local, SiteClient client, ILogger log)
 {
     /// <summary>
-    /// A confirmation of this many revisions is stored even without changes, so that their history can be compacted.
+    /// Once the other site has confirmed this many further revisions of this one, that is stored even if no changes
+    /// arrive, so that the history of those revisions can be compacted here.
     /// </summary>
     private const long MinRevisionsToStore = 1000;
 
@@ -36,9 +42,10 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
     private readonly Queue<TimeSpan> _clockOffsets = new();
     private readonly SiteRollbackDetector _rollback = new(local);
 
-    // The link's position in memory, which may be ahead of the stored one. It is valid while the site's row has the
-    // revision Row. Next is the revision to request, and Mark identifies the transaction before it. Moved says that
-    // real writes were passed since the position was stored, and Noted is when the cursor was read from the row.
+    // The link's position in memory. It may be ahead of the stored one, which is not written for every page. Row is the
+    // revision of the site's row that it was read from, and Noted is when: if that row changes, it is read again. Next
+    // is the revision to request, and Mark identifies the transaction before it. Moved says that the pages since then
+    // covered more than the other site's own stored positions.
     private (long Row, long Next, bool Moved, long Noted, HistoryMark? Mark) _cursor;
 
     // The other site's newest revision at an earlier moment. Once the link has passed it, it is caught up as of that
@@ -120,6 +127,8 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
             return;
         }
 
+        // The other site responds under an id that it had already replaced. Only a site that reports IsIdRetired at all
+        // (0.4.0 and later) takes a new id for that, so only such a site is worth waiting for.
         if (head.IsIdRetired is not null && site.HasRetired(head.Site.Id))
         {
             throw new LinkException(
@@ -157,11 +166,11 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
             return;
         }
 
-        // Adopt newer merge rules only once another site accepts the second format. While all others run version 0.2.0,
-        // the cluster can still be downgraded to that version.
+        // Each page format has merge rules of the same number, and null means version 1. Adopt newer rules only once a
+        // site that shares a table accepts the second format. Until then, this cluster can be downgraded to 0.2.0.
         if (self.Format > (self.Rules ?? 1) && site.Format >= PageFormats.Second && !head.Tables.IsEmpty)
         {
-            // Each page format comes with the rules of the same number.
+            // The rules' version is the number of this site's page format.
             await local.AdoptRulesAsync(self.Format, stop);
             return;
         }
@@ -170,8 +179,8 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
         // transaction there.
         if (head.Revision < from - 1 || HistoryMark.Differ(_cursor.Mark, head.Before))
         {
-            // Only the stored position tells that site what it has lost. No changes arrived after it, so resume from
-            // there.
+            // Go back to the stored position. The other site detects its rollback from that position, which this site
+            // reports to it. No rows were applied after it, so nothing is repeated.
             _cursor = default;
             throw new LinkException(
                 LinkReason.OtherSite,
@@ -186,8 +195,8 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
         var (tables, problem) = await _definitions.ReconcileAsync(self, site, head, stop);
         var copies = site.Copied.ToHashSet();
         var followed = tables.FindAll(table => copies.Contains(table.CopyRecord));
-        // A new table is copied at the revision of those that are followed, so that no transaction is split between
-        // them. So it waits until the link has passed its definition.
+        // A new table is copied at the revision that the followed tables have reached, so that no transaction is split
+        // between them. The table must exist at that revision, so it waits until the link has passed its definition.
         var missing = tables
             .Except(followed)
             .Where(table => followed.Count == 0 || table.Advertised.Revision < from)
@@ -273,6 +282,7 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
         if (_transfer is not { } copy || !copy.Matches(site, tables) || (revision ?? copy.Revision) != copy.Revision)
         {
             await SharedLeases.RenewKeptAliveAsync(local, tables, stop);
+            // The links to all other sites of a table may copy it at once, and share the memory budget.
             var otherSites = Math.Max(1, tables.Max(static table => table.Local.Definition.Sites.Length) - 1);
             copy = new TableTransfer(
                 local,
@@ -299,7 +309,8 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
             State = State with { Copying = copy.Table };
             if (++pages > 2)
             {
-                // A page was checked and applied, so whatever stalled the link has ended.
+                // The next page is fetched while one is applied. So by the third request a page has been applied, and
+                // whatever stalled the link has ended.
                 ReportFault(problem);
             }
 
@@ -332,8 +343,8 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
         var copied = site.Copied.Select(copy => incoming.Follows(copy.Table) ? copy : copy with { Here = 0 }).ToList();
         var hasRows = incoming.WrittenTables.Count > 0;
         var moved = _cursor.Moved || head.Moved;
-        // A page without rows to apply is not worth a log entry. Its position is stored only now and then, as a
-        // confirmation that lets the other site compact its history.
+        // A page without rows to apply is not worth a log entry. Its position is still stored at most once a second
+        // (half the long poll), because the other site compacts its history only up to the stored position.
         var isWorthStoring = moved || head.Confirmed - site.Confirmed >= MinRevisionsToStore;
         var isDue =
             isWorthStoring
@@ -407,7 +418,8 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
         CancellationToken stop
     )
     {
-        // The other site takes long to read a huge transaction, so every fifth attempt has a longer timeout.
+        // The other site takes long to read a huge transaction. So after four timeouts, one attempt waits ten times as
+        // long.
         var idleTimeout = _timeouts % 5 == 4 ? _idleTimeout * 10 : _idleTimeout;
         var page = await client.GetPageAsync(
             self,

@@ -76,8 +76,9 @@ internal sealed record SitePage(PageHead Head, ReadOnlyMemory<byte> Changes)
 }
 
 /// <summary>
-/// The head of a <see cref="SitePage"/>: the state of the responding site, all as of one revision. Below, "it" is the
-/// responding site.
+/// The head of a <c>SitePage</c>: the state of the responding site, all as of one revision. Below, "it" is the
+/// responding site. If eu requests a page from us, then <c>Revision</c> and <c>Next</c> are revisions of us, and
+/// <c>Confirmed</c> is the revision of eu up to which us has applied the changes.
 /// </summary>
 /// <param name="Site">Its name and ids.</param>
 /// <param name="Version">The version of its program.</param>
@@ -88,8 +89,9 @@ internal sealed record SitePage(PageHead Head, ReadOnlyMemory<byte> Changes)
 /// <param name="Tables">The tables that it shares with the requesting site.</param>
 /// <param name="Next">The revision to request next; 0 if its history does not reach back to the requested one.</param>
 /// <param name="Moved">
-/// Whether the page's revisions contain anything but the stored positions of links. Storing a position is a revision
-/// itself, so if sites stored positions for those alone, they would never stop.
+/// Whether the page's revisions changed anything but <c>$sites</c>. If not, the requesting site need not store its new
+/// position. Storing a position creates a revision, so two idle sites would otherwise keep storing each other's
+/// positions forever.
 /// </param>
 /// <param name="After">The position after which a table copy continues; null at its end.</param>
 internal sealed record PageHead(
@@ -117,8 +119,8 @@ internal sealed record PageHead(
     public HistoryMark? Mark { get; init; }
 
     /// <summary>
-    /// Whether the requesting site has used an id that it retired earlier. Null from a site before 0.4.0, which would
-    /// not take a new id for that reason either.
+    /// Whether the request carried an id that the requesting site had already replaced, which shows that it was rolled
+    /// back. Null from a site before 0.4.0, which neither reports this nor reacts to it.
     /// </summary>
     public bool? IsIdRetired { get; init; }
 
@@ -134,7 +136,7 @@ internal sealed record PageHead(
     /// </summary>
     public byte[]? Forgotten { get; init; }
 
-    /// <summary>A hash of the changes, which are left out then.</summary>
+    /// <summary>If the request was for a digest: a hash of the page's changes, which are then left out.</summary>
     public ulong? Digest { get; init; }
 
     /// <summary>The number of the last comparison that it has started.</summary>
@@ -167,7 +169,10 @@ internal sealed record PageHead(
     public ImmutableArray<string>? Gone { get; init; }
 }
 
-/// <summary>A table that a site shares, but not with the requesting site, which may not know its name.</summary>
+/// <summary>
+/// A sharing, identified without its table's name. A head uses it for the tables that are not shared with the
+/// requesting site, which need not learn their names. A lineage uses it for the sharings that were left.
+/// </summary>
 /// <param name="Base">The id (base origin) of its sharing there.</param>
 /// <param name="Edition">The edition of its definition.</param>
 internal sealed record OtherSharing(ulong Base, long Edition);
@@ -182,8 +187,8 @@ internal sealed record LeftTable(string Name, ulong Base);
 /// <param name="Definition">Its stored definition.</param>
 /// <param name="Revision">The revision of that definition.</param>
 /// <param name="Follows">
-/// The id (base origin) of the requesting site's sharing of the table, once the responding site has copied it;
-/// otherwise 0.
+/// The base origin of the requesting site's sharing of the table, once the responding site has copied it; otherwise 0.
+/// So in a page from us to eu, it tells eu which of its sharings us is following.
 /// </param>
 internal sealed record ToldTable(string Name, string Definition, long Revision, ulong Follows)
 {

@@ -65,7 +65,7 @@ internal sealed class SitePageBuilder
         // The shared tables, split by whether the requesting site shares them (true) or only others do (false).
         var shared = SharedTables(rows, definitions).ToLookup(table => table.Definition.Sites.Contains(site.Name));
         _tables = shared[true].ToDictionary(static table => table.Name, StringComparer.Ordinal);
-        // A position in the site's history from before a restore confirms nothing about the restored history.
+        // If the requesting site has a new id, it was restored, and what was stored about its old history is void.
         site = site.Id == requesterId ? site : site with { Position = 0, Copied = [], Mark = null };
         var copies = site.Copied.ToDictionary(static copy => (copy.Table, copy.Here), static copy => copy.There);
         var lineageOf = TableLineage.TextsOf(rows, _tables.Count);
@@ -244,7 +244,8 @@ internal sealed class SitePageBuilder
             var keys = stage == Stage.Rows ? KeyRange.All : SharedRows.KeysOf(name);
             if (after.Length > 1)
             {
-                // The position does not contain the table's name, so it can't lead into another table.
+                // Continue after the last key: appending a zero byte gives the next possible one. The table's name is
+                // not taken from the position, so a request can't reach into another table.
                 keys = keys with
                 {
                     Start = (byte[])[.. stage == Stage.Rows ? [] : SharedRows.KeyOf(name, []), .. after.AsSpan(1), 0],
@@ -322,7 +323,8 @@ internal sealed class SitePageBuilder
                     continue;
                 }
 
-                // End the transaction with a commit, if this or an earlier chunk has a change of it.
+                // End the transaction with a commit if any of its changes was sent. A position other than 0 means that
+                // an earlier chunk has sent some.
                 if (at.Position.Revision != 0 || _changes.WrittenCount > before)
                 {
                     SiteChange.Commit.WriteTo(_changes);
@@ -379,8 +381,8 @@ internal sealed class SitePageBuilder
         _bytesRead += written.Value.Length;
         if (!isRecord)
         {
-            // A sender marks a lost version that came here in a table copy. If that was from a third site, it gets a
-            // kind of its own.
+            // Here Sender is the site from whose table copy the lost version came. If that is a third site, it is sent
+            // as CopiedLost, which the requesting site stores even if its row has replaced that version.
             var lost = ConflictRecord.Read(written.Value);
             var isCopied = lost.Sender != 0 && lost.Sender != _requesterId && Format >= PageFormats.Second;
             Add(isCopied ? SiteChangeKind.CopiedLost : SiteChangeKind.Lost, table, lost with { Sender = 0 });
@@ -467,10 +469,10 @@ internal sealed class SitePageBuilder
     {
         if (record.Versions.Newest is not null)
         {
-            // A site with the first format can't read a merged row with branches (one state for each concurrent write),
-            // so its link stalls at this page.
+            // A merged row with branches can't be expressed in the first format. The page is then marked as the second,
+            // and a site that reads only the first stalls at it until it is upgraded.
             RequiredFormat = record.Versions.Merged is { IsBranched: true } ? PageFormats.Second : RequiredFormat;
-            // An older site keeps the row until it learns that the row has expired.
+            // Remove the expiries that the site can't read. It keeps such a row until the expiry arrives as a delete.
             record = Format switch
             {
                 PageFormats.First => record with { Expiries = Expiries.None },

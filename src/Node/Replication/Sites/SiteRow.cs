@@ -9,12 +9,19 @@ namespace RaftCluster.Node.Replication.Sites;
 /// <summary>
 /// Another site (a cluster that shares tables with this one), as stored in its row in <c>$sites</c>: its addresses, and
 /// how far the link has replicated it.
+/// <para>
+/// Example: at eu, the row <c>us</c> has <c>Position</c> 120 and <c>Confirmed</c> 80. So eu has applied the changes of
+/// us up to revision 120 of us, and us has applied those of eu up to revision 80 of eu.
+/// </para>
 /// </summary>
 /// <param name="Urls">The HTTP APIs of its nodes.</param>
 /// <param name="Position">The revision of that cluster up to which its changes are here.</param>
 /// <param name="Copied">The tables whose initial copy is complete. Only their changes are followed.</param>
 /// <param name="Id">The id that its writes are stamped with; 0 before its first response.</param>
-/// <param name="Lineage">Its first id, which a restore keeps; 0 before its first response.</param>
+/// <param name="Lineage">
+/// Its first id; 0 before its first response. A restore changes <c>Id</c> and keeps this, so a different value means
+/// another cluster of the same name. It is unrelated to <c>TableLineage</c>.
+/// </param>
 /// <param name="Confirmed">The revision of this cluster up to which it has confirmed the changes.</param>
 /// <param name="Format">The newest page format that it accepts, as it last reported.</param>
 internal sealed record SiteRow(
@@ -29,7 +36,10 @@ internal sealed record SiteRow(
 {
     private const int MaximumFormerIds = 16;
 
-    /// <summary>Its transaction at <see cref="Position"/>; null if it has not reported it.</summary>
+    /// <summary>
+    /// Identifies the other site's transaction at the revision <c>Position</c>; null if that site has not reported it.
+    /// If that site later has a different transaction at this revision, it was rolled back.
+    /// </summary>
     public HistoryMark? Mark { get; init; }
 
     /// <summary>The number of the last comparison with it that has started.</summary>
@@ -44,8 +54,10 @@ internal sealed record SiteRow(
     public ImmutableArray<ulong>? FormerIds { get; init; }
 
     /// <summary>
-    /// When it last turned out to have compacted changes that were missing here, while shared rows had deadlines; null
-    /// for never, or once an operator has named this site.
+    /// When the link last found a gap while shared rows had deadlines, in microseconds since 1970. A gap means that the
+    /// other site had compacted changes before they arrived here. The tables are then copied again, but a row that was
+    /// changed and then expired there can't be recovered, so <c>SiteWarnings</c> reports it. Null if there was no gap,
+    /// or an operator has dismissed the warning with <c>raftctl site name</c>.
     /// </summary>
     public long? GapTime { get; init; }
 
@@ -68,7 +80,10 @@ internal sealed record SiteRow(
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsCopiedApart { get; set; }
 
-    /// <summary>The oldest entry format whose readers understand its row.</summary>
+    /// <summary>
+    /// The oldest entry format whose readers understand this row: 5 if <c>Copied</c> is stored separately, and
+    /// otherwise 4. Format 4 introduced sites along with tables without a leader, after which its constant is named.
+    /// </summary>
     [JsonIgnore]
     public byte EntryFormat => IsCopiedApart ? EntryFormats.OfCopiesApart : EntryFormats.OfLeaderless;
 
@@ -80,7 +95,7 @@ internal sealed record SiteRow(
     /// </summary>
     public static byte[] KeyOfCopiedList(string name) => Encoding.UTF8.GetBytes($"$copied/{name}");
 
-    /// <summary>Reads all sites.</summary>
+    /// <summary>Reads all sites. Rows whose keys start with <c>$</c> are not those of other sites.</summary>
     /// <returns>This cluster's identity, null while it has none; and the other sites.</returns>
     public static (OwnSite? Own, ImmutableArray<SiteRow> Others) ReadAll(IRowReader rows) =>
         (
@@ -178,6 +193,10 @@ internal sealed record SiteRow(
 /// <summary>
 /// Records that a table's initial copy from a site is complete. It becomes invalid when either side starts a new
 /// sharing of the table, that is, unshares it and shares it again.
+/// <para>
+/// Example: eu shares <c>orders</c> under the base origin E1, and us under U1. Once eu has copied the table from us,
+/// its row for us has an entry with <c>Here</c> E1 and <c>There</c> U1.
+/// </para>
 /// </summary>
 /// <param name="Table">Its name.</param>
 /// <param name="Here">
@@ -185,7 +204,8 @@ internal sealed record SiteRow(
 /// </param>
 /// <param name="There">The id of its sharing at the other site.</param>
 /// <param name="Silent">
-/// The value of <paramref name="Here"/> when the site stopped advertising the table without a reason; otherwise 0.
+/// Normally 0. If the other site has stopped advertising the table for an unknown reason, the base origin moves from
+/// <c>Here</c> to this field: see <c>Departures</c>.
 /// </param>
 internal sealed record CopiedTable(
     string Table,
@@ -213,7 +233,7 @@ internal sealed record OwnSite(
     byte Format = PageFormats.First
 )
 {
-    /// <summary>The version of the rules by which its entries are applied; null for the first.</summary>
+    /// <summary>The version of the merge rules that this site applies: 2 or 3, or null for version 1.</summary>
     /// <remarks>
     /// From version 2 on, each version of a row carries its deadline, and from 3 on also a client's lease.
     /// </remarks>
@@ -226,7 +246,8 @@ internal sealed record OwnSite(
     public ulong? Origin { get; init; }
 
     /// <summary>
-    /// When it last detected that it was rolled back; null for never, or once an operator has named it.
+    /// When it last detected that it was rolled back, in microseconds since 1970. Null for never, or once an operator
+    /// has dismissed the warning with <c>raftctl site name</c>.
     /// </summary>
     public long? SetBackTime { get; init; }
 
@@ -240,7 +261,9 @@ internal sealed record OwnSite(
             : null;
 
     /// <summary>
-    /// The identity that a cluster should have under a name: the current one, unless it is new, renamed or restored.
+    /// The identity that a cluster should have under a name. A new or renamed site gets a new id and lineage. A
+    /// restored one, whose cluster id differs from the stored one, gets a new id and keeps its lineage. Any other keeps
+    /// its identity.
     /// </summary>
     public static OwnSite For(string name, ulong cluster, OwnSite? known)
     {

@@ -80,8 +80,9 @@ internal sealed class SiteService : IAsyncDisposable
     public TimeSpan BacklogLimit => _options.SiteBacklog;
 
     /// <summary>
-    /// Whether writes are safe. False until a restored site has its new id, and a cluster that has just started has its
-    /// <see cref="SpareOrigin"/>. Before that, a write would claim to have seen writes that the site has lost.
+    /// Whether this site may stamp writes. False until a restored site has its new id, and a cluster that has just
+    /// started has its spare origin (see <c>SpareOrigin</c>). A write under the old origin would count as replacing
+    /// that origin's earlier writes, including those that this site has lost and no client here has read.
     /// </summary>
     public bool HasIdentity => _identityAssigned.Task.IsCompleted && _origin.IsSafe();
 
@@ -179,7 +180,8 @@ internal sealed class SiteService : IAsyncDisposable
         var tombstones = new SharedTombstones(_local, CaughtUpHeadOf);
         var orphans = new OrphanedRows(_local, _log);
         Volatile.Write(ref _leaderSince, _local.Store.Applied.Revision);
-        // The tombstone sweep scales with the backlog limit: hourly with the default of a week.
+        // A week has 7 * 24 hours, so the default backlog limit of a week gives one sweep an hour. A shorter limit
+        // sweeps more often.
         var sweepInterval = TimeSpan.FromSeconds(Math.Clamp(_options.SiteBacklog.TotalSeconds / (7 * 24), 1, 3600));
         await Task.WhenAll(
             RepeatAsync(
@@ -267,7 +269,8 @@ internal sealed class SiteService : IAsyncDisposable
         {
             var link = new SiteLink(site, _local, Client, _log)
             {
-                // The period scales with the backlog limit: every six hours with the default of a week.
+                // A week has 7 * 4 periods of six hours, so the default backlog limit of a week gives a comparison
+                // every six hours. A shorter limit compares more often.
                 ComparisonPeriod = TimeSpan.FromSeconds(
                     Math.Clamp(_options.SiteBacklog.TotalSeconds / (7 * 4), 10, 6 * 3600)
                 ),

@@ -13,6 +13,7 @@ namespace RaftCluster.Node.Replication.Sites;
 /// <param name="clusterAuthorities">The file of this cluster's CAs; null for none.</param>
 internal sealed class SiteTrust(string? siteAuthorities, string? clusterAuthorities)
 {
+    // The object identifier of the extended key usage "TLS server authentication".
     private static readonly Oid _serverAuthentication = new("1.3.6.1.5.5.7.3.1");
 
     /// <summary>Validates a certificate. The files are read for each connection, so they may change.</summary>

@@ -13,6 +13,7 @@ internal sealed record SiteWarning(string Kind, string Site, string Text);
 /// <summary>
 /// Finds the risks to shared tables that only an operator can resolve or judge: an old version, a history that is ahead
 /// of its clock, a rollback, and a gap in replication.
+/// <para>A gap means that another site had compacted changes before they arrived here.</para>
 /// </summary>
 /// <param name="local">This cluster.</param>
 /// <param name="linkOf">The state of the link to a site; null for none.</param>

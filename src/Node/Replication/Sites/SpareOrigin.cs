@@ -10,11 +10,19 @@ namespace RaftCluster.Node.Replication.Sites;
 /// <remarks>
 /// A stamp claims to supersede all earlier writes of its origin. A starting cluster can't tell whether its folders were
 /// rolled back, and under its usual origin it would replace the writes that it has lost without a conflict.
+/// <para>
+/// Example: eu writes a row, us receives that write, and the disks of eu are rolled back to before it. Now eu writes
+/// the row again. Under the same origin, us would take the new write as the successor of the first, and drop the first.
+/// Under a spare origin the two writes are concurrent, and the table's conflict rule applies.
+/// </para>
 /// </remarks>
 /// <param name="local">This cluster.</param>
 internal sealed class SpareOrigin(LocalSite local)
 {
-    /// <summary>Each origin stays in the version vectors of its rows, so a site uses only this many.</summary>
+    /// <summary>
+    /// The number of spare origins that a site chooses from. Every origin that writes a row stays in the row's version
+    /// vector, so a fresh one for each restart would make the vectors grow without limit.
+    /// </summary>
     private const int MaximumSpares = 63;
 
     private readonly TaskCompletionSource _safe = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -33,7 +41,8 @@ internal sealed class SpareOrigin(LocalSite local)
         }
 
         using var rows = local.Store.Read();
-        // A follower decides nothing itself: it sees that a leader has written since this node started.
+        // Only a leader chooses the origin. A follower knows that one has, once it sees a write from after its own
+        // start.
         if (local.Consensus.LedTerm == 0 && HasClusterContinued(rows))
         {
             _ = _safe.TrySetResult();
@@ -100,7 +109,8 @@ internal sealed class SpareOrigin(LocalSite local)
             return null;
         }
 
-        // Change only low bits of the id, so that the upper half still identifies the site's name.
+        // XOR with 1 to 63 changes only the lowest six bits of the id, so the upper half still identifies the site's
+        // name. The spare origin that is in use is not chosen again.
         ulong spare;
         do
         {

@@ -9,7 +9,10 @@ namespace RaftCluster.Node.Replication.Sites;
 /// <see cref="SystemTables.Staged"/> until the last chunk arrives, and the list is applied atomically.
 /// </summary>
 /// <param name="Count">How many chunks are staged.</param>
-/// <param name="Weight">The bytes of the list as far as it is known, and of the rows that it replaces.</param>
+/// <param name="Weight">
+/// An estimate of the disk space that the list needs: the bytes of its changes so far, plus those of the rows that they
+/// replace.
+/// </param>
 internal readonly record struct StagedChunks(int Count, long Weight)
 {
     /// <summary>The maximum bytes of changes in one entry.</summary>

@@ -9,6 +9,10 @@ namespace RaftCluster.Node.Replication.Sites;
 /// back. The other sites accept nothing from such a table until it has joined theirs. An operator can override the
 /// block with <c>raftctl table join</c>. It decides by the tables' <see cref="TableLineage"/>s, which list the sharings
 /// that a table has merged with or left; a new table has merged with none.
+/// <para>
+/// Example: us stops sharing <c>orders</c>, and keeps its rows. Then eu deletes a row. If us shared its table again,
+/// its copy of that row would look like a new row, and return at eu. So the join is blocked.
+/// </para>
 /// </summary>
 /// <param name="local">This cluster.</param>
 internal sealed class TableAdmission(LocalSite local)
@@ -18,6 +22,7 @@ internal sealed class TableAdmission(LocalSite local)
     /// <param name="self">This site's name.</param>
     public string? Reject(TablePair pair, string self)
     {
+        // Only a table's first join is checked.
         if (!pair.Here.IsNew || pair.Here.IsSameTable(pair.There))
         {
             return null;
@@ -28,13 +33,14 @@ internal sealed class TableAdmission(LocalSite local)
         return isCopiedThere ? null : RejectOldRows(pair, self) ?? RejectIfPossiblyDropped(pair, self);
     }
 
+    // Whether an origin belongs to a site. The upper 32 bits of an origin are the hash of its site's name.
     private static bool IsOfSite(ulong origin, string site) =>
         SiteNames.AreOfOneSite(origin, SiteNames.HashOf(site) << 32);
 
     /// <summary>
-    /// Blocks a table that has rows from an earlier sharing. An unshared table has no tombstones and no stamps. So its
-    /// rows can't be told from those that were deleted since, nor its sums from those that the others have already
-    /// counted.
+    /// Blocks a table that has rows from an earlier sharing. Unsharing discards the stamps and tombstones. So an old
+    /// row can't be told from a new one, and would return where it was deleted since. The values of sum columns would
+    /// be added to those that the other sites have already counted.
     /// </summary>
     private string? RejectOldRows(TablePair pair, string self)
     {
@@ -47,13 +53,15 @@ internal sealed class TableAdmission(LocalSite local)
         var here = pair.Here;
         var there = pair.There;
         var hasSums = MergeDefinition.HasSums(mine);
+        // An operator can accept that deleted rows return (MayJoin), but not that sums count twice.
         if (HasOldRows(here, self, there) && (hasSums || !here.MayJoin))
         {
             return ShareAdvice.OfOldRows(pair.Advertised.Name, hasSums);
         }
 
-        // If both tables are new and the other one has old rows, wait until that site has decided. This needs version 2
-        // of the merge rules, because under the first a site can't record that its table is a mere copy.
+        // The mirror case: both tables are new, and the other one has old rows. Wait until that site has joined. Under
+        // version 1 of the merge rules (Rules is null) no lineage is stored, so a table that was only copied would look
+        // new forever. There is no waiting then.
         var isUndecidedThere = there.IsNew && !here.MayJoin && HasOldRows(there, pair.RemoteSite, here);
         return isUndecidedThere && local.Rules is not null
             ? ShareAdvice.OfNewcomer(pair.Advertised.Name, pair.RemoteSite)
@@ -61,7 +69,8 @@ internal sealed class TableAdmission(LocalSite local)
     }
 
     /// <summary>
-    /// Whether a table's sharing started with rows, at a site that either lineage shows as a former member.
+    /// Whether a table may have rows from an earlier sharing: it had rows when its current sharing started, and its
+    /// site has shared a table of that name before, according to its own lineage or the other one.
     /// </summary>
     private static bool HasOldRows(TableLineage table, string site, TableLineage other)
     {
@@ -71,13 +80,16 @@ internal sealed class TableAdmission(LocalSite local)
     }
 
     /// <summary>
-    /// Blocks the join if the other table may be one that its third sites have dropped: such a site has another table
-    /// of that name, or it has not responded yet and this cluster replaces a lost one. A site that knows neither of two
-    /// tables can't tell which one was dropped.
+    /// Blocks the join if the offered table may be a stale one, which the table's other sites have dropped. For
+    /// example, eu offers <c>orders</c> to us, and lists asia among its sites. If asia advertises a different
+    /// <c>orders</c>, us can't tell which one is current, and joins neither. If asia has not responded yet, us waits
+    /// for it only if us replaces a lost cluster.
     /// </summary>
     private string? RejectIfPossiblyDropped(TablePair pair, string self)
     {
         var table = pair.Advertised.Name;
+        // The other table has merged with a site of this name, yet this cluster has no record of having left it. So
+        // that site was an earlier cluster, which this one replaces.
         var replacesLostSite = pair.Here.Left.IsEmpty && pair.There.Merged.Any(origin => IsOfSite(origin, self));
         foreach (var site in pair.Theirs.Sites.Where(site => site != self && site != pair.RemoteSite))
         {
@@ -110,7 +122,9 @@ internal sealed class TableAdmission(LocalSite local)
             return false;
         }
 
-        // Two new tables that are both about to join must not wait for each other.
+        // A table that has merged with others competes. A new one normally does not, or two new tables that are about
+        // to join would wait for each other. The exception: this site has no such table, and the third site has left
+        // the offered table, so its new one may be the replacement.
         return !other.IsNew || (pair.Mine is null && other.WasPartOf(pair.There));
     }
 }

@@ -9,12 +9,19 @@ using RaftCluster.StateMachine.Sites;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// Identifies which table a name refers to at one site. The name alone does not: a site that was away or restored can
-/// still have a table that the others have dropped and recreated. Each period in which a site shares a table (a
-/// sharing) has a random id, its base origin. Two sites have the same table if their lineages have one of those in
-/// common. The lineage's row outlives the table.
+/// Tells whether the tables of one name at two sites are the same table. The name alone does not: a site that was away
+/// or restored can still have a table that the others have dropped and recreated. Each sharing (a period in which one
+/// site shares a table) has an id, its base origin. A lineage lists the sharings whose rows the table has merged, and
+/// two tables are the same if their lineages have a sharing in common. The lineage's row in <c>$lineages</c> stays when
+/// the table is dropped.
 /// </summary>
-/// <param name="Base">The base origin of the sharing that it describes.</param>
+/// <remarks>
+/// Example: eu shares <c>orders</c> under the base origin E1, and us copies it under U1. Both now have E1 and U1 in
+/// <c>Merged</c>. Then eu drops the table, and shares a new <c>orders</c> under E2. Its lineage has the <c>Base</c> E2,
+/// nothing in <c>Merged</c>, and E1 and U1 in <c>Left</c>. If us still offers the old table, eu finds U1 in
+/// <c>Left</c>, and keeps the two tables apart.
+/// </remarks>
+/// <param name="Base">The base origin of the site's sharing that this lineage describes.</param>
 /// <param name="Edition">
 /// The last edition of that sharing's definition. The edition counts the definition's changes.
 /// </param>
@@ -22,7 +29,8 @@ namespace RaftCluster.Node.Replication.Sites;
 /// The base origins of all sharings whose rows may be in the table; empty until it first merges with one.
 /// </param>
 /// <param name="Left">
-/// The base origins that were merged into this site's earlier sharings of that name, each with the last edition.
+/// The sharings of the tables of this name that the site has left. When it starts a new sharing, the entries of
+/// <c>Merged</c> move here, each with the last edition that the site had recorded for the old table.
 /// </param>
 internal sealed record TableLineage(
     ulong Base,
@@ -63,6 +71,7 @@ internal sealed record TableLineage(
     /// </summary>
     public static Func<string, string?> TextsOf(IRowReader rows, int tables)
     {
+        // Unless there are over twice as many stored lineages as requested ones, one scan reads them all.
         if (rows.SizeOf(SystemTables.Lineages).Rows > 2 * tables)
         {
             return table => Read(rows, table).Text;
@@ -77,7 +86,8 @@ internal sealed record TableLineage(
     }
 
     /// <summary>
-    /// The lineage of a table's current sharing. If the row is of an earlier sharing, that counts as left.
+    /// Builds the lineage of a table's current sharing from its stored text. If the text describes an earlier sharing,
+    /// the result is a new lineage, which has that sharing's <c>Merged</c> in its <c>Left</c>.
     /// </summary>
     /// <exception cref="JsonException">The text is no such row.</exception>
     public static TableLineage Of(string? text, TableSharing sharing)
@@ -92,7 +102,7 @@ internal sealed record TableLineage(
         return new TableLineage(sharing.Base, sharing.Edition, [], [.. left.TakeLast(MaxOrigins)]);
     }
 
-    /// <summary>Whether both refer to the same table.</summary>
+    /// <summary>Whether both describe the same table, that is, they have a sharing in common.</summary>
     public bool IsSameTable(TableLineage other) => Members().Intersect(other.Members()).Any();
 
     /// <summary>Whether an earlier sharing of this site had merged with the other's table.</summary>
@@ -100,11 +110,17 @@ internal sealed record TableLineage(
 
     /// <summary>Whether this site has left the other's table, and was not added again.</summary>
     /// <param name="other">The table at the other site.</param>
-    /// <param name="follows">The base origin of this site that the other follows; 0 for none.</param>
+    /// <param name="follows">
+    /// The base origin of this site's sharing that the other site has copied; 0 if it has copied none.
+    /// </param>
     public bool HasLeft(TableLineage other, ulong follows)
     {
         var members = other.Members().ToHashSet();
+        // If the other site follows an earlier sharing of this site, it has not yet noticed that this site has left.
         var followsEarlierSharing = follows != 0 && follows != Base;
+        // This site has left the other's table if one of that table's sharings is in Left. It counts as added again
+        // once the other site has noticed the departure, and the edition has risen enough. For example, us leaves at
+        // edition 3, the owner eu removes it in edition 4, and adds it again in edition 5.
         return Left.Any(left =>
             members.Contains(left.Base) && (followsEarlierSharing || other.Edition < left.Edition + EditionsToReturn)
         );
@@ -114,6 +130,10 @@ internal sealed record TableLineage(
     /// Whether <paramref name="other"/> has a sharing that is unknown here, of a site whose earlier sharing has merged
     /// here. That site has left the table and returned.
     /// </summary>
+    /// <remarks>
+    /// The upper half of a base origin is a hash of its site's name. So if U1 of us has merged here and U2 appears,
+    /// both can be traced to us.
+    /// </remarks>
     public bool ShowsReturningSite(TableLineage other) =>
         other.Members().Except(Members()).Any(added => Merged.Any(known => SiteNames.AreOfOneSite(known, added)));
 
@@ -142,5 +162,6 @@ internal sealed record TableLineage(
         );
     }
 
+    // All sharings that belong to this table: the site's current one, and those that it has merged with.
     private IEnumerable<ulong> Members() => Merged.Append(Base);
 }

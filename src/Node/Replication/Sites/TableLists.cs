@@ -22,7 +22,7 @@ internal sealed class TableLists
     public PageHead ToDelta(string site, ulong cachedByReceiver, PageHead head)
     {
         var last = LastListOf(site);
-        // Without lists the tables that are shared with other sites only. It is cached with the tables.
+        // Without is the list of the tables that are shared only with other sites. It is cached along with Tables.
         var without = head.Without ?? [];
         var hasSameWithout = last is not null && last.Without.SequenceEqual(without);
         TableList list;
@@ -36,7 +36,7 @@ internal sealed class TableLists
             _last[site] = list;
         }
 
-        // The receiver has another list than the cached one, so it gets the complete head.
+        // The receiver does not have the list that was last sent from this node, so it gets the complete head.
         if (last?.Id != cachedByReceiver)
         {
             return head with { List = list.Id };

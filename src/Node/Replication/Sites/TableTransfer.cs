@@ -10,6 +10,10 @@ namespace RaftCluster.Node.Replication.Sites;
 /// <remarks>
 /// A table that is empty here is filled page by page. For others, the differing rows are collected and applied in one
 /// revision, so that readers never see only a part of a transaction.
+/// <para>
+/// Example: eu copies <c>orders</c> as of revision 500 of us. The last entry of the copy stores the position 500, and
+/// marks the table as copied. The link then follows the changes of us from revision 501.
+/// </para>
 /// </remarks>
 /// <param name="local">This cluster.</param>
 /// <param name="source">The other site's id.</param>
@@ -78,7 +82,7 @@ internal sealed class TableTransfer(
             _wereTablesEmpty ??= localTables.TrueForAll(table => rows.SizeOf(table.Name).Rows == 0);
         }
 
-        // The copy must make progress whatever clients do, so it takes its memory without waiting.
+        // The buffer counts against the memory budget, but never waits for it, so clients can't stall the copy.
         using var memory = local.Transfers.Open();
         while (_tableIndex < copies.Count)
         {
@@ -86,6 +90,8 @@ internal sealed class TableTransfer(
             var fetching = fetch(QueryOf(Table, revision, _after));
             await Task.WhenAll(fetching, ApplyAsync());
             var page = await fetching;
+            // The other site has compacted the revision (Next is 0), or has a new id. Either way this copy can't
+            // continue.
             if (page.Head.Next == 0 || page.Head.Site.Id != source)
             {
                 IsRevisionCompacted = true;
