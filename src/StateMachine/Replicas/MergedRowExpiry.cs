@@ -55,6 +55,11 @@ public static class MergedRowExpiry
     /// Preserves a change of the expiry that was concurrent with a patch. The patch's branch only inherited its expiry,
     /// and replaces the branch that has the change, which would otherwise be lost.
     /// </summary>
+    /// <remarks>
+    /// For example, one replica extends a row's expiry from 12:00 to 13:00. Another concurrently patches the row
+    /// without a TTL, so its new branch inherits 12:00. The merge keeps only the patch's branch, and this method gives
+    /// it 13:00.
+    /// </remarks>
     /// <param name="merged">The merge of two records of a row.</param>
     /// <param name="one">The first of them.</param>
     /// <param name="other">The second.</param>
@@ -70,8 +75,9 @@ public static class MergedRowExpiry
             .ToList();
         return lostChanges.Count == 0 || !merged.IsBranched ? merged : MapHeads(merged, Inherit);
 
-        // A surviving branch takes the expiry of a dropped one that it was built on, if it had only inherited its own,
-        // the change is later, and both are of the same incarnation of the row.
+        // A surviving branch takes over the expiry of a dropped branch that it was built on, under three conditions.
+        // Its head says when its expiry was set, as that of a patch which inherited it does. The dropped branch's
+        // expiry was changed after that. And both have the same creation time, so the row was not recreated in between.
         ReplicaValue Inherit(Stamp stamp, ReplicaValue head)
         {
             var seen = merged.Branches.First(branch => branch.Stamp == stamp).Seen;
@@ -97,6 +103,7 @@ public static class MergedRowExpiry
 
     private static long? ExpiryOf(in Stamp stamp, ReadOnlyMemory<byte> head) => HeadOf(head).ExpiryOf(stamp.Time);
 
+    // An empty head counts as an unknown creation time, one write, and no expiry.
     private static ReplicaValue HeadOf(ReadOnlyMemory<byte> head) =>
         head.IsEmpty ? new ReplicaValue(0, 1, 0, default) : ReplicaValue.Read(head);
 }

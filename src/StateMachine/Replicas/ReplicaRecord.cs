@@ -20,6 +20,11 @@ namespace RaftCluster.StateMachine.Replicas;
 /// Tables whose rule is <see cref="ConflictRule.Newest"/> have the first kind, those with
 /// <see cref="ConflictRule.Merge"/> the third or fourth, and the others the second.
 /// </summary>
+/// <remarks>
+/// Kinds 3 and 4 are two forms of a row that is merged column by column. Kind 3 is the older one, with a single set of
+/// columns for all writes. Kind 4 has a branch for each concurrent write: the columns and the expiry as that write left
+/// them. So one write can be deleted or expire while the others stay.
+/// </remarks>
 public static class ReplicaRecord
 {
     /// <summary>
@@ -103,8 +108,9 @@ public static class ReplicaRecord
     public static byte[]? EncodeWithinLimits(RowVersions row, RowVersions before, bool isDelete = false)
     {
         var originLimit = isDelete ? MaxOriginsOfDelete : MaxOrigins;
-        // A row that is already beyond a limit through merges can still be written, if the write adds at most one
-        // origin, no column and no bytes.
+        // While the row ends up with at most 200 origins (half of MaxOrigins), a write may add several, as its context
+        // can. Above that it may add only one, and only up to the limit. For example, a row with 10 origins may grow to
+        // 200, a row with 250 to 251, and a row with 400 gets another origin only from a delete.
         var allowedOrigins = Math.Max(MaxOrigins / 2, Math.Min(before.Seen.Origins.Length + 1, originLimit));
         if (row.Seen.Origins.Length > allowedOrigins)
         {
@@ -113,6 +119,8 @@ public static class ReplicaRecord
 
         if (row.Merged is { Columns: var columns })
         {
+            // Merges may have taken the row beyond the limit of columns, or that of bytes below. It can then still be
+            // written, as long as it does not grow.
             var allowedColumns = Math.Max(MaxColumns, before.Merged?.Columns.Count ?? 0);
             if (columns.Count > allowedColumns || !columns.Keys.All(name => name.Length <= MaxColumnNameLength))
             {
@@ -175,6 +183,8 @@ public static class ReplicaRecord
         {
             using var tolerance = Invariant.Tolerate();
             var row = Read(record);
+            // Each branch has its own expiry. Give the row's single version the latest of them. That also decodes the
+            // head of every branch, so a damaged one is detected here.
             if (row.Merged is { IsBranched: true, Exists: true } merged)
             {
                 return row.WithContent(MergedRowExpiry.VersionOf(merged).Content);
@@ -225,8 +235,9 @@ public static class ReplicaRecord
             return right is null && mine.Span.SequenceCompareTo(other.Span) > 0 ? mine : other;
         }
 
-        // In the form without branches, a record that has seen all of the other takes nothing from it, because it may
-        // have deliberately dropped a tombstone's columns.
+        // A special case for two records of kind 3 (merged, without branches). If one has seen all writes of the other,
+        // it wins as it is. A sweep may have emptied the columns of its tombstone (Tombstones.WithoutColumns), and a
+        // merge column by column would bring them back.
         if (left.Merged is { IsBranched: false } one && right.Merged is { IsBranched: false } two)
         {
             var coversOther = one.Seen.Covers(two.Seen);
@@ -284,7 +295,9 @@ public static class ReplicaRecord
     public static ulong HashOf(ReadOnlySpan<byte> record) => record.IsEmpty ? 0 : XxHash3.HashToUInt64(record);
 
     /// <summary>
-    /// A number that each write of a row changes: the time of a record of the first kind, and the hash of any other.
+    /// A number that changes with each write of a row, so that a retry can tell whether the row was written meanwhile.
+    /// For a record with one version (kind 1), it is that version's time: the 8 bytes after the format, the kind and
+    /// the flags. For any other record it is the hash, which is 0 for a missing row.
     /// </summary>
     public static long StateOf(ReadOnlySpan<byte> record) =>
         record is [Format, One, _, .. { Length: >= 8 } rest]
@@ -295,8 +308,8 @@ public static class ReplicaRecord
         version.IsDelete || ReplicaValue.IsReadable(version.Content.Span);
 
     /// <summary>
-    /// The version of a valid record of the first kind; null for any other record. It checks the bytes first, so that
-    /// reading them can't throw.
+    /// The version of a valid record of kind 1; null for any other record. It checks the bytes first, so that reading
+    /// them can't throw: the flags are 0 or 1, a time and an origin of 8 bytes each follow, and the time is positive.
     /// </summary>
     private static RowVersion? OnlyVersionOf(ReadOnlyMemory<byte> record) =>
         record.Span is [Format, One, <= Deleted, .. { Length: >= 16 } rest]

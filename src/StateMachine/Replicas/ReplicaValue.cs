@@ -13,6 +13,11 @@ namespace RaftCluster.StateMachine.Replicas;
 /// Of two contents with one stamp the greater bytes win. So the latest move of an expiry wins, and it changes no other
 /// version.
 /// </summary>
+/// <remarks>
+/// "Moved" is the time at which the expiry was last changed. Such a change keeps the version's stamp, so two replicas
+/// can have different contents for one stamp. The kind and the big-endian time come first, which makes the later change
+/// the greater bytes.
+/// </remarks>
 /// <param name="Created">The time of the write that created the row; 0 when it is unknown.</param>
 /// <param name="Writes">How often the row was written since, as far as its last writer knew.</param>
 /// <param name="TtlMs">

@@ -10,6 +10,10 @@ namespace RaftCluster.StateMachine.Replicas;
 /// partition, whose id is the table's. A placed table, whose rows are spread over the members, has an id for each
 /// partition: a marker bit, the table's id, and the partition's number.
 /// </summary>
+/// <remarks>
+/// For example, a table that was created at revision 7 has the partition id 7 if all voters store it. If it is placed,
+/// its partition number 3 has the id 2^62 + 7 × 1024 + 3.
+/// </remarks>
 public static class StorageKeys
 {
     /// <summary>The length of the partition id before a row's key.</summary>

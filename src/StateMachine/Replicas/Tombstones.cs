@@ -10,9 +10,10 @@ namespace RaftCluster.StateMachine.Replicas;
 public static class Tombstones
 {
     /// <summary>
-    /// The value that replaces that of an expired version. Its bytes are greater than any row's, so it wins over the
-    /// original in a merge. A delete can't be used, because it would also win over a later expiry that another replica
-    /// has for that version.
+    /// The value that replaces the JSON of an expired version, to free its space. The stamp stays, and of two contents
+    /// with one stamp the greater bytes win. These bytes beat any row: the closing brace sorts after the quote that
+    /// starts a first member, and the trailing space beats an empty object. A delete can't be used instead, because it
+    /// would also win over a later expiry that another replica has for that version.
     /// </summary>
     private static readonly byte[] _noValue = "{} "u8.ToArray();
 
@@ -44,7 +45,10 @@ public static class Tombstones
     public static bool IsDead(RowVersions row, long now) =>
         Latest(row.Seen) <= now && !row.Versions.Any(version => IsLive(version, now));
 
-    /// <summary>The time of the latest write that was seen; 0 for none.</summary>
+    /// <summary>
+    /// The time of the latest write that was seen; 0 for none. In tables without a leader, a write's number in a
+    /// version vector is its time.
+    /// </summary>
     public static long Latest(VersionVector seen)
     {
         var latest = 0L;

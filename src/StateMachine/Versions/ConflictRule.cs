@@ -8,10 +8,15 @@ public enum ConflictRule : byte
     /// <summary>The latest stamp wins, and the others are gone.</summary>
     Newest = 0,
 
-    /// <summary>All of them stay until a write names them as replaced. Reads return the newest.</summary>
+    /// <summary>
+    /// All concurrent versions stay until a write sends a context that covers them. Reads return the newest.
+    /// </summary>
     Record = 1,
 
-    /// <summary>Like <see cref="Record"/>, but while several are open, a write must name what it replaces.</summary>
+    /// <summary>
+    /// Like <see cref="Record"/>, but while a row has several versions, a write must send a context that names those
+    /// which it replaces.
+    /// </summary>
     Prompt = 2,
 
     /// <summary>

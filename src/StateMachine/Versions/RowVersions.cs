@@ -10,6 +10,11 @@ namespace RaftCluster.StateMachine.Versions;
 /// <remarks>
 /// Merging is commutative, associative and idempotent, as long as an origin (a writer's id) only writes to rows of
 /// which it has kept all its earlier writes.
+/// <para>
+/// For example, one replica has the version A1 (write 1 of origin A) and the vector {A: 1}. If the other has B1 and
+/// {B: 1}, neither writer knew of the other, and the merge keeps both versions. If the other has B1 and {A: 1, B: 1},
+/// then B1 has replaced A1, and the merge keeps only B1.
+/// </para>
 /// </remarks>
 public sealed class RowVersions
 {

@@ -1,6 +1,10 @@
 namespace RaftCluster.StateMachine.Versions;
 
 /// <summary>Identifies a write by when and where it was made. The versions of a row are ordered by it.</summary>
+/// <remarks>
+/// For example, origin A writes a row at time 100, and origin B replaces that version while its own clock shows 90. B's
+/// stamp gets the time 101, so it still sorts after A's.
+/// </remarks>
 /// <param name="Time">
 /// In microseconds since 1970: the writer's clock, but later than every version that it replaced.
 /// </param>
@@ -10,7 +14,10 @@ namespace RaftCluster.StateMachine.Versions;
 /// </param>
 public readonly record struct Stamp(long Time, ulong Origin, long Number) : IComparable<Stamp>
 {
-    /// <summary>A stamp whose origin numbers its writes by their times.</summary>
+    /// <summary>
+    /// Creates a stamp whose number is its time. Tables without a leader use only such stamps, so the numbers in their
+    /// version vectors are times.
+    /// </summary>
     public static Stamp At(long time, ulong origin) => new(time, origin, time);
 
     /// <inheritdoc/>

@@ -6,6 +6,10 @@ namespace RaftCluster.StateMachine.Versions;
 /// An immutable version vector: for each origin (a writer's id), the highest write number that was seen. It covers all
 /// earlier writes of that origin too.
 /// </summary>
+/// <remarks>
+/// For example, {A: 5, B: 2} covers A's writes up to number 5 and B's up to number 2. Neither it nor {A: 4, B: 3}
+/// covers the other, so each has seen a write that the other has not. Their union is {A: 5, B: 3}.
+/// </remarks>
 public sealed class VersionVector : IEquatable<VersionVector>
 {
     // By origin, ascending. An origin of which nothing was seen is not in it.

@@ -50,6 +50,7 @@ internal sealed class AbandonedLeases(IProposer consensus, TimeProvider time)
         using var expiry = new CancellationTokenSource(_timeLimit, time);
         foreach (var some in leases.Chunk(MaxPerTransaction))
         {
+            // The term 0 makes this a revocation, which applies in any Raft term. An expiry names its leader's term.
             var end = EntryCodec.EncodeTransaction(Transaction.Of(new Operation.EndLeases([.. some], Term: 0)));
             await consensus.ProposeAsync(end, Durability.Quorum, expiry.Token).ConfigureAwait(false);
         }

@@ -39,7 +39,8 @@ internal sealed class LargeLeases(IProposer consensus, IStateMachine store, long
         long maxCost = long.MaxValue
     )
     {
-        // Concurrent puts can take a lease slightly beyond the budget.
+        // Concurrent puts can take a lease slightly beyond the budget, so an extra eighth is tolerated. Once a first
+        // step is needed, the limit falls to the size of one step, so that the final entry is small too.
         var maxMemory = budget + (budget / 8);
         for (; NextStep(id, term, maxMemory, maxCost) is { } step; maxMemory = Math.Min(budget, StepMemory))
         {
@@ -89,7 +90,10 @@ internal sealed class LargeLeases(IProposer consensus, IStateMachine store, long
             _ => new Proposal.Unknown("only some rows of the lease were removed"),
         };
 
-    /// <returns>Null when the lease's keys need no more than <paramref name="maxMemory"/>, and its rows fit.</returns>
+    /// <summary>
+    /// Chooses the next rows to remove: the lease's first rows, up to the memory of one step. Returns null if the lease
+    /// is gone, or if it can end in one entry because its rows stay within both maxMemory and maxCost.
+    /// </summary>
     private Operation.TrimLease? NextStep(long id, long term, long maxMemory, long maxCost)
     {
         using var view = store.Read();

@@ -27,6 +27,10 @@ internal readonly record struct DueLease(long Id, long Created)
 /// when it reaches the top, so a keep-alive costs only a lookup. Times are offsets from a fixed moment. Not
 /// thread-safe.
 /// </summary>
+/// <remarks>
+/// For example, a lease with a TTL of 10 s is added at second 0, and kept alive at second 6. Its heap item still says
+/// 10. At second 10, <c>TakeDue</c> finds that it now expires at 16, and queues it again for then.
+/// </remarks>
 internal sealed class LeaseExpiries
 {
     /// <summary>
@@ -61,7 +65,11 @@ internal sealed class LeaseExpiries
         }
     }
 
-    /// <summary>Extends a lease to at least a given time, even if it is new or its end was proposed.</summary>
+    /// <summary>
+    /// Extends a lease of shared rows to at least <c>expiresAt</c>, and adds it if it is unknown. It also revives a
+    /// lease whose end was proposed. <c>created</c> is the revision of the renewal, so one that is not newer than the
+    /// known revision changes nothing.
+    /// </summary>
     public void Renew(long id, long created, TimeSpan ttl, TimeSpan expiresAt)
     {
         if (!_leases.TryGetValue(id, out var known))
@@ -80,7 +88,10 @@ internal sealed class LeaseExpiries
         }
     }
 
-    /// <summary>Keeps a lease from expiring, because another site counts its time. It reports its full TTL.</summary>
+    /// <summary>
+    /// Keeps a lease from expiring on this site, because another site decides when its rows expire. This adds a hold
+    /// that is never released, so the lease always reports its full TTL.
+    /// </summary>
     public void Pin(long id, long created)
     {
         if (_leases.TryGetValue(id, out var lease) && lease.Created == created)
@@ -140,7 +151,10 @@ internal sealed class LeaseExpiries
         }
     }
 
-    /// <summary>Keeps a lease alive until each hold is released.</summary>
+    /// <summary>
+    /// Adds a hold: the lease does not expire until every hold is released. A request that waits for a lock holds its
+    /// lease in this way.
+    /// </summary>
     /// <returns>False when there is no such lease, or it is being ended.</returns>
     public bool Hold(long id)
     {

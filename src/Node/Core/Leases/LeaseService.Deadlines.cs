@@ -2,6 +2,13 @@ using RaftCluster.StateMachine.Sites;
 
 namespace RaftCluster.Node.Core.Leases;
 
+/// <content>
+/// The leases of rows in shared tables. An ordinary lease has only a TTL, which each new leader starts again. A shared
+/// row also has a deadline: the time of day at which it expires, which is replicated with the row. A new leader
+/// shortens the lease to that deadline, or every change of leader would extend the row's life. For example, a row with
+/// a TTL of one hour has ten minutes left when the leader changes. The new leader first loads its lease with a full
+/// hour, and then shortens it to ten minutes.
+/// </content>
 public sealed partial class LeaseService
 {
     /// <summary>
@@ -11,8 +18,9 @@ public sealed partial class LeaseService
     private static readonly TimeSpan _grace = TimeSpan.FromSeconds(30);
 
     /// <summary>
-    /// Waits until a restored site has its new id. No lease may end before that, because removing a merged row is a
-    /// write under that id.
+    /// Waits until this site has its new id, if it was restored from a backup. The leader ends no lease before that.
+    /// When a row with merged columns expires, its removal is a write that is stamped with the site's id, and a
+    /// restored site must not use its old one.
     /// </summary>
     internal Func<CancellationToken, Task> WaitForSiteId { get; set; } = static _ => Task.CompletedTask;
 
@@ -28,7 +36,10 @@ public sealed partial class LeaseService
     /// <summary>Recomputes the expiry times of shared rows, after the cluster's time has moved forward.</summary>
     internal void RecountDeadlines() => Volatile.Read(ref _tenure)?.Recounts.Writer.TryWrite(true);
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Called when a lease of shared rows has got a later deadline, or has arrived from another site. The lease then
+    /// lasts at least <c>leftMs</c> more milliseconds. <c>created</c> is the revision that gave it this deadline.
+    /// </summary>
     public void Renewed(long id, long created, long ttlMs, long leftMs)
     {
         lock (_gate)
@@ -59,12 +70,15 @@ public sealed partial class LeaseService
     }
 
     /// <summary>
-    /// Makes the leases of shared rows expire at their deadlines, instead of after a full TTL. Finding them reads the
-    /// versions of each row, so no request waits for that.
+    /// Shortens the leases of shared rows from a full TTL to their deadlines, but not below the grace period. Finding
+    /// the deadlines reads the versions of each row, which is slow. So this runs after the leases are loaded, while
+    /// requests are already served. <c>tenure</c> is this node's lease state for its current term as leader.
     /// </summary>
     private async Task ApplyDeadlinesAsync(Tenure tenure)
     {
-        // The log must be applied first: it has the former leader's last keep-alives, and after a crash maybe all rows.
+        // First wait until this node has applied all committed entries. Otherwise it could read a deadline that a
+        // keep-alive under the former leader has since extended, or miss rows that a restart has yet to replay. The
+        // wait returns this same tenure only if it has succeeded and the tenure was still current.
         if (await WaitForReadIndexAsync(tenure.Cancellation).ConfigureAwait(false) != tenure)
         {
             return;

@@ -36,7 +36,8 @@ public sealed partial class LeaseService
                 var response = await TryEndAsync(tenure, [lease], steps, maxCost).ConfigureAwait(false);
                 if (response is Proposal.NoSpace { MaxCost: { } allowedCost } && allowedCost / 2 < maxCost)
                 {
-                    // Use half of it, because each step leaves less space.
+                    // The rejection says how much one entry may cost on the disk. Use half of that, because each step
+                    // leaves less space.
                     maxCost = allowedCost / 2;
                 }
                 else if (response is not Proposal.Done)

@@ -288,8 +288,9 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
     }
 
     /// <summary>
-    /// Whether this node still leads in the tenure's term. The read index may have come from a later leader, but no
-    /// term is led twice.
+    /// Whether this node is still the leader in the tenure's term. Getting a read index does not prove that, because a
+    /// node that has become a follower gets one from the new leader. Comparing the term is enough, because a node never
+    /// regains the leadership of a term.
     /// </summary>
     private bool Leads(Tenure tenure) => _tenure == tenure && _consensus.LedTerm == tenure.Term;
 

@@ -76,7 +76,8 @@ public sealed class LockExits(IProposer consensus, IStateMachine store)
         {
             try
             {
-                // They arrived at about the same time, with the same deadline.
+                // The batch uses the last leaver's cancellation token. All arrived at about the same time, so their
+                // time limits are about the same.
                 await BackgroundTasks
                     .RunJobAsync("lock exit", () => LeaveAsync(name, leavers, leavers[^1].Cancellation))
                     .ConfigureAwait(false);
@@ -173,6 +174,7 @@ public sealed class LockExits(IProposer consensus, IStateMachine store)
             Comparison.Equal,
             row?.Revision ?? 0
         );
+        // Ending a waiter's lease removes it from the queue. The term 0 makes this a revocation, not an expiry.
         var end = new Operation.EndLeases(
             [.. now.Waiters.Where(waiter => owners.Contains(waiter.Owner)).Select(static waiter => waiter.Lease)],
             Term: 0

@@ -9,6 +9,10 @@ namespace RaftCluster.Node.Core.Leases;
 /// if it retries within a short grace period, but loses it as soon as it would get the lock, so that no one waits for
 /// an absent owner.
 /// </summary>
+/// <remarks>
+/// For example, A holds a lock, and B and C wait. B's connection breaks. If B retries within a second, it is still
+/// ahead of C. If A releases the lock before B is back, B's lease is ended and C gets the lock.
+/// </remarks>
 /// <param name="consensus">Proposes the end of abandoned leases.</param>
 /// <param name="queue">The queues.</param>
 /// <param name="time">The clock.</param>
@@ -231,7 +235,8 @@ public sealed class LockVisits(IProposer consensus, LockQueue queue, TimeProvide
         }
 
         /// <summary>
-        /// Completes when the request may be proposed. Before that, it could be given a grant whose end is in flight.
+        /// Completes when the request may be proposed. It waits while the end of this owner's abandoned lease is in
+        /// flight. Otherwise the request could be told that it holds the lock by a lease that is about to end.
         /// </summary>
         public Task Admitted { get; }
 

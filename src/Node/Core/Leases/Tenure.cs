@@ -3,8 +3,8 @@ using System.Threading.Channels;
 namespace RaftCluster.Node.Core.Leases;
 
 /// <summary>
-/// A leader's lease state for one Raft term. Everything but the tasks is guarded by the lock of
-/// <see cref="LeaseService"/>.
+/// A tenure is the time for which this node is the leader in one Raft term. This class holds the lease state of that
+/// time, and is discarded when it ends. Everything but the tasks is guarded by the lock of <see cref="LeaseService"/>.
 /// </summary>
 #pragma warning disable CA1001 // Its fields have neither timers nor handles, and late callers may still use them.
 internal sealed class Tenure(long term)
@@ -60,6 +60,7 @@ internal sealed class Tenure(long term)
     /// <summary>Removes a lease that has ended, and wakes its watchers.</summary>
     public void Ended(long id, long created)
     {
+        // Until Load has run, remember the ended leases, so that it skips them. Afterwards the set is null.
         _endedEarly?.Add((id, created));
         if (Expiries.Remove(id, created) && _watched.Remove(id, out var watched))
         {

@@ -7,6 +7,10 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// A high-water mark: how far a replica has written. Other nodes remember it, so a folder that is behind a mark which
 /// it once reported knows that it was rolled back.
 /// </summary>
+/// <remarks>
+/// For example, n1 reports position 500 to n2, and is then restarted from a disk snapshot whose log ends at 400. The
+/// next frame from n2 carries the mark with 500, so n1 learns that it has lost writes.
+/// </remarks>
 /// <param name="Disk">The id of the replica's disk.</param>
 /// <param name="Run">
 /// The id of the run. Each opening of the folder starts a run, and later runs have higher ids.

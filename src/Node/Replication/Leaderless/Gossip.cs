@@ -109,9 +109,10 @@ internal sealed class Gossip(
     }
 
     /// <summary>
-    /// Whether another replica's state proves that this folder has missed deletes for good. A generation becomes the
-    /// minimum only when every member has it on disk. So a folder that lacks it was rolled back, and may have rows
-    /// whose tombstones are forgotten.
+    /// Whether another replica's state proves that this folder has missed deletes for good. A sweep makes a generation
+    /// the minimum only after every member has stored it. So if the received minimum is above this folder's generation,
+    /// the folder has lost what it once stored: it was rolled back. It may then have rows that were deleted since, and
+    /// whose tombstones no replica has any more.
     /// </summary>
     public bool HasMissedDeletes(GossipState received)
     {
@@ -121,7 +122,8 @@ internal sealed class Gossip(
             return false;
         }
 
-        // A new folder lacks that generation too. But it has no complete table, and no rows from other replicas.
+        // A new folder is also behind that generation, but is harmless. Tell the two apart: only an old folder has a
+        // complete table, or has rows and has met another replica. The read fetches one row, to see if there is any.
         var replica = local.Open();
         return replica.Tables.States.ContainsValue(Completeness.Complete)
             || (!replica.HasNeverMetPeer && replica.Read([], [], max: 1, maxBytes: 1).Count > 0);
@@ -179,8 +181,8 @@ internal sealed class Gossip(
             Invariant.Holds(_current is null || merged.Covers(_current.State), "a replica's gossip state only rises");
             if (_current is not null && merged.Members.Configuration != _current.State.Members.Configuration)
             {
-                // Earlier attempts of a retried write may have read other replicas, so what is known of them no longer
-                // counts.
+                // The members have changed. An earlier attempt of a write may have read replicas that its retry does
+                // not reach, so the log of attempts must report those from before this moment as unknown.
                 local.Attempts.ResetHorizon();
             }
 

@@ -30,8 +30,9 @@ internal sealed record GossipState(
 )
 {
     /// <summary>
-    /// After a recovery or <c>--accept-loss</c>, the cluster runs without some disks that may return with rows that no
-    /// replica knows. That is possible until <see cref="MinGeneration"/> reaches this value.
+    /// The sweep generation until which abandoned disks are expected back. After a recovery or <c>--accept-loss</c>,
+    /// the cluster runs without some disks, which may return with rows that no replica knows. Once
+    /// <see cref="MinGeneration"/> has reached this value, such a disk is recognized as outdated anyway.
     /// </summary>
     public long LossUntilGeneration { get; init; }
 

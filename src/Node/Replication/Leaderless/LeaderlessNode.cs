@@ -236,7 +236,8 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
     {
         if (Tables.Leaderless.Count > 0 || _local.Exists)
         {
-            // A table's quorums may have changed, so what is known of the earlier attempts of writes no longer counts.
+            // A changed definition may have other quorums. The log of write attempts relies on overlapping quorums, so
+            // from now on it reports attempts from before this moment as unknown.
             _local.Attempts.ResetHorizon();
             _local.RecordLostTables();
             _maintenance.Wake();

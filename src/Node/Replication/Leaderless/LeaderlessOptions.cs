@@ -10,8 +10,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 internal sealed record LeaderlessOptions(string Node, string Data)
 {
     /// <summary>
-    /// Read repairs on a low disk must leave half of its reserve free for deletes and the log, but never more than
-    /// this.
+    /// The cap on the free space that read repairs leave alone. On a low disk they may use the reserve, but must leave
+    /// half of it, or this many bytes if that is less, for deletes and the log.
     /// </summary>
     private const long MaxProtectedReserve = 256 << 20;
 

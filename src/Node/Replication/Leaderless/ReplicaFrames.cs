@@ -22,6 +22,7 @@ internal static class ReplicaFrames
     /// <param name="requests">The requests.</param>
     public static byte[] EncodeRequests(ReadOnlySpan<byte> gossipState, IReadOnlyList<ReplicaRequest> requests)
     {
+        // After the header: the checksum (8), the length of the gossip state (4), that state, and the count (4).
         var length = Frame.HeadLength + 8 + 4 + gossipState.Length + 4;
         foreach (var request in requests)
         {
@@ -72,6 +73,7 @@ internal static class ReplicaFrames
     /// <summary>Writes a frame of responses.</summary>
     public static byte[] EncodeResponses(ReadOnlySpan<byte> gossipState, IReadOnlyList<ReplicaResponse> responses)
     {
+        // After the header: the checksum (8), the length of the gossip state (4), that state, and the count (4).
         var length = Frame.HeadLength + 8 + 4 + gossipState.Length + 4;
         foreach (var response in responses)
         {

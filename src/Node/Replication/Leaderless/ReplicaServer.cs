@@ -40,10 +40,12 @@ internal sealed class ReplicaServer(
                 ? []
                 : services.Abandoned.TablesUnknownTo(sender.Node, services.Guard.GossipStateOf(gossipState));
         var responses = await RespondAsync(requests, abandonedTables).ConfigureAwait(false);
-        // Send the gossip state from after the writes: a comparison under newer members may have scanned past these
-        // rows before they were written.
+        // Encode the gossip state only now, after the writes. If the members changed meanwhile, a comparison for that
+        // change may have scanned past these rows before they were written. The sender then learns of the change from
+        // this response, and repeats its write with the new members.
         var frame = ReplicaFrames.EncodeResponses(services.Guard.EncodeFor(sender?.Node), responses);
-        // Only now, because the response had to carry the sender's previous mark for it to detect a rollback.
+        // Remember the sender's new mark only now. The response had to carry its previous mark, by which the sender
+        // detects that its folder was rolled back.
         services.Guard.RememberMark(sender);
         return frame;
     }

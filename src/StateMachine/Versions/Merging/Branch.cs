@@ -7,9 +7,15 @@ using Columns = System.Collections.Immutable.ImmutableSortedDictionary<
 namespace RaftCluster.StateMachine.Versions.Merging;
 
 /// <summary>
-/// The state in which one write left a merged row (one that is merged column by column). Concurrent writes each keep
-/// their branch until a later write joins them. So a delete or an expiry removes only what its own branch had.
+/// A branch is the complete set of columns that one write left in a merged row (a row that is merged column by column).
+/// A row has one branch for each concurrent write, until a later write replaces them all with its own. So a delete or
+/// an expiry can remove one write's result and leave the others.
 /// </summary>
+/// <remarks>
+/// For example, A and B both start from <c>{"x":1,"y":1}</c>. A sets x to 2, and B concurrently sets y to 3. The merged
+/// row has two branches, <c>{"x":2,"y":1}</c> and <c>{"x":1,"y":3}</c>, and readers see their join,
+/// <c>{"x":2,"y":3}</c>. If A's branch expires, they see B's alone.
+/// </remarks>
 /// <param name="Stamp">The write's stamp.</param>
 /// <param name="Head">The write's metadata, such as its expiry.</param>
 /// <param name="Seen">The writes that it was built on. Whatever they added and the columns lack was removed.</param>
@@ -65,9 +71,10 @@ internal sealed record Branch(Stamp Stamp, ReadOnlyMemory<byte> Head, VersionVec
     }
 
     /// <summary>
-    /// Returns a column state whose form (plain value, sum, set or map) the join uses. Forms differ if the column was
-    /// re-added with another rule while a writer still had the old one. The form with the latest write that the others
-    /// had not seen wins, and the higher rank breaks a tie.
+    /// Chooses the form (plain value, sum, set or map) that a column has in the join, and returns a state of that form.
+    /// Branches usually agree. They differ if the column was dropped and re-added with another rule while a writer
+    /// still used the old rule. Then each state is scored by its latest write that a branch of another form had not
+    /// seen. The latest such write wins, and the higher rank breaks a tie.
     /// </summary>
     private static MergedColumn? ChooseForm(List<(VersionVector Seen, MergedColumn? Column)> all)
     {

@@ -9,6 +9,10 @@ namespace RaftCluster.StateMachine.Versions.Merging;
 /// that change to the current value, which others may have changed meanwhile, by the column's rule. An empty value
 /// means none.
 /// </summary>
+/// <remarks>
+/// For example, a writer changed a sum from 10 to 12, and the sum is now 15: the result is 17. In a plain column the
+/// same three values are a conflict, unless <c>Wins</c> is set, which gives 12.
+/// </remarks>
 /// <param name="From">The value that the writer saw.</param>
 /// <param name="To">The value that it wrote.</param>
 /// <param name="Wins">Whether it also replaces a value that it has not seen.</param>

@@ -6,6 +6,11 @@ namespace RaftCluster.StateMachine.Versions.Merging;
 /// Merges sets of dots, as in an observed-remove set. A dot is the stamp of a write that added something and was not
 /// undone. The thing exists as long as one dot is left.
 /// </summary>
+/// <remarks>
+/// For example, one replica has the dot A1 for an element, and the other has no dot for it. If the other's version
+/// vector covers A1, it has removed the element, so the dot goes. Otherwise it has not received the addition yet, so
+/// the dot stays.
+/// </remarks>
 internal static class Dots
 {
     /// <summary>

@@ -43,7 +43,11 @@ internal sealed class ItemIndex
     /// <summary>All items.</summary>
     public IReadOnlyDictionary<string, Item> All => _items;
 
-    /// <summary>The elements of an array, or the members of an object.</summary>
+    /// <summary>
+    /// Lists the elements of an array, or the members of an object. <c>Identity</c> is the canonical text of the
+    /// element or of the member's name, and <c>Text</c> is the spelling to store. <c>Says</c> is the member's value,
+    /// and is empty for an element.
+    /// </summary>
     public static IEnumerable<(string Identity, string Text, ReadOnlyMemory<byte> Says)> ItemsOf(JsonElement value) =>
         value.ValueKind == JsonValueKind.Array
             ? value

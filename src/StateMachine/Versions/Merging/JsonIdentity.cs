@@ -9,6 +9,10 @@ namespace RaftCluster.StateMachine.Versions.Merging;
 /// A canonical text for a JSON value, which is the same for all its spellings. Libraries differ in how they write
 /// numbers and escapes, and order members. A value that a client only read and wrote back must not count as a change.
 /// </summary>
+/// <remarks>
+/// For example, <c>{"a":1.50,"b":2}</c> and <c>{"b":2,"a":1.5}</c> have the same identity. An identity is only compared
+/// or hashed, and need not be valid JSON.
+/// </remarks>
 internal static class JsonIdentity
 {
     private static readonly JsonDocumentOptions _options = new() { MaxDepth = 2 * UserJson.MaximumDepth };

@@ -82,11 +82,16 @@ internal abstract record MergedColumn
     }
 
     /// <summary>A counter in which each origin has its own part of the sum.</summary>
+    /// <remarks>
+    /// For example, the parts {A: 5, B: -2} give the value 3. A merge keeps the part with the higher write number for
+    /// each origin, so receiving a state twice adds nothing.
+    /// </remarks>
     /// <param name="Parts">For each origin: the number of its last write, and its part.</param>
     public sealed record Sum(ImmutableSortedDictionary<ulong, (long Number, string Part)> Parts) : MergedColumn
     {
         /// <summary>
-        /// Parts may have more digits than their sum. No realistic number of writes fills the extra digits.
+        /// The limit of digits before the point in one part. Parts can be much larger than their total, because
+        /// positive and negative ones cancel out. No realistic number of writes fills the 30 extra digits.
         /// </summary>
         private const int MaxIntegerDigitsOfPart = DecimalText.MaximumDigits + 30;
 
@@ -136,8 +141,9 @@ internal abstract record MergedColumn
             Parts.Values.Aggregate("0"u8.ToArray(), static (sum, part) => Add(sum, Encoding.ASCII.GetBytes(part.Part)));
 
         /// <summary>
-        /// Adds two numbers. One with too many digits even for a part adds nothing, because applying an entry must
-        /// never fail.
+        /// Adds two decimal numbers that are given as text. If either is no number, or the result has too many digits
+        /// even for a part, it returns the first unchanged. It does not throw, because applying a log entry must never
+        /// fail.
         /// </summary>
         public static byte[] Add(ReadOnlySpan<byte> one, ReadOnlySpan<byte> other) =>
             DecimalText.TryParse(one, out var left)

@@ -8,10 +8,15 @@ namespace RaftCluster.StateMachine.Versions.Merging;
 
 /// <summary>
 /// Builds one write of a <see cref="MergedRow"/>, a row whose columns are merged between replicas. The caller applies a
-/// put, or any number of patches and steps, and then calls <see cref="End"/>. Whatever the write does not change keeps
-/// the stamps of its earlier writers, so concurrent changes of other columns or items survive. A row that is older than
-/// a column shows the column's earlier value, which gets a fixed seed stamp when it is first stored.
+/// put, or any number of patches and changes of sums and sets, and then calls <see cref="End"/>. Whatever the write
+/// does not change keeps the stamps of its earlier writers, so concurrent changes of other columns or items survive.
 /// </summary>
+/// <remarks>
+/// A column's "earlier value" is what rows from before the column was added show in it. Such rows do not store that
+/// value. For example, a set is added with the earlier value <c>["new"]</c>. The first write that changes the set
+/// stores "new" under a fixed stamp, the column's seed. All writers use the same seed, so when one of them removes
+/// "new", a concurrent writer does not bring it back.
+/// </remarks>
 public sealed class MergedEdit
 {
     /// <summary>The time of values that no writer chose, such as a default. Any write wins over it.</summary>
@@ -242,13 +247,16 @@ public sealed class MergedEdit
     }
 
     /// <summary>
-    /// The id under which an origin writes. A stamp promises that it builds on all earlier writes of its id. That is
-    /// untrue if the origin's last write was removed while another's survived, so the origin then uses its next id.
+    /// Returns the id under which an origin writes this row, which is usually the origin itself. A version vector that
+    /// has a write of some id also covers all earlier writes of that id. But the origin's last write may have been
+    /// deleted or have expired, while a concurrent write keeps the row alive. The new write is then not built on that
+    /// last write, and must not claim to be. So it uses the next id in a fixed sequence.
     /// </summary>
     private ulong WriterIdOf(ulong origin)
     {
         while (_row.Seen.Origins.Any(one => one.Origin == origin && !_seen.Has(Stamp.At(one.Number, origin))))
         {
+            // The step is 2^64 divided by the golden ratio, which spreads the ids over the whole range.
             origin = unchecked(origin + 0x9E3779B97F4A7C15);
         }
 
@@ -268,8 +276,8 @@ public sealed class MergedEdit
             {
                 _columns[name] = (form.Earlier.IsEmpty ? removed : removed.WithDefaultBase("0"u8)).Cleared(_seen);
             }
-            // An earlier value of more than two bytes is not [] or {}. Having seen its seed without storing its items
-            // removes them.
+            // An earlier value of two bytes is [] or {}, which has no items to cancel. For a longer one, mark its seed
+            // as seen without storing its items. A merge reads that as "these items were removed".
             else if (form is { Rule: ColumnRule.Set or ColumnRule.Map, Earlier.Length: > 2 })
             {
                 _seen = _seen.With(SeedOf(name));
@@ -402,8 +410,8 @@ public sealed class MergedEdit
             }
         }
 
-        // Only the items that the client has seen are removed. One that read a row from before the column was added has
-        // seen its earlier value.
+        // Remove only the items that the client has seen. A client that read an existing row has also seen the items of
+        // the column's earlier value, even if the row did not store them yet, so the seed counts as seen.
         var seen = read is { Seen.Origins.IsEmpty: false } ? read.Seen.With(SeedOf(name)) : read?.Seen;
         foreach (var identity in items.All.Keys.Where(identity => !specified.Contains(identity)).ToList())
         {

@@ -16,6 +16,10 @@ namespace RaftCluster.StateMachine.Versions.Merging;
 /// has a <see cref="Branch"/> with the columns as it left them, and the row's columns are their join. The older form
 /// without branches, which nodes and sites of version 0.2.0 read, has one set of columns for all its writes, and keeps
 /// them when it is deleted.
+/// <para>
+/// For example, two replicas have <c>{"name":"Ada","likes":1}</c>, where likes is a sum. One sets the name to "Eve",
+/// and the other adds 2 likes. After the merge both show <c>{"name":"Eve","likes":3}</c>.
+/// </para>
 /// </remarks>
 public sealed class MergedRow
 {
@@ -61,7 +65,9 @@ public sealed class MergedRow
     /// <summary>The latest write's metadata, whose format only the row's store knows.</summary>
     public ReadOnlyMemory<byte> Head { get; }
 
-    /// <summary>The writes that keep the row alive.</summary>
+    /// <summary>
+    /// The stamps of the live writes: those that no later write has replaced, and no delete or expiry has removed.
+    /// </summary>
     internal ImmutableArray<Stamp> Writes { get; }
 
     /// <summary>The columns, by name.</summary>
@@ -86,7 +92,10 @@ public sealed class MergedRow
     internal VersionVector SeenByWrites =>
         Branches.Aggregate(VersionVector.Empty, static (seen, branch) => seen.With(branch.Seen));
 
-    /// <summary>All parts of sums that were ever seen, which a recreated row must cancel.</summary>
+    /// <summary>
+    /// The newest state of each part of each sum, including those of removed branches. A write that creates the row
+    /// again needs them to cancel the old amounts.
+    /// </summary>
     internal ImmutableSortedDictionary<string, MergedColumn> Sums => _sums ?? JoinSums(None.Columns, Columns);
 
     /// <summary>The row as a single version, the form that the other conflict rules use.</summary>
@@ -123,6 +132,7 @@ public sealed class MergedRow
     /// <param name="mayBranch">Whether all readers of the row understand branches.</param>
     public MergedRow Remove(in Stamp stamp, VersionVector? seen, ReadOnlyMemory<byte> head, bool mayBranch)
     {
+        // Remove the branches that the client has seen. Without a context (null), that is all of them.
         var survivors = Branches.RemoveAll(branch => seen?.Has(branch.Stamp) != false);
         if (mayBranch || IsBranched)
         {

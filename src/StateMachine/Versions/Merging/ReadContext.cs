@@ -16,11 +16,17 @@ namespace RaftCluster.StateMachine.Versions.Merging;
 /// </code>
 /// A cell is a column's value, an element of a set, or a member of a map. The second list has the sums, by their names.
 /// </summary>
+/// <remarks>
+/// For example, a client reads <c>{"x":1,"y":1}</c>, and another writer then sets y to 2. The client puts
+/// <c>{"x":5,"y":1}</c> with its context. Its y equals the cell that it read, so only x is written, and the row becomes
+/// <c>{"x":5,"y":2}</c>.
+/// </remarks>
 public sealed class ReadContext
 {
     /// <summary>The maximum bytes of cells in a token, because proxies accept headers of about 4 KiB.</summary>
     private const int MaxBytes = 2400;
 
+    // Format 1 is the token of rows that are not merged (ContextToken).
     private const byte Format = 2;
     private const int CheckLength = 4;
     private const string Limit = "a context is within its limit";
@@ -95,6 +101,7 @@ public sealed class ReadContext
         writer.U8(Format);
         MergedRowCodec.Write(writer, Seen);
         writer.U32(_schemaHash);
+        // A cell takes an 8-byte hash. A sum takes an 8-byte hash, a 2-byte length and its digits.
         var hasCells = (8L * _cells.Count) + _sums.Values.Sum(static sum => 10L + sum.Length) <= MaxBytes;
         writer.Flag(hasCells);
         if (hasCells)
@@ -165,6 +172,7 @@ public sealed class ReadContext
     private static uint CheckOf(ReadOnlySpan<byte> bytes, ReadOnlySpan<byte> rowId) =>
         (uint)XxHash3.HashToUInt64(bytes, (long)XxHash3.HashToUInt64(rowId));
 
+    // The hash of the columns' names and rules ("columns" in the token). XOR makes it independent of their order.
     private static uint HashOf(IReadOnlyDictionary<string, ColumnForm> forms) =>
         forms.Aggregate(0u, static (hash, column) => hash ^ (uint)HashOf(column.Key, column.Value.Rule.Name(), ""));
 

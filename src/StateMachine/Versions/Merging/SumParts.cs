@@ -6,14 +6,20 @@ using Sum = RaftCluster.StateMachine.Versions.Merging.MergedColumn.Sum;
 namespace RaftCluster.StateMachine.Versions.Merging;
 
 /// <summary>
-/// The operations on a sum column: a counter whose value is the total of its parts. Each part has a key, and a number
-/// that tells which of two states is newer. A writer's additions are under its origin (its id), and what was cancelled
-/// of them is under that origin's complement. A base, from a default or an assignment, has a key of its own. Writers
-/// who cancel the same amount, or start from the same base, write the same part, so it counts once. A further part may
-/// hold the scale: a zero whose spelling records how many decimal places the sum shows.
+/// The operations on a sum column: a counter whose value is the total of its parts. Each part has a key, an amount, and
+/// a number that tells which of two states of that part is newer. There are four kinds of keys. A writer's origin (its
+/// id) holds all that this writer has added. The bitwise complement of an origin holds the negative amount that cancels
+/// those additions. The key 0 holds the base, which a default or an assignment sets. The key 2^63 holds the scale: a
+/// zero such as 0.00, whose spelling records how many decimal places the sum shows.
 /// </summary>
+/// <remarks>
+/// For example, {base: 10, A: 5, B: 3} is 18. Assigning 100 gives {base: 100, A: 5, ~A: -5, B: 3, ~B: -3}. If B
+/// concurrently adds 2, its part becomes 5, and the merged sum is 102. Writers who cancel the same amount, or start
+/// from the same base, write the same part, so it counts once.
+/// </remarks>
 public static class SumParts
 {
+    // The keys of the base and the scale, and the number of a default. That is low, so that an assignment wins.
     private const ulong BaseOrigin = 0;
     private const ulong ScaleOrigin = 1UL << 63;
     private const long DefaultBaseNumber = 1;
@@ -105,7 +111,9 @@ public static class SumParts
     internal static Sum Cleared(this Sum sum, VersionVector writers)
     {
         var parts = sum.Parts;
-        // Only the parts of real writers are cancelled, each by its negative under the complement of the origin.
+        // Cancel each writer's part by storing its negative under the complement of the origin. Write numbers start at
+        // 1, so the test with 1 asks whether the vector knows that origin at all. That skips the base, the scale and
+        // earlier cancellations, whose keys are not origins.
         foreach (var (origin, (number, part)) in sum.Parts.Where(part => writers.Has(Stamp.At(1, part.Key))))
         {
             parts = parts.SetItem(

@@ -24,6 +24,10 @@ internal abstract record MergeResult
 /// A three-way merge, as in Git: it applies a writer's change of a row, from the base that it saw, to the current row,
 /// column by column. It serves the uploads of devices that wrote offline.
 /// </summary>
+/// <remarks>
+/// For example, a device saw <c>{"x":1,"y":1}</c> and wrote <c>{"x":2,"y":1}</c>. If the current row is
+/// <c>{"x":1,"y":7}</c>, the result is <c>{"x":2,"y":7}</c>. If its x is 3 by now, that column is a conflict.
+/// </remarks>
 internal sealed class ThreeWayMerge
 {
     private static readonly ReadOnlyMemory<byte> _null = "null"u8.ToArray();
@@ -190,7 +194,9 @@ internal sealed class ThreeWayMerge
             return _null;
         }
 
-        // The default may have changed since the column was added, and a row has the one from when it was written.
+        // The base lacks the column, so it is unknown what the writer saw. The row may have today's default, or the
+        // value for rows from before the column was added, which can differ. If it has today's default, assume that the
+        // writer saw that. Otherwise assume the earlier value.
         return !column.Default.IsEmpty && JsonMembers.AreSame(row[column.Name], column.Default)
             ? column.Default
             : FirstNonEmpty(column.Earlier, column.Rule == ColumnRule.Newest ? _null : column.Default);

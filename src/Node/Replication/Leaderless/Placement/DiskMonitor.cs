@@ -156,7 +156,8 @@ internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer ser
         {
             if (Of(node) is { } reported)
             {
-                // A member that was leaving and has another disk was removed and added again.
+                // If a member is marked as leaving but now reports another disk, it was removed and has joined again.
+                // Its old settings, with the weight 0, no longer apply.
                 var before = settings.Of(node);
                 before =
                     before.IsLeaving && before.Disk != reported.Id && before.Disk != 0 ? new MemberPlacement() : before;
@@ -201,7 +202,9 @@ internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer ser
 
     private async Task PollAsync(string node, Member member)
     {
-        // One request per table brings back its newest layout: after a recovery, a disk may be ahead of the log.
+        // Send one request for each placed table, or one for the id 0 if there is none. Any of them returns the disk's
+        // state. Naming each table makes the member also return its layout if that is newer, as it can be after a
+        // recovery.
         var requests = services
             .Tables.Placed.Select(table => StorageKeys.Partition(table.Created, 0))
             .DefaultIfEmpty()

@@ -243,9 +243,10 @@ internal sealed class HintedRowDelivery(LeaderlessServices services)
     }
 
     /// <summary>
-    /// Removes delivered rows, after storing the layout and recording the removal. Otherwise, after a crash, this node
-    /// could act as an owner, stamp new versions with a writer id (origin) whose rows it has lost, or tell a sweep that
-    /// it had no hinted rows.
+    /// Removes delivered rows from this node. Two things are stored first, so that they survive a crash. The layout
+    /// keeps this node from acting as an owner of rows that it no longer has. The record of the removal gives the
+    /// partition a new origin (writer id), because an origin must still have all its earlier writes. It also lets a
+    /// tombstone sweep learn that this node had hinted rows in this generation.
     /// </summary>
     private async Task RemoveAsync(
         LocalReplica replica,

@@ -7,6 +7,10 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// Caches the key ranges that range reads have found empty in each placed partition, until its next write. A page of
 /// large rows has few rows, so without this each page would read the next row of every partition again. Thread-safe.
 /// </summary>
+/// <remarks>
+/// For example, a list is at the key "b", and the next row of some partition is "x". The cache remembers that this
+/// partition has nothing from "b" to "x", so the following pages skip that range there.
+/// </remarks>
 /// <param name="writesIn">A count that rises with each write of a partition, before the write is acknowledged.</param>
 internal sealed class KeyGaps(Func<long, long> writesIn)
 {

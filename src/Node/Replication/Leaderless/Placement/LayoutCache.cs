@@ -74,8 +74,8 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
             var received = differs ? TableLayout.Read(encoded) : null;
             if (received is not null && received.Version > (known?.Layout.Version ?? 0))
             {
-                // Earlier attempts of a retried write may have read other owners, so what is known of them no longer
-                // counts.
+                // The owners may have changed. An earlier attempt of a write may have read owners that its retry does
+                // not reach, so the log of attempts must report those from before this moment as unknown.
                 local.Attempts.ResetHorizon();
                 _layouts[table] = new CachedLayout(received, encoded.ToArray());
             }

@@ -5,6 +5,10 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// small for its share. Moves that make a disk low are cancelled, and it then gets a quarter as many at a time. If a
 /// single move makes it low, it counts as full: it keeps what it has, and gets nothing for a while. Thread-safe.
 /// </summary>
+/// <remarks>
+/// For example, 32 moves make a disk low. After a pause of 3 s it gets 8 at a time, after another overflow 2, and then
+/// 1. If that one overflows it too, it gets none for 10 minutes. That wait doubles each time, up to a day.
+/// </remarks>
 internal sealed class MoveLimits(TimeProvider time)
 {
     /// <summary>

@@ -132,9 +132,10 @@ internal sealed class PartitionJobs(LeaderlessServices services) : IAsyncDisposa
     }
 
     /// <summary>
-    /// Fetches a partition for a move; null if that fails, or the move has ended. Each source first stores the move's
-    /// layout (it is fenced). So either it acknowledged a write before that, and this disk fetches the write; or
-    /// afterwards, and the write's coordinator learns of the move.
+    /// Fetches a partition's rows for a move; null if that fails, or the move has ended. Before a source (a current
+    /// owner) is read, it is fenced: it stores the layout with the move, and finishes its pending writes. So no write
+    /// is missed. One that the source acknowledged before the fence is among the fetched rows. For a later one, the
+    /// source's response tells the coordinator of the move, and the coordinator repeats the write with the new owners.
     /// </summary>
     private async Task<ComparisonResult?> FillAsync(long partition, long layoutVersion, ulong sources)
     {

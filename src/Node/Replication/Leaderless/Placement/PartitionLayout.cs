@@ -11,6 +11,10 @@ internal readonly record struct Disk(string Node, ulong Id);
 /// Which disks own one partition of a placed table. During a move it names both the current and the next owners, and
 /// requests need a quorum in each set.
 /// </summary>
+/// <remarks>
+/// For example, a partition moves from {A, B, C} to {A, B, D}. Meanwhile a majority request needs two of A, B and C,
+/// and also two of A, B and D. When D has fetched the rows, the next layout has only {A, B, D}.
+/// </remarks>
 /// <param name="Version">The version of the table's layout in which this partition's layout last changed.</param>
 /// <param name="Owners">The disks that own it.</param>
 /// <param name="Next">The disks that own it after its move; empty when it is not moving.</param>
@@ -23,8 +27,9 @@ internal sealed record PartitionLayout(long Version, ImmutableArray<Disk> Owners
     public IEnumerable<Disk> All => Owners.Union(Next);
 
     /// <summary>
-    /// The disks that must fetch the partition for its move: usually the new owners. If the move lowers the number of
-    /// replicas, it is all next owners, because those that stay may all lack a write.
+    /// The disks that must fetch the partition for its move: usually only the new owners. If the move lowers the number
+    /// of replicas, all next owners fetch. For example, in a move from five owners to two of them, a write that a
+    /// majority acknowledged may be on only the three that leave.
     /// </summary>
     public IEnumerable<Disk> Fetchers
     {

@@ -74,7 +74,8 @@ internal sealed class PlacedPage(
                 Receive(ended, await ended.Response.ConfigureAwait(false));
             }
 
-            // A reservation covers the pages of two replicas.
+            // The reservation is sized for the pages of two replicas, but more nodes may respond here. So it must cover
+            // the largest page, and half of the total.
             var largest = Pages.Max(page => page.Bytes);
             var all = Pages.Sum(page => page.Bytes);
             if (reservation?.TryCover(Math.Max(largest, all / 2)) == false)
@@ -109,8 +110,9 @@ internal sealed class PlacedPage(
                     .Prepend(replicaSet.LocalIndex)
             )
             {
-                // The local index is -1 if this node is no owner. An owner that seems down is tried, but not counted
-                // on.
+                // Query one more owner, unless it was queried already, or those that have responded or are expected to
+                // are a quorum. The index is -1 if this node is no owner. An owner that seems down is queried, but not
+                // counted as expected, so that another one is queried too.
                 if (at >= 0 && (one.Queried & (1ul << at)) == 0 && !quorum.IsReachedBy(one.Responded | one.Expected))
                 {
                     one.Queried |= 1ul << at;

@@ -160,6 +160,8 @@ internal sealed record PlacementReport(
         {
             var owned = plan.Count(owners => owners.Contains(member.Disk));
             var fairShare = (double)plan.Length * planner.Replicas * member.Weight / weights;
+            // Tolerate 20% more than the fair share, plus two partitions, so that rounding in a small table does not
+            // warn.
             if (owned > (1.2 * fairShare) + 2)
             {
                 yield return $"the zones can't be balanced: {member.Disk.Node} holds {owned} partitions where "

@@ -17,6 +17,11 @@ internal readonly record struct Candidate(Disk Disk, string Zone, int Weight, bo
 /// gaps with the least loaded members, and then evens out the loads. Spreading over zones takes priority over weights.
 /// The same input always gives the same plan.
 /// </summary>
+/// <remarks>
+/// A member's load is its number of partitions divided by its weight. For example, with 64 partitions, n = 3 and four
+/// members of equal weight in separate zones, each member owns 48. A fifth member takes over about 38 of the 192
+/// replicas, and the others stay where they are.
+/// </remarks>
 internal sealed class Planner
 {
     // Members are identified by their index in this array, and partitions by their number.
@@ -27,7 +32,8 @@ internal sealed class Planner
 
     /// <summary>
     /// How many zones may have <see cref="MaxInZone"/> replicas of a row. The others have one less, or as many as they
-    /// have members.
+    /// have members. For example, 5 replicas in 3 large zones are spread 2, 2 and 1: the maximum is 2, and two zones
+    /// may reach it.
     /// </summary>
     private readonly int _fullZones;
 

@@ -66,6 +66,7 @@ internal sealed record TableLayout(long Version, ImmutableArray<PartitionLayout>
         writer.Write7BitEncodedInt(Partitions.Length);
         foreach (var layout in Partitions)
         {
+            // Store the distance from the table's version, which usually needs fewer bytes than the version itself.
             writer.Write7BitEncodedInt64(Version - layout.Version);
             Write(layout.Owners);
             Write(layout.Next);
@@ -100,6 +101,7 @@ internal sealed record TableLayout(long Version, ImmutableArray<PartitionLayout>
         }
     }
 
+    // A version is epoch × 2^40 + count, so every version of a later epoch is above all those of an earlier one.
     private static long FirstVersionOf(int epoch) => ((long)epoch << CountBits) + 1;
 
     private static TableLayout Read(BinaryReader reader)

@@ -51,8 +51,8 @@ internal sealed partial class LeaderlessRows
             // Without a context, the write does not say which of several versions it replaces.
             var needsContext = live > 1 && (write.Request.IsDelete || write.Table.Conflicts == ConflictRule.Prompt);
 
-            // One of the open versions may come from an earlier attempt of this write, and then "nothing was done"
-            // would be wrong.
+            // If this may be a retry, one of the versions may be its own earlier attempt. ConflictOpen would tell the
+            // client that nothing was done, so the write continues instead, and is rejected later as a retry.
             return needsContext && !write.MayRepeatEarlierAttempt(exists: true, hasChanged: false)
                 ? new RowOutcome.ConflictOpen(live)
                 : null;
@@ -69,8 +69,9 @@ internal sealed partial class LeaderlessRows
     }
 
     /// <summary>
-    /// Whether the client has seen writes of a row with merged columns that the replicas did not return now, and that
-    /// are too recent to be forgotten tombstones.
+    /// Whether the client's context names writes that the replicas did not return now. This applies only to rows with
+    /// merged columns. If all its writes are no later than the timestamp floor, they may belong to a deleted row whose
+    /// tombstone was removed, so their absence is no sign of a lagging replica.
     /// </summary>
     private bool IsBehindContext(RowVersions row, ReadContext? read) =>
         read is not null
@@ -103,7 +104,9 @@ internal sealed partial class LeaderlessRows
     private bool IsLosingVote(ReplicaNodes members) => members.LocalIndex >= 0 && transition.IsPending(members);
 
     /// <summary>
-    /// Whether a row has only deletes, and no abandoned disk can bring back a version that a new tombstone would cover.
+    /// Whether a delete can skip writing a tombstone, because the row has no version other than deletes. The exception
+    /// is a table in which the newest version wins, while an abandoned disk may still return. That disk may have a
+    /// version of the row, and only a new tombstone would win over it.
     /// </summary>
     private bool NeedsNoTombstone(Table table, RowVersions row) =>
         row.Versions.All(static one => one.IsDelete)

@@ -36,8 +36,9 @@ internal sealed partial class LeaderlessRows(LeaderlessServices services, Quorum
             return services.Metrics.CountOutcome(invalid);
         }
 
-        // The table's defaults apply to what the request leaves open. A voter that is losing its vote may be the last
-        // to know, and then gets no more writes. So it also reads another replica.
+        // The table's defaults apply to what the request leaves open. With r=1, a voter normally reads only its own
+        // replica. But one that is about to become a learner may stop getting writes before it learns of that change.
+        // So it also reads a second replica, if one is reachable.
         options = options.WithDefaultsOf(table);
         if (options.R == 1 && !Partitions.ArePlaced(table) && IsLosingVote(all))
         {
@@ -102,7 +103,8 @@ internal sealed partial class LeaderlessRows(LeaderlessServices services, Quorum
             write = write with { Request = requested with { Retry = known } };
         }
 
-        // If this write stalls from here on, it must lose to the writes that overtake it.
+        // Record the start time. If the write stalls from here on, VersionedWrite.Replace stamps it with this time, so
+        // that it loses to the writes that overtake it.
         write = write with
         {
             StartedAt = services.Clock.Now,
@@ -160,9 +162,10 @@ internal sealed partial class LeaderlessRows(LeaderlessServices services, Quorum
         var isPlainDelete = requested.Context is null && options.W is null;
         if (isAbsent && isPlainDelete && write.HasMajority && NeedsNoTombstone(table, row))
         {
-            // The row is already deleted, so finish like a read: no later read may find it. A new tombstone is needed
-            // instead if a replica that was not read or a lost disk may have the row, or if it has only expired by this
-            // clock, which may be fast.
+            // The row is already deleted, so write no new tombstone, and finish like a read: repair the replicas, so
+            // that no later read finds the row. The conditions above exclude the cases that do need a tombstone: a
+            // replica that was not read or an abandoned disk may have the row, or the row has only expired by this
+            // node's clock, which may be fast.
             return services.Metrics.CountOutcome(
                 await ReadRepairAsync(replica, storageKey, records, cancellation).ConfigureAwait(false)
                     ?? new RowOutcome.Absent()
@@ -311,7 +314,8 @@ internal sealed partial class LeaderlessRows(LeaderlessServices services, Quorum
 
         if (result.Acknowledged < quorum.ReplicaSet.Majority && services.Tables.IsDropped(table.Created))
         {
-            // The drop may be older than this write, and the replicas that accepted it may only be lagging.
+            // The table is dropped, and no majority has the write. The drop may have come first, and the replicas that
+            // accepted the write may not have known of it yet. So report the write as unconfirmed.
             result = new QuorumWriteResult(quorum, 0, IsReached: false);
         }
 
@@ -331,9 +335,11 @@ internal sealed partial class LeaderlessRows(LeaderlessServices services, Quorum
     }
 
     /// <summary>
-    /// Adds a version that is stamped with this replica's origin (its writer id in version vectors), and stores it
-    /// locally before sending it. A stamp promises that its origin has all of its own earlier writes of the row. For
-    /// the same reason, a learner keeps the rows that it writes.
+    /// Adds a version to a row that keeps concurrent versions or merges its columns. The version is stamped with this
+    /// replica's origin (its writer id), and is stored here before it is sent. The reason is that a version vector with
+    /// one write of an origin also covers all its earlier writes. If this replica lacked one of its own earlier writes,
+    /// the new record would claim to have replaced it. For the same reason, even a learner keeps the rows that it
+    /// writes.
     /// </summary>
     private async ValueTask<StampedWrite> AddVersionAsync(
         LocalReplica replica,
@@ -379,9 +385,11 @@ internal sealed partial class LeaderlessRows(LeaderlessServices services, Quorum
     }
 
     /// <summary>
-    /// The origin (writer id) for a new stamp. If this replica may have been rolled back, it uses a different one, or
-    /// the write would claim to have seen writes that were lost. A majority read does not rule that out, because this
-    /// replica is part of it. Each origin stays in the row forever, so no other case gets a new one.
+    /// Returns the origin (writer id) for a new stamp. That is normally the replica's own. But until all witnesses have
+    /// responded after a start, the folder may have been rolled back unnoticed. A stamp with the usual origin would
+    /// then claim to have seen that origin's lost writes. So the origin is XORed with a random id of this process,
+    /// which gives a new one. Reading a majority does not rule a rollback out, because this replica is part of that
+    /// majority. No other case here gets a new origin, because each origin stays in the row's version vector.
     /// </summary>
     private ulong OriginOf(LocalReplica replica, byte[] storageKey) =>
         replica.OriginOf(StorageKeys.PartitionOf(storageKey)) ^ (services.Witnesses.MayBeRolledBack ? _processId : 0);

@@ -29,8 +29,8 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
 
         if (requested.IsDelete)
         {
-            // In the format without branches, a concurrent update that survives the delete uses this head (its version
-            // and expiry).
+            // The head says: unknown creation time, one write, no expiry. Only the format without branches stores it. A
+            // concurrent update that survives this delete is then shown with it.
             var remaining = row.Remove(
                 stamp,
                 write.Read?.Seen,
@@ -94,10 +94,10 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
     }
 
     /// <summary>
-    /// Whether a put sets its sums to the given values, instead of adding the difference to what it has read. A put
-    /// that has read a majority and has no context does so, regardless of concurrent writers. So does one that may be
-    /// sent twice, because its attempts may reach replicas that don't know of each other, and would each add the
-    /// difference.
+    /// Whether a put sets its sums to the given values. Otherwise it adds the difference between the given value and
+    /// the one that it has read. It sets them in two cases. One is a put without a context that has read a majority.
+    /// The other is a put that may be sent twice. For example, two attempts to put 12 over 10 may reach replicas that
+    /// don't know of each other. Each would add 2, and the merged sum would be 14.
     /// </summary>
     private bool AssignsSums => IsPossiblyRetriedPut || (write.HasMajority && write.Read is null);
 
@@ -127,8 +127,9 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
     }
 
     /// <summary>
-    /// Whether an earlier attempt of this write may have been applied. A context names only the writes that keep a row
-    /// alive, so that of a missing row is empty.
+    /// Whether an earlier attempt of this write may have been applied, because the row has changed since the client's
+    /// read. An existing row has changed if it has writes that the context lacks. A missing row has changed if the
+    /// context names any write, because the context of a missing row is empty.
     /// </summary>
     private bool MayRepeatEarlierAttempt(MergedRow row) =>
         write.MayRepeatEarlierAttempt(

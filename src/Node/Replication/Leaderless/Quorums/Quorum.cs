@@ -24,6 +24,10 @@ internal readonly record struct Quorum(ReplicaSet ReplicaSet, int Needed, int Ne
     /// How many of the given replicas count. The result stays below <see cref="Needed"/> while the next owners lack
     /// their quorum.
     /// </summary>
+    /// <remarks>
+    /// For example, a partition moves from {A, B, C} to {A, B, D}, and each set needs two. A and C count as only 1,
+    /// because the next owners lack one response. A and B count as 2.
+    /// </remarks>
     public int Count(ulong mask)
     {
         var current = BitOperations.PopCount(mask & ReplicaSet.Current);

@@ -7,6 +7,10 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// Counts the responses of the replicas in one phase of a request. Its task completes when the quorum is reached, or no
 /// more responses are expected. Sets of replicas are bit masks.
 /// </summary>
+/// <remarks>
+/// Only a write with w=1 has an awaited replica: the local one. Otherwise a faster replica could acknowledge the write,
+/// and a following read with r=1 on this node would miss it.
+/// </remarks>
 /// <param name="quorum">The quorum that is required.</param>
 /// <param name="awaited">
 /// The index of a replica that is waited for even when enough others have responded; -1 for none.
@@ -73,8 +77,10 @@ internal abstract class QuorumRound(Quorum quorum, int awaited = -1)
     {
         var ended = Volatile.Read(ref _finished);
         var succeeded = Succeeded;
-        // A sloppy request needs one success before it stops waiting for replicas that seem down, unless the table is
-        // placed and so has stand-ins.
+        // notAwaited is the mask of the replicas from which no response is expected any more. It has nothing to do with
+        // the parameter "awaited". It has those that have finished, and for a sloppy request also those that seem down.
+        // But a sloppy request keeps waiting for the latter until it has one success, unless the table is placed and
+        // can turn to stand-ins instead.
         var notAwaited = succeeded != 0 || quorum.ReplicaSet.IsPlaced ? ended | Volatile.Read(ref _down) : ended;
         var isFinished = quorum.IsReachedBy(succeeded)
             ? awaited < 0 || (ended & (1ul << awaited)) != 0

@@ -54,8 +54,9 @@ internal sealed class Quorums(LeaderlessServices services, HintedHandoff handOff
                 ? options.QuorumOf(replicaSet, isWrite).AtMostMajority
                 : options.QuorumOf(replicaSet, isWrite);
 
-            // The local replica counts if it is complete enough for this quorum. For a write with less than a majority,
-            // even one that is being refilled counts: the clock orders such a write, and not what it reads.
+            // The local replica counts if it is complete enough for this quorum. For a write that needs less than a
+            // majority, even a replica that is being refilled counts. Such a write can miss earlier writes anyway, and
+            // relies on its clock to be ordered after them.
             var localCounts =
                 replicaSet.LocalIndex >= 0
                 && (
@@ -159,7 +160,8 @@ internal sealed class Quorums(LeaderlessServices services, HintedHandoff handOff
                 continue;
             }
 
-            // During a move, one disk may count as none toward the quorum. A sloppy write still counts it.
+            // During a move, Count can return 0 although one disk has the write, because the other set of owners lacks
+            // its quorum. A sloppy write needs only one disk, so it counts at least 1.
             var acknowledged = Math.Max(quorum.Count(succeeded), quorum.IsSloppy && succeeded != 0 ? 1 : 0);
             var result = new QuorumWriteResult(quorum, acknowledged, quorum.IsReachedBy(succeeded));
 #if CHAOS
@@ -265,7 +267,8 @@ internal sealed class Quorums(LeaderlessServices services, HintedHandoff handOff
                 services
                     .Peers.QueueTo(replicaSet.Nodes[at], PeerChannel.CopyWrites)
                     .Submit(write, round, at, isUrgent: urgentLeft-- > 0);
-                // The read phase may already have waited for this node.
+                // A sloppy write does not wait for a node that reads have found to be down. Its read phase may already
+                // have waited for that node once.
                 round.OnDelay(
                     at,
                     isDown: quorum.IsSloppy

@@ -95,7 +95,8 @@ internal sealed class RecordReservation(MemoryBudget pool, ConflictRule rule, lo
     {
         lock (_gate)
         {
-            // It covers several records, so replicas that differ a little need no more.
+            // A reservation has space for three records of the covered length. So a record of up to twice that length
+            // is accepted without reserving more, as when replicas differ a little.
             if (recordLength <= Math.Max(SmallRecordBytes, 2 * _coveredLength))
             {
                 return true;

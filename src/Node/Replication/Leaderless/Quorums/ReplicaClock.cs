@@ -36,7 +36,9 @@ internal sealed class ReplicaClock(TimeProvider time, TimeSpan skew)
         {
             var last = Volatile.Read(ref _last);
             var now = Now;
-            // If the clock was far ahead and has been corrected, other rows don't inherit the wrong time.
+            // Normally each timestamp is above the last one. But if the last one is further ahead than the skew allows,
+            // the clock was wrong and has been corrected. Then start again from now, so that other rows don't inherit
+            // the wrong time.
             var next = last - _skew > now ? now : Math.Max(now, last + 1);
             if (Interlocked.CompareExchange(ref _last, next, last) == last)
             {
@@ -54,6 +56,10 @@ internal sealed class ReplicaClock(TimeProvider time, TimeSpan skew)
     /// Adjusts a TTL that counts from a stamp, so that the row expires on time even if another clock has pushed its
     /// stamps into the future.
     /// </summary>
+    /// <remarks>
+    /// For example, a stamp is 5 s ahead of this clock, and the client wants a TTL of 60 s. The stored TTL is 55 s, so
+    /// the row expires 60 s from now.
+    /// </remarks>
     public long TtlFrom(long stamp, long ttlMs)
     {
         if (ttlMs == 0)
@@ -69,7 +75,10 @@ internal sealed class ReplicaClock(TimeProvider time, TimeSpan skew)
     }
 
     /// <summary>
-    /// Whether a version has expired even if this clock is wrong, so that a write may discard it without reading it.
+    /// Whether a version has expired even if this node's clock is wrong, so that a write may discard it although its
+    /// client has not read it. That is certain in two cases. If this process stamped the version, the same clock has
+    /// set its expiry. And if this node reaches a majority, its clock is within the allowed skew, so an expiry that
+    /// lies further back than that has passed.
     /// </summary>
     /// <param name="expiry">When it expires.</param>
     /// <param name="localStamp">Its time, if this node stamped it; otherwise 0.</param>

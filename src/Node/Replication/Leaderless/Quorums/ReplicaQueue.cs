@@ -146,6 +146,7 @@ internal sealed class ReplicaQueue
         Send(batch);
     }
 
+    // Dividing and multiplying rounds down to whole steps, which is why the first step is free.
     private bool TryReserve(long bytes) =>
         bytes <= MaxWaitingBytes && _memory.TryResize(bytes / MemoryStep * MemoryStep);
 

@@ -8,6 +8,10 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// The nodes that store the replicas of a partition of a table without a leader. Subsets are bit masks, with one bit
 /// for each index in <paramref name="Nodes"/>.
 /// </summary>
+/// <remarks>
+/// For example, during a move from {A, B, C} to {A, B, D}, the nodes are [A, B, C, D]. With A as the lowest bit,
+/// <c>Current</c> is 0b0111 and <c>Next</c> is 0b1011.
+/// </remarks>
 /// <param name="Version">
 /// A number that rises when the set changes. A response counts only for the version of the set under which it was
 /// requested.

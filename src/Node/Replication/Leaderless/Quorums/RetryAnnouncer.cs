@@ -155,9 +155,11 @@ internal sealed class RetryAnnouncer(LeaderlessServices services)
     }
 
     /// <summary>
-    /// Whether the decision rests on the age that the client reported, which excludes the unbounded time in transit.
-    /// That is so in two cases: no replica remembers an attempt, which may only have been forgotten; or no attempt is
-    /// known to have found the row, which may have had a tombstone since.
+    /// Whether only the age that the client reported keeps this retry from undoing a later write. That age is too low
+    /// by the retry's time in transit, which has no bound. There are two such cases. In the first, no replica remembers
+    /// an earlier attempt, but the age decided whether their memory reaches back far enough. In the second, the client
+    /// sent no revision, and no earlier attempt is known, or one found no row (the state 0). The row may then have been
+    /// written and deleted since, and its tombstone removed.
     /// </summary>
     private static bool DependsOnAge(RetryInfo known) =>
         known.Kind == RetryKind.First

@@ -24,6 +24,10 @@ internal enum RetryKind
 /// replicas. Tables without a leader store no idempotency keys, so only this prevents a retry from replacing a write
 /// that followed the first attempt.
 /// </summary>
+/// <remarks>
+/// For example, a client puts x=1, and the response is lost. Another client then puts x=2. A blind retry of the first
+/// put would bring x=1 back. So the retry is rejected if the row may have been written since the first attempt.
+/// </remarks>
 /// <param name="Kind">Whether there were any.</param>
 internal sealed record RetryInfo(RetryKind Kind)
 {
@@ -91,7 +95,8 @@ internal sealed record RetryInfo(RetryKind Kind)
             return latest > revision;
         }
 
-        // The age excludes the retry's time in transit, so it decides only what the replicas' states can't.
+        // Prefer the replicas' evidence: the row's state when an earlier attempt read it. The client's age is less
+        // reliable, because it excludes the retry's time in transit, so it decides only if the states can't.
         if (StatesBefore.Count > 0)
         {
             var isUnchanged = StatesBefore.Contains(ReplicaRecord.StateOf(record));
@@ -119,8 +124,9 @@ internal sealed record RetryInfo(RetryKind Kind)
     {
         var latest = Tombstones.Latest(row.Seen);
 
-        // A single replica may have lacked an earlier write when it was read, so without a majority the row's time must
-        // also be after the first attempt.
+        // The row must be newer than every state that an earlier attempt read; in such a table a state is the row's
+        // time. If those states are not from a majority, they may be from replicas that lagged behind an older write.
+        // Then the row's time must also be no earlier than the first attempt.
         return StatesBefore.Count > 0
             && latest > StatesBefore.Max()
             && (AreStatesFromMajority || latest >= FirstAttemptAt(now));

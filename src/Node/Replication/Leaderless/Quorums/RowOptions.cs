@@ -60,8 +60,10 @@ internal readonly record struct RowOptions(int? W = null, int? R = null, bool? S
     }
 
     /// <summary>
-    /// Resolves w or r to a count. After n was lowered, a partition has more than n owners until it has moved. A number
-    /// that is all or most of n then means all or most of those, or reads and writes might not overlap.
+    /// Resolves w or r to a number of replicas. After n was lowered, a partition keeps its former owners until it has
+    /// moved. A number that means all or a majority of n must then mean all or a majority of those owners, or reads and
+    /// writes might not overlap. For example, with n lowered from 5 to 3, w=3 needs all 5 owners, w=2 needs 3, and w=1
+    /// still needs 1.
     /// </summary>
     private int Resolve(int? requested, int replicas) =>
         requested switch

@@ -45,7 +45,7 @@ internal abstract record RowOutcome
     /// <param name="Replicas">How many replicas have stored it.</param>
     /// <param name="IsEnough">Whether that is the full quorum.</param>
     /// <param name="Context">
-    /// The context that replaces it; null when other versions are open, or the table keeps none.
+    /// The context with which a later write replaces it; null if the row has other versions, or its table keeps none.
     /// </param>
     public sealed record Written(RowView Row, ReplicaCount Replicas, bool IsEnough, string? Context) : RowOutcome
     {

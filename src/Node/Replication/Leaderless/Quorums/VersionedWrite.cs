@@ -12,7 +12,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <param name="Version">The version that it adds.</param>
 /// <param name="Record">The row's new record.</param>
 /// <param name="SoleVersionContext">
-/// The context that replaces this version, if no other version is open; otherwise null.
+/// The context with which a later write replaces this version; null if the row has other live versions too.
 /// </param>
 internal readonly record struct StampedWrite(
     RowOutcome? Rejection,
@@ -34,6 +34,11 @@ internal readonly record struct StampedWrite(
 /// tables in which the newest version wins. <see cref="Add"/> serves those that keep concurrent versions or merge their
 /// columns.
 /// </summary>
+/// <remarks>
+/// For example, a row has version 1, and two clients concurrently write 2a and 2b, each with the context of version 1.
+/// <c>Replace</c> builds records with a single version, of which replicas keep the later. <c>Add</c> builds records
+/// whose merge has both 2a and 2b, until a write with a context that covers both replaces them.
+/// </remarks>
 /// <param name="Table">Its table's definition.</param>
 /// <param name="Request">The client's write.</param>
 /// <param name="Clock">Assigns timestamps.</param>
@@ -68,8 +73,9 @@ internal readonly record struct VersionedWrite(
     public bool HasMajority { get; init; }
 
     /// <summary>
-    /// Whether this node does not own the row. It then needs a new origin each time that it has handed the row to the
-    /// owners.
+    /// Whether this node writes a row of a placed table that it does not own. Such a node removes the row after
+    /// delivering it to the owners. An origin must keep all its earlier writes, so the node gets a new origin after
+    /// each such removal. Stand-ins can therefore add many origins to a row, and have a lower limit for them.
     /// </summary>
     public bool IsStandIn { get; init; }
 
@@ -118,6 +124,7 @@ internal readonly record struct VersionedWrite(
         var time = Request.Retry?.FirstAttemptAt(Clock.Now) is { } first
             ? Math.Max(first, latest + 1)
             : Clock.Next(latest);
+        // The write has stalled since its read phase started. Date it back, but keep it later than what it has read.
         if (time - StartedAt > MaxDelay)
         {
             time = Math.Max(StartedAt, latest + 1);
@@ -142,6 +149,8 @@ internal readonly record struct VersionedWrite(
         // A row remembers only so many origins. Stand-ins leave half of them to its owners.
         var max = IsStandIn ? ReplicaRecord.MaxOrigins / 2 : ReplicaRecord.MaxOrigins;
         var isFull = !Request.IsDelete && row.Seen.Origins.Length >= max;
+        // A full row still accepts an origin that it already has. Write numbers start at 1, so the test with 1 asks
+        // whether the row has seen any write of this origin.
         if (isFull && !row.Seen.Has(Stamp.At(1, origin)))
         {
             return new StampedWrite(new RowOutcome.TooManyWriters(max));
@@ -217,6 +226,9 @@ internal readonly record struct VersionedWrite(
             var hasSameValue = Request.Value is { } value && RowView.Of(other).Value.Span.SequenceEqual(value.Span);
             if (!hasSameValue)
             {
+                // A version with another value stays, unless it has certainly expired. If it has this write's origin,
+                // this node stamped it, and its time lets the clock check whether this very process did. The value 0
+                // says that another origin wrote it, so its expiry may have been set by another clock.
                 var localStamp = other.Stamp.Origin == version.Stamp.Origin ? other.Stamp.Time : 0;
                 if (!Clock.IsCertainlyExpired(ExpiryOf(other), localStamp, HasMajority))
                 {

@@ -215,9 +215,12 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
 
         return completeness switch
         {
-            // Together with this replica, those are a majority.
+            // A newcomer is complete once it has compared itself with enough complete replicas to form a majority
+            // together with them.
             Completeness.Newcomer when completeReplicas >= members.Majority - 1 => Completeness.Complete,
-            // Every write that this replica acknowledged was on a majority, so one of this many others has it.
+            // A write that a majority acknowledged is missing on at most (voters - majority) replicas. So comparing
+            // with more complete replicas than that finds it. With 3 voters that takes both others, and with 5 it takes
+            // 3.
             Completeness.Incomplete when completeReplicas > members.Nodes.Length - members.Majority =>
                 Completeness.Complete,
             _ => completeness,

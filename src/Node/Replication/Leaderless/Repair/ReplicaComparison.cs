@@ -66,8 +66,8 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
     {
         var replica = await services.Local.OpenAsync(StorageKeys.TableOf(partition)).ConfigureAwait(false);
         await services.Gossip.PersistAsync().ConfigureAwait(false);
-        // A ping makes the other node finish its pending writes: a disk that this node has lost may have acknowledged
-        // one of them.
+        // First ping the other node, which makes it finish its pending writes. This node may have acknowledged one of
+        // those on a disk that it has since lost, and the comparison must find that write there.
         ReplicaRequest[] ping = [ReplicaRequest.ForTable(ReplicaRequestKind.Ping, partition)];
         if (await RequestAsync(ping, stop).ConfigureAwait(false) is null)
         {
@@ -83,8 +83,8 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
                 return _total;
             }
 
-            // Take the sweep generation before reading, so that replicas can reject rows that outlive their tombstones
-            // in transit.
+            // Take the sweep generation before reading the page, and send it with the rows. If a row is deleted and its
+            // tombstone removed while the page is in transit, the receiver rejects the row by that old generation.
             var generation = services.Gossip.State.Generation;
             if (!FetchesUnknownRows)
             {

@@ -18,6 +18,11 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// the tombstone; the other members must confirm that they have had no hinted row of it (one kept for an owner) since
 /// that generation started.</para>
 /// </summary>
+/// <remarks>
+/// For example, a row is deleted in generation 7, while a repair with its old value is delayed in the network. The
+/// first pass gives every member the tombstone, and starts generation 8. The second raises the minimum generation to 8,
+/// and removes the tombstone. When the repair arrives, it names generation 7, and is rejected.
+/// </remarks>
 internal sealed class TombstoneSweep(LeaderlessServices services, ReplicaServer server)
 {
     /// <summary>
@@ -369,8 +374,9 @@ internal sealed class TombstoneSweep(LeaderlessServices services, ReplicaServer 
                 : ReplicaRecord.HashOf(row.StorageKey) % (ulong)ReplicaSet.Nodes.Length == (ulong)ReplicaSet.LocalIndex;
 
         /// <summary>
-        /// The hash by which a tombstone is marked. In a placed partition it is valid only while the owners and the
-        /// members stay the same.
+        /// The hash by which a pass remembers a tombstone. For a placed partition, it also mixes in the version of the
+        /// owners and the configuration of the members, so that a change of either invalidates the mark. The shift
+        /// keeps small changes of those two counters from cancelling each other out.
         /// </summary>
         public ulong MarkOf(StoredReplicaRow row) =>
             ReplicaPage.HashOf(row)

@@ -32,8 +32,9 @@ internal sealed class VoteTransition(LeaderlessServices services, AntiEntropy en
         {
             if (!IsPending(members))
             {
-                // Publish the change first, so that writes see it before the moment from which comparisons count. Until
-                // that moment is set, long.MaxValue lets none count.
+                // Two steps, in this order. First publish the change, so that every write from now on sees it. Only
+                // then take the time from which comparisons count, so that they include all writes that did not see it.
+                // In between, Since is long.MaxValue, so no comparison counts.
                 _pending = new PendingChange(members.Configuration, long.MaxValue, services.Time.GetTimestamp());
                 _pending = _pending with { Since = services.Time.GetTimestamp() };
                 foreach (var node in members.Others)

@@ -34,8 +34,9 @@ internal sealed class VoterGate(LeaderlessServices services, ReplicaServer serve
             ? PollUntilAsync(node, ReplicaRequest.ForTable(ReplicaRequestKind.PrepareVoteChange, newest), limit.Token)
             : Task.FromResult(true);
 
-        // Majorities overlap across only one change. So a majority must have everything that was acknowledged before
-        // the last one.
+        // The majorities before and after one change of the voters overlap, but those across two changes need not. So
+        // before the next change, a majority of the remaining voters must have all that was acknowledged before the
+        // last one.
         var caughtUp = 0;
         var query = ReplicaRequest.ForTable(ReplicaRequestKind.IsCaughtUp, newest);
         var responses = staying.Select(other => PollUntilAsync(other, query, limit.Token)).ToList();

@@ -22,11 +22,16 @@ internal enum AttemptTrace : byte
 /// Because majorities overlap, an attempt that arrives after its retry is rejected, and a retry learns whether an
 /// earlier attempt may have written. Thread-safe.
 /// </summary>
+/// <remarks>
+/// For example, attempt 1 of a put stalls on n1, and the client retries on n2, which announces attempt 2 to n2 and n3.
+/// If attempt 1 had already read the row from a majority, n2 or n3 reports that. If it had not, one of them rejects its
+/// read when it continues.
+/// </remarks>
 internal sealed class AttemptLog(TimeProvider time)
 {
     /// <summary>
-    /// Reads are remembered in two generations of this size, which take about 2 MiB. When the newer is full, the older
-    /// is discarded.
+    /// Reads are remembered in two dictionaries of at most this many entries, which take about 2 MiB. When the newer is
+    /// full, the older is discarded. These "generations" are unrelated to those of tombstone sweeps.
     /// </summary>
     private const int MaxReads = 32_768;
     private const int MaxRetries = 4096;
@@ -43,7 +48,10 @@ internal sealed class AttemptLog(TimeProvider time)
     private Dictionary<ulong, long> _olderReads = [];
     private long _readsSince = time.GetTimestamp();
 
-    /// <summary>Since this timestamp, all reads are recorded, and the replicas and quorums have not changed.</summary>
+    /// <summary>
+    /// The horizon: the timestamp since which this log has every read, and the replicas and quorums have not changed.
+    /// For a write that was first attempted before it, a missing entry proves nothing.
+    /// </summary>
     private long _horizon = time.GetTimestamp();
     private bool _hasUnsavedRetries;
 

@@ -182,9 +182,10 @@ internal sealed partial class FolderGuard(
             return lineage.LastSharedRevision(metadata, hasRunHere);
         }
 
-        // The cluster was never recovered (epoch 1), and an older version may have run this folder in it. That is
-        // possible only if the history has the plain cluster id, as with those versions. The folder is this cluster's
-        // once the log shows its tables.
+        // The cluster was never recovered (epoch 1), yet the folder names another history. It may still be this
+        // cluster's, if a version before 0.4.0 wrote its metadata and ran it on this node. Those versions used the
+        // cluster id as the history id, so this applies only if the two are equal. The folder then keeps all its tables
+        // (long.MaxValue), but the decision waits (null) until the log shows a table without a leader.
         if (options.Epoch == 1 && !metadata.IsHistoryReliable && hasRunHere && nodes.HistoryId == options.ClusterId)
         {
             return tables.Leaderless.Count > 0 ? long.MaxValue : null;
@@ -192,13 +193,15 @@ internal sealed partial class FolderGuard(
 
         if (options.Epoch == 1)
         {
-            // Otherwise the folder is of another cluster, and shares nothing. But a node with an empty log reports the
-            // plain cluster id until it has the first configuration, so it can't tell yet.
+            // Otherwise the folder is of another cluster, and shares nothing (0). But a node with an empty log reports
+            // the cluster id as its history id until it receives the first configuration. So the decision waits (null)
+            // until the ids differ, or the log shows a table without a leader.
             return nodes.HistoryId != options.ClusterId || tables.Leaderless.Count > 0 ? 0 : null;
         }
 
-        // Without a lineage, a version before 0.4.0 may have recovered the cluster, and recorded no fork. All tables
-        // stay once that is certain: such a node has sent a frame, or no other voter has a lineage.
+        // The cluster was recovered, but this node knows no lineage. Either it has yet to receive one, or a version
+        // before 0.4.0 did the recovery and recorded none. The latter is assumed once such an old node has sent a
+        // frame, or every other voter has sent one without a lineage. The folder then keeps all its tables.
         return _hasMetOlderNode || gossip.Membership.Others.All(_withoutLineage.ContainsKey) ? long.MaxValue : null;
     }
 

@@ -12,6 +12,7 @@ internal sealed partial class LocalReplica
     private const int MaxRuns = 32;
     private const int MaxDrops = 64;
 
+    // The names below are part of the stored format. docs/internals/formats/copies.md lists what each holds.
     private static readonly byte[] _runsKey = "runs"u8.ToArray();
     private static readonly byte[] _firstRunKey = "born"u8.ToArray();
     private static readonly byte[] _marksKey = "marks"u8.ToArray();
@@ -24,7 +25,9 @@ internal sealed partial class LocalReplica
     /// <summary>The last log entry that changed rows in this run; 0 for none.</summary>
     private long _lastRowWrite;
 
-    /// <summary>A run id above those of all runs of this node's earlier disks.</summary>
+    /// <summary>
+    /// The run id from which this disk counts as in use. It is above the ids of all runs of this node's earlier disks.
+    /// </summary>
     private ulong _firstRunId;
 
     /// <summary>How far this replica has written. All of that is on disk.</summary>
@@ -49,14 +52,15 @@ internal sealed partial class LocalReplica
     {
         if (mark.Disk != Origin)
         {
-            // The mark is of another disk. It proves a rollback if that disk served this node after this one was
-            // created.
+            // The mark is of another disk of this node. If its run started after this disk's first run, and wrote rows,
+            // that disk was in use later than this one. So an old folder has been put back.
             return mark.Position > 0 && mark.Run > Volatile.Read(ref _firstRunId);
         }
 
-        // A run ended where the next one was opened, and the current one ends at the last write. A run that the folder
-        // does not know is either older than all that it knows, or was lost, so it is compared with the start of the
-        // oldest.
+        // Find where the mark's run ended in this folder's log: where the next run was opened, or at the last write for
+        // the current run. A mark beyond that names writes that the folder lacks. For an unknown run, FindIndex gives
+        // -1, so the mark is compared with the start of the oldest known run. A run that is merely too old to be listed
+        // ended before that, and one that a rollback has erased wrote after it.
         var next = Array.FindIndex(_runs, run => run.Id == mark.Run) + 1;
         var endOfRun = next < _runs.Length ? _runs[next].OpenedAt : Volatile.Read(ref _lastRowWrite);
         return mark.Position > endOfRun;

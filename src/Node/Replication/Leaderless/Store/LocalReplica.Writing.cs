@@ -231,6 +231,7 @@ internal sealed partial class LocalReplica
     {
         var bytes = entry.End();
         var index = _log.LastIndex + 1;
+        // This log reuses the Raft log's format, but is local and has no elections, so the term is always 1.
         var stored = _log.StoreAsync([new LogEntry(index, Term: 1, LogEntryKind.Command, bytes)], index, index);
         // Wait for the sync, and throw its failure. A finished ValueTask needs no Task for that.
         _ = stored.IsCompleted ? stored.Result : stored.AsTask().GetAwaiter().GetResult();

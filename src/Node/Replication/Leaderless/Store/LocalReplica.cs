@@ -21,6 +21,7 @@ internal sealed partial class LocalReplica : IAsyncDisposable
     /// <summary>Above this many queued bytes, writers wait for the disk before they add more.</summary>
     private const long MaxWaitingBytes = 16 << 20;
 
+    // The names below are part of the stored format, in which the gossip state is called "facts".
     private static readonly byte[] _originKey = "origin"u8.ToArray();
     private static readonly byte[] _tablesKey = "tables"u8.ToArray();
     private static readonly byte[] _gossipKey = "facts"u8.ToArray();

@@ -218,9 +218,10 @@ internal sealed partial class LocalReplicaManager(
         var replica = Open();
         var lost = replica.Tables.States.Keys.Where(table => table > revision).ToList();
 
-        // If the cluster has a table with the same id as a dropped one, this node may have acknowledged writes to it,
-        // with a folder that this one has replaced. That table stays listed as served, so that it starts incomplete.
-        // The exception is a certain fork without other voters, where no node could refill it.
+        // The cluster may have its own table with the id of one that is dropped here. This node may have acknowledged
+        // writes to that table, in a folder that the present one has replaced. So the id stays on the list of served
+        // tables, which makes its replica start as incomplete. The exception is a certain fork in a cluster without
+        // other voters, where no node could refill the replica.
         var mayHaveLostWrites = !isForkCertain || nodes.Current.Others.Any();
         List<long> served = mayHaveLostWrites ? [.. definitions.FullyReplicated.Select(table => table.Created)] : [];
         _servedTables.Add(lost.Intersect(served));

@@ -10,6 +10,11 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// from an earlier history belongs to this cluster only if it was created no later than the fork: the last revision
 /// that both histories share.
 /// </summary>
+/// <remarks>
+/// For example, a cluster is recovered from a node that had reached revision 100. Another node's folder has tables that
+/// were created at revisions 80 and 110. The first is still the cluster's. The second must be dropped, because the
+/// recovered cluster may create another table at revision 110.
+/// </remarks>
 /// <param name="History">The history whose ancestors these are.</param>
 /// <param name="Ancestors">The newest first. A restored cluster has none, since its rows come from the backup.</param>
 internal sealed record ReplicaLineage(ulong History, ImmutableArray<Ancestor> Ancestors)
@@ -43,15 +48,17 @@ internal sealed record ReplicaLineage(ulong History, ImmutableArray<Ancestor> An
             at = IndexOf(Unrecorded);
         }
 
-        // The folder's history can be taken as it is named: it is reliable, or it is no ancestor and the folder has
-        // never run here.
+        // The simple cases: the folder's history id is reliable, or it names no ancestor and the folder has never run
+        // here. The folder then shares everything up to that ancestor's fork, or nothing if it is of no ancestor.
         if (metadata.IsHistoryReliable || (at < 0 && !hasRunHere))
         {
             return at < 0 ? 0 : Ancestors[at].Revision;
         }
 
-        // Version 0.3.0 kept naming a former history after a recovery, so the stored configuration decides. The folder
-        // has run past every fork that is not later than that configuration, and ends at the oldest fork that is.
+        // Version 0.3.0 kept the former history's id after a recovery, so the folder may have run in later histories
+        // than it names. Its stored configuration of members tells how far it got. A fork whose first configuration has
+        // a higher log index is one that the folder never saw. The oldest of those, which is the last in the list, ends
+        // what it shares with the cluster.
         var candidates = at < 0 ? Ancestors : Ancestors[..(at + 1)];
         var laterForks = candidates
             .Where(ancestor => ancestor.Index > metadata.GossipState.Members.Configuration)
@@ -61,8 +68,9 @@ internal sealed record ReplicaLineage(ulong History, ImmutableArray<Ancestor> An
             return laterForks[^1].Revision;
         }
 
-        // The folder seems to have run past every fork. But the lost end of the former log may have had such a
-        // configuration too, so that counts only if the folder has run here.
+        // The folder's configuration is not older than any fork, so it seems to have run in the current history. But
+        // the part of the former log that the recovery lost may have had a configuration with such an index too. So
+        // trust that only if the folder has run on this node, and otherwise use the latest fork.
         return hasRunHere ? long.MaxValue : Ancestors[0].Revision;
     }
 

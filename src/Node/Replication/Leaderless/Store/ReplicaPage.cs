@@ -21,7 +21,10 @@ internal readonly record struct StorageKeyRange(byte[] From, byte[] To, bool Des
     public bool Contains(byte[] storageKey) =>
         storageKey.AsSpan().SequenceCompareTo(From) >= 0 && storageKey.AsSpan().SequenceCompareTo(To) < 0;
 
-    /// <summary>The part that a scan has covered once it has read the key <paramref name="last"/>.</summary>
+    /// <summary>
+    /// The part that a scan has covered once it has read the key <c>last</c>. The end of a range is exclusive, so an
+    /// ascending scan ends at that key followed by a zero byte, which is the next possible key.
+    /// </summary>
     public StorageKeyRange UpTo(byte[] last) =>
         Descending ? this with { From = last } : this with { To = [.. last, 0] };
 

@@ -14,8 +14,9 @@ internal enum Completeness : byte
     Incomplete = 0,
 
     /// <summary>
-    /// It has lost nothing, but received no writes while it had no vote. It counts in majorities, but not as a source
-    /// that makes an incomplete replica complete.
+    /// The replica of a node that was or is a learner. It has lost nothing, but received no writes while it had no
+    /// vote. It counts for a read that needs a majority, but not for a smaller one. Nor does a comparison with it help
+    /// to make an incomplete replica complete.
     /// </summary>
     Newcomer = 1,
 

@@ -94,7 +94,8 @@ internal sealed class Witnesses(
     /// <returns>Whether it has responded.</returns>
     public async Task<bool> ExchangeMarksAsync(string node, CancellationToken stop)
     {
-        // Every version rejects a read of table 0 at once. Only the marks in the frame's prefix matter.
+        // The request is only a pretext for exchanging a frame, whose prefix carries the marks. No table has the id 0,
+        // so nodes of every version reject the read at once.
         var mark = local.Open().Mark;
         var response = await peers
             .RequestAsync(node, ReplicaRequest.ForTable(ReplicaRequestKind.Read, 0), PeerChannel.CopyComparisons)
