@@ -17,7 +17,7 @@ public sealed class ReplicasCommandTests
     [InlineData(Other, Other, ExitCodes.ReplicasDiffer, "replicas differ, and none.*table compare carts")]
     [InlineData(Shorter, Shorter, ExitCodes.ReplicasDiffer, "replicas differ, and none")]
     [InlineData(Shorter, Other, ExitCodes.Ok, "replicas differ, but they are changing")]
-    [InlineData(Unswept, Unswept, ExitCodes.Ok, "replicas differ, but removed rows")]
+    [InlineData(Unswept, Unswept, ExitCodes.Ok, "replicas differ, but tombstones")]
     public async Task Copies_that_differ_are_told_and_fail_if_that_lasts(
         string first,
         string second,

@@ -63,7 +63,7 @@ internal static class Overview
                 ("backup", "Save, verify and restore backups"),
                 ("compact", "Drop old history"),
                 ("rolling-restart", "Restart the nodes one after the other"),
-                ("upgrade", "Show or finish an upgrade"),
+                ("upgrade", "Finish an upgrade"),
                 ("doctor", "Check every node, and say what to do"),
                 ("bundle", "Collect what a bug report needs in one file"),
                 ("log", "Read a node's Raft log from its disk"),
@@ -89,7 +89,6 @@ internal static class Overview
 
         Examples:
           raftctl put greeting hello
-          raftctl table create --help
 
         Exit codes:
           0 done, 1 not found, 2 usage, 3 precondition failed, 4 no node or leader,

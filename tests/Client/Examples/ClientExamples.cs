@@ -105,8 +105,7 @@ internal static class ClientExamples
     {
         #region lock
         await using var held = await client.Locks.AcquireAsync("jobs/nightly");
-        // Only who holds the lock gets through with its fence, even if this process is paused for longer than the lock
-        // lives.
+        // The fence rejects this write if the lock has expired, for example during a long pause.
         await client.PutAsync("jobs/nightly/state", "running"u8.ToArray(), new() { Fences = [held.Fence] }, held.Lost);
         #endregion
     }

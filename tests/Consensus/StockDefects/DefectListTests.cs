@@ -56,7 +56,7 @@ public sealed partial class DefectListTests
     }
 
     private static string List([System.Runtime.CompilerServices.CallerFilePath] string source = "") =>
-        Path.Combine(Path.GetDirectoryName(source)!, "..", "..", "..", "..", "docs", "internals", "stock-defects.md");
+        Path.Combine(Path.GetDirectoryName(source)!, "..", "..", "..", "docs", "internals", "stock-defects.md");
 
     /// <summary>A line of the list: the defect's number, and the last column.</summary>
     [GeneratedRegex(@"^\| (\d+) \|.*\|([^|]*)\|$")]
