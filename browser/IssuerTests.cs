@@ -33,7 +33,6 @@ public sealed class IssuerTests
         await stage.PressAsync("Define it");
         await stage.PressAsync("Replace it");
         await Expect(page.Locator("tbody")).ToContainTextAsync("tasks/{sub}/");
-        await page.ScreenshotAsync(new() { Path = "/tmp/jwt-issuers.png" });
 
         await stage.PressAsync("Delete: shop");
         await stage.PressAsync("Delete it");

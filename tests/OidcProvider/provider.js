@@ -46,7 +46,12 @@ function rotate() {
       resourceIndicators: {
         enabled: true,
         defaultResource: () => 'urn:raft',
-        getResourceServerInfo: () => ({ audience: 'raft', scope: '', accessTokenFormat: 'jwt', jwt: { sign: { kid } } }),
+        getResourceServerInfo: () => ({
+          audience: 'raft',
+          scope: '',
+          accessTokenFormat: 'jwt',
+          jwt: { sign: { kid } },
+        }),
       },
     },
   }).callback();

@@ -59,6 +59,7 @@ internal sealed class NodeClient : IDisposable
             request.Content = new StringContent(body);
             if (
                 target is "/v1/txn" or "/v1/compact" or "/v1/batch"
+                || target.StartsWith("/v1/issuers/", StringComparison.Ordinal)
                 || target.StartsWith("/v1/tables/", StringComparison.Ordinal)
                 || target.StartsWith("/v1/sites/", StringComparison.Ordinal)
             )

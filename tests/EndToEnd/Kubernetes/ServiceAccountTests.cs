@@ -44,15 +44,17 @@ public sealed class ServiceAccountTests
             apiVersion: rbac.authorization.k8s.io/v1
             kind: ClusterRoleBinding
             metadata: {name: public-keys}
-            roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: "system:service-account-issuer-discovery"}
+            roleRef:
+              apiGroup: rbac.authorization.k8s.io
+              kind: ClusterRole
+              name: "system:service-account-issuer-discovery"
             subjects: [{apiGroup: rbac.authorization.k8s.io, kind: Group, name: "system:unauthenticated"}]
             """
         );
         var keysUrl = $"{kube.Url}openid/v1/jwks";
-        Assert.Contains(
-            "TLS failed",
-            (string?)(await DefineAsync("keysUrl", keysUrl))["error"],
-            StringComparison.Ordinal
+        await kube.UntilAsync(
+            "its certificate is not trusted without ca",
+            async () => $"{(await DefineAsync("keysUrl", keysUrl))["error"]}".Contains("TLS", StringComparison.Ordinal)
         );
         var ca = await File.ReadAllTextAsync($"{folder.Path}/api.crt", TestContext.Current.CancellationToken);
         await kube.UntilAsync(

@@ -1,4 +1,3 @@
-using System.Text.Json;
 using System.Text.Json.Nodes;
 using RaftCluster.Client;
 using RaftCluster.Replica;
@@ -136,13 +135,8 @@ public sealed class OidcProviderTests
     public async Task Issuer_is_rejected_below_its_state_version()
     {
         await using var cluster = await StartAsync(1, "--state-version", "5");
-        using var admin = new RaftClusterClient(cluster.Options with { Token = Admin });
-        var keys = JsonElement.Parse(MockProvider.SetOf(new TestKey("one").Jwk()));
+        var body = $$"""{"issuer":"i","audience":"a","keys":{{MockProvider.SetOf(new TestKey("one").Jwk())}} }""";
 
-        var rejected = await Assert.ThrowsAsync<RaftClusterException>(() =>
-            admin.Issuers.DefineAsync("a", new IssuerDefinition("i", "a") { Keys = keys }, Cancellation)
-        );
-
-        Assert.Equal("not-supported", rejected.Code);
+        Assert.Equal("not-supported", (await SendAsync(cluster.Nodes[0], Admin, $"PUT /v1/issuers/a {body}")).Code);
     }
 }
