@@ -134,6 +134,17 @@ public readonly record struct KeyRange(ReadOnlyMemory<byte> Start, ReadOnlyMemor
     public bool Contains(ReadOnlySpan<byte> key) =>
         key.SequenceCompareTo(Start.Span) >= 0 && (End.IsEmpty || key.SequenceCompareTo(End.Span) < 0);
 
+    /// <summary>Moves a bound that lies outside the range to its nearer end.</summary>
+    public ReadOnlyMemory<byte> Clamp(ReadOnlyMemory<byte> bound)
+    {
+        if (bound.Span.SequenceCompareTo(Start.Span) < 0)
+        {
+            return Start;
+        }
+
+        return Contains(bound.Span) ? bound : End;
+    }
+
     /// <summary>Every key that begins with <paramref name="prefix"/> (all keys for an empty one).</summary>
     public static KeyRange Prefix(ReadOnlyMemory<byte> prefix)
     {

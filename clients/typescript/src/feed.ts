@@ -23,7 +23,7 @@ export interface FeedEvent<T> {
   changes: Change<T>[]
   /** Where to resume after this event. It is undefined among the rows that a feed from 0 starts with. */
   cursor: string | undefined
-  /** All rows follow, from this event on: discard those that you have. It recurs if a node fails among them. */
+  /** All rows follow, from this event on: discard those that you have. It recurs if those rows can't be resumed. */
   isReset: boolean
 }
 
@@ -39,18 +39,24 @@ const HEARTBEAT = 20_000
 export async function* follow<T>(dispatcher: Dispatcher, options: FeedOptions): AsyncGenerator<FeedEvent<T>, void> {
   const { table, prefix, signal } = options
   let { next, history } = parseCursor(options.from)
+
+  // The last of the rows that a feed from 0 starts with, so that they continue after a renewal or a failure.
+  let resume: string | undefined
   for (let failures = 0; !signal?.aborted; failures++) {
     if (failures > 0) await sleep(backoff(failures - 1), signal)
 
     // The session token names the history. A restored cluster rejects it, because its revisions mean other changes.
     const reply = await connect(dispatcher, {
-      method: 'GET', path: '/v1/changes', query: { table, prefix, from: next }, signal,
-      headers: { Accept: 'application/x-ndjson', 'Raft-Session': next ? history : undefined },
+      method: 'GET', path: '/v1/changes', query: { table, prefix, from: next, resume }, signal,
+      headers: { Accept: 'application/x-ndjson', 'Raft-Session': next || resume ? history : undefined },
       timeout: Infinity, waits: HEARTBEAT,
+    }).catch((error: unknown) => {
+      if (resume === undefined || !rejectsResume(error)) throw error
+      resume = undefined
     })
     if (!reply) continue
     history = reply.headers.get('Raft-Session') ?? history
-    let isReset = next === 0
+    let isReset = next === 0 && resume === undefined
     let isNodeFine = false
     for await (const line of linesOf(reply)) {
       if (signal?.aborted) return
@@ -58,6 +64,9 @@ export async function* follow<T>(dispatcher: Dispatcher, options: FeedOptions): 
         // A renewed token may be accepted. If it is not, the next request is rejected.
         isNodeFine = line.status === 401 || line.status === 403
         if (isNodeFine || line.retryable) break
+
+        // The next request learns that the rows are gone, and starts them again.
+        if (resume !== undefined && line.code === 'compacted') break
         throw new RaftClusterError(line.code, 'not-applied', `${line.code}: ${line.detail}`, { problem: line })
       }
       if (line.event === 'closed') {
@@ -74,6 +83,7 @@ export async function* follow<T>(dispatcher: Dispatcher, options: FeedOptions): 
       const isSnapshot = changes[0]?.op === 'snapshot'
       if (isSnapshot ? !wasInSnapshot : line.revision < (next ?? 0)) continue
       if (!isSnapshot) next = line.revision + 1
+      resume = isSnapshot ? positionOf(line.revision, changes.at(-1)) : undefined
       if (changes.length === 0 && !wasInSnapshot && !options.progress) continue
       yield { revision: line.revision, changes, cursor: next ? `${next}@${history ?? ''}` : undefined, isReset }
       isReset = false
@@ -90,6 +100,16 @@ async function connect(dispatcher: Dispatcher, call: Call) {
     if (hasCode(error, 'aborted', 'no-token')) return undefined
     throw error
   }
+}
+
+/** A key that is not UTF-8 can't be sent back. */
+function positionOf(revision: number, row: Change<unknown> | undefined): string | undefined {
+  return row && row.key64 === undefined ? `${revision}/${row.table}/${row.key}` : undefined
+}
+
+/** The rows are compacted or of another history, their key is too long for a URL, or the node is older than 0.4.0. */
+function rejectsResume(error: unknown): boolean {
+  return error instanceof RaftClusterError && [400, 410, 414, 431].includes(error.status ?? 0)
 }
 
 function parseCursor(from: string | number | undefined): { next?: number, history?: string } {

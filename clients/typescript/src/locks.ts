@@ -1,6 +1,6 @@
-import { type Call, jsonOf, randomId, segment } from './calls/call.js'
+import { type Call, jsonOf, randomId, type Reply, segment } from './calls/call.js'
 import type { Dispatcher } from './calls/dispatcher.js'
-import { after, now, sleep } from './calls/time.js'
+import { after, now, onAbort, sleep } from './calls/time.js'
 import { hasCode, isOtherHistory, RaftClusterError } from './errors.js'
 import { type CallOptions, duration, type Fence, write } from './options.js'
 import type { Schemas } from './schemas.js'
@@ -45,8 +45,8 @@ export async function acquire(dispatcher: Dispatcher, name: string, options: Loc
   try {
     for (let isFirst = true; ; isFirst = false) {
       if (!isFirst) await sleep(100, signal)
-      const call = { method: 'PUT', path, query, signal, waits, timeout: left() + dispatcher.timeout }
-      const reply = await dispatcher.send(call).catch((error: unknown) => {
+      const call = { method: 'PUT', path, query, signal, waits }
+      const reply = await waitInQueue(dispatcher, call, left).catch((error: unknown) => {
         // A node ends a wait early when it stops, or no longer leads.
         if (!hasCode(error, 'held') || left() === 0) throw error
       })
@@ -72,6 +72,26 @@ export async function acquire(dispatcher: Dispatcher, name: string, options: Loc
     throw hasCode(error, 'outcome-unknown') && signal?.aborted
       ? new RaftClusterError('aborted', 'not-applied', 'the wait for the lock was aborted', { cause: signal.reason })
       : error
+  }
+}
+
+/**
+ * A node grants nothing to a request whose token has expired. So the request is sent again with each new token. A node
+ * keeps an owner's place for a second after its request has ended.
+ */
+async function waitInQueue(dispatcher: Dispatcher, call: Call, left: () => number): Promise<Reply> {
+  for (;;) {
+    const attempt = new AbortController()
+    const unlink = onAbort(call.signal, () => attempt.abort(call.signal?.reason))
+    void dispatcher.tokens.untilReplaced(attempt.signal).then(() => attempt.abort())
+    try {
+      return await dispatcher.send({ ...call, signal: attempt.signal, timeout: left() + dispatcher.timeout })
+    } catch (error) {
+      if (!attempt.signal.aborted || call.signal?.aborted) throw error
+    } finally {
+      unlink()
+      attempt.abort()
+    }
   }
 }
 

@@ -36,7 +36,7 @@ internal static class WriteWorkLimits
 
     /// <summary>
     /// Measures the transactions of a request, sharing time with other long reads, and records the result in
-    /// <see cref="RequestContext.Work"/>.
+    /// <see cref="RequestContext.Work"/>. It charges the caller for the rows that are compared or rewritten.
     /// </summary>
     /// <returns>Why they must not be proposed; null when they may.</returns>
     public static async ValueTask<Problem?> CheckAsync(
@@ -78,6 +78,8 @@ internal static class WriteWorkLimits
 
         await pace.EndAsync();
         request.Work = (work.Total * BytesPerRow) + work.RewrittenBytes + (work.ReadBytes / ReadBytesPerByte);
+        request.Account?.Charge(Limit.ReadBytes, work.ComparedBytes);
+        request.Account?.Charge(Limit.WriteBytes, problem is null ? work.RewrittenBytes : 0);
         return problem;
     }
 

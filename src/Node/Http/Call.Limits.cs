@@ -55,9 +55,9 @@ internal sealed partial class Call
     /// <returns>Why it may not pass; null if it may.</returns>
     public Problem? AdmitTransaction(TransactionInput input, int length) =>
         _account?.AdmitTransaction(
-            input.OperationCount,
+            Math.Max(input.OperationCount, input.If.Length),
             _isBodyCharged || input.OnlyReads ? 0 : length,
-            input.HasReads
+            input.HasReads || !input.If.IsEmpty
         );
 
     /// <summary>

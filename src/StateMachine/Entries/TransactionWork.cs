@@ -45,6 +45,9 @@ public sealed class TransactionWork(IRowReader rows)
     /// <summary>The total length of the named rows that are read. Every node reads each of them in full.</summary>
     public long ReadBytes => _visited.Values.Where(static row => row.IsRead).Sum(static row => row.Length ?? 0);
 
+    /// <summary>The total length of the rows that conditions read. No response shows them.</summary>
+    public long ComparedBytes { get; private set; }
+
     /// <summary>
     /// Whether a transaction scans a range, so that its work can be estimated only from the newest rows.
     /// </summary>
@@ -96,10 +99,16 @@ public sealed class TransactionWork(IRowReader rows)
         ImmutableArray<Operation> otherwise
     ) => conditions.SelectMany(Add).Concat(then.Concat(otherwise).SelectMany(Add));
 
-    private IEnumerable<bool> Add(Condition condition) =>
-        condition.End is { } end
-            ? ScanAll(condition.Table, new KeyRange(condition.Key, end))
-            : Visit(condition.Table, condition.Key, IsParsed(condition), growth: 0);
+    private IEnumerable<bool> Add(Condition condition)
+    {
+        if (condition.End is { } end)
+        {
+            return ScanAll(condition.Table, new KeyRange(condition.Key, end));
+        }
+
+        ComparedBytes += Measure(condition.Table, condition.Key).Length ?? 0;
+        return Visit(condition.Table, condition.Key, IsParsed(condition), growth: 0);
+    }
 
     private IEnumerable<bool> Add(Operation operation) =>
         operation switch
@@ -222,8 +231,9 @@ public sealed class TransactionWork(IRowReader rows)
         else
         {
             var before = Total;
-            foreach (var _ in Scan(table, keys, descending: false))
+            foreach (var row in Scan(table, keys, descending: false))
             {
+                ComparedBytes += row.Key.Length + row.Value.Length;
                 yield return true;
             }
 

@@ -63,10 +63,14 @@ public sealed class IssuerKeyTests : SignInFixture
         var defined = await DefineAsync();
         var started = TimeProvider.System.GetTimestamp();
 
-        await Task.WhenAll(
-            Enumerable.Range(0, 50).Select(at => AssertRejectedAsync("key", Key.Sign(Claims(), $"{{'kid':'{at}'}}")))
+        await AssertRejectedAsync("key", Key.Sign(Claims(), "{'kid':'first'}"));
+        var responses = await Task.WhenAll(
+            Enumerable.Range(0, 50).Select(at => SendAsync("GET /v1/whoami", Key.Sign(Claims(), $"{{'kid':'{at}'}}")))
         );
 
+        // Without a fetch, a key may be a new one.
+        Assert.All(responses, response => Assert.True(response.Status is 401 or 503));
+        Assert.True(Provider.Fetches > 2 || responses.All(response => response.Status == 503));
         var pauses = (int)(TimeProvider.System.GetElapsedTime(started) / IssuerKeys.FetchPause);
         Assert.InRange(Provider.Fetches, 2, 2 + pauses);
         Assert.Equal(defined.Revision, Leader.Store.Applied.Revision);

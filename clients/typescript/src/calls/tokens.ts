@@ -1,4 +1,4 @@
-import { within } from './time.js'
+import { sleep, within } from './time.js'
 
 /**
  * Returns a token. The client calls it for the first request, before a JWT expires, and when a node rejects the token.
@@ -46,6 +46,18 @@ export class Tokens {
     // A renewal that did not know of the rejection may have taken the token from a cache.
     const token = await renewal.token
     return token === rejected && renewal.rejected !== rejected ? this.get(rejected) : token
+  }
+
+  /** Renews the token when that is due. Returns when it has been replaced, or when the signal aborts. */
+  async untilReplaced(signal: AbortSignal): Promise<void> {
+    const first = await this.get().catch(() => this.#token)
+    for (;;) {
+      await this.#renewal?.token.catch(() => undefined)
+      if (this.#token !== first) return
+      await sleep(this.#renewAt - Date.now(), signal)
+      if (signal.aborted) return
+      await this.get().catch(() => undefined)
+    }
   }
 
   async #renew(provider: TokenProvider, rejected: string | undefined): Promise<string> {

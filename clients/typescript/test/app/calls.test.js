@@ -12,7 +12,7 @@ const refused = () => Promise.reject(new TypeError('fetch failed', { cause: { co
 const silent = ({ signal }) => new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)))
 const lines = (...all) => () =>
   new Response(all.map(line => `${JSON.stringify(line)}\n`).join(''), { headers: { 'Raft-Session': 'S' } })
-const event = (revision, op) => ({ revision, changes: [{ op, key: `k${revision}` }] })
+const event = (revision, op) => ({ revision, changes: [{ op, table: 'kv', key: `k${revision}` }] })
 const jwt = (id, lifetime) => `h.${btoa(JSON.stringify({ id, iat: 1000, exp: 1000 + lifetime }))}.s`
 
 /** A client of the nodes a and b, whose requests get these responses in turn. */
@@ -136,9 +136,36 @@ test('a session never goes back, and starts again after a restore', async () => 
   assert.deepEqual(each('raft-session').slice(2), [at('A', 9), at('B', 2)].map(headers => headers['Raft-Session']))
 })
 
-test('a feed restarts its rows, and resumes its changes', async () => {
+test('a feed resumes its rows after its token has expired', async () => {
+  const { client, each } = scripted([
+    lines(event(5, 'snapshot'), { event: 'closed', reason: 'unauthenticated', next: 0 }),
+    lines(event(5, 'snapshot'), { event: 'progress', revision: 5 }),
+  ])
+  const resets = []
+  for await (const { cursor, isReset } of client.follow({ from: 0 })) {
+    resets.push(isReset)
+    if (cursor) break
+  }
+  assert.deepEqual(resets, [true, false, false])
+  assert.deepEqual([each('search')[1], each('raft-session')[1]], ['?from=0&resume=5%2Fkv%2Fk5', 'S'])
+})
+
+test('a waiter for a lock asks again with each new token, as the same owner', async () => {
+  let issued = 0
+  const token = () => jwt(++issued, issued < 3 ? 0.3 : 1000)
+  const respond = init => init.headers.get('Authorization') === `Bearer ${jwt(3, 1000)}`
+    ? ok({ fence: 1, lease: 1 })()
+    : silent(init)
+  const { client, each } = scripted(Array(4).fill(respond), { token })
+  await (await client.lock('job', { ttl: 600_000 })).release()
+  assert.equal(new Set(each('search').map(search => new URLSearchParams(search).get('owner'))).size, 1)
+  assert.deepEqual(each('node'), ['a', 'a', 'a', 'a'])
+})
+
+test('a feed restarts rows that are compacted, and resumes its changes', async () => {
   const { client, each } = scripted([
     lines(event(5, 'snapshot')),
+    problem(410, 'compacted'),
     lines(event(6, 'snapshot'), { event: 'progress', revision: 6 }, { event: 'news' }, event(7, 'insert')),
     lines(event(7, 'insert'), event(8, 'update'), { event: 'error', status: 401 }),
     problem(410, 'compacted'),
@@ -153,7 +180,7 @@ test('a feed restarts its rows, and resumes its changes', async () => {
     ['k5', undefined, true], ['k6', undefined, true], [undefined, '7@S', false], ['k7', '8@S', false],
     ['k8', '9@S', false],
   ])
-  assert.deepEqual(each('search'), ['?from=0', '?from=0', '?from=8', '?from=9'])
+  assert.deepEqual(each('search'), ['?from=0', '?from=0&resume=5%2Fkv%2Fk5', '?from=0', '?from=8', '?from=9'])
 })
 
 test('a key that a URL would resolve is never sent', async () => {

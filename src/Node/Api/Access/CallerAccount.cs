@@ -15,11 +15,20 @@ internal sealed class CallerAccount(string name, CallerAccounts owner, TimeProvi
     /// <summary>How often a long request looks up whether its caller's limits were changed.</summary>
     public static readonly TimeSpan RefreshInterval = TimeSpan.FromSeconds(1);
 
+    /// <summary>The lowest rate of renewals and releases, so that a caller that is slowed keeps its locks.</summary>
+    private const long MinExemptRate = 20;
+
+    /// <summary>How many seconds of that rate a caller may save up, to release many locks at once.</summary>
+    private const long ExemptBurstSeconds = 10;
+
     private readonly Lock _gate = new();
     private readonly UsageWindow _usage = new(time);
 
     // Indexed by Limit; null for a rate that has no limit.
     private readonly TokenBucket?[] _balances = new TokenBucket?[(int)Limit.Open];
+
+    // The balance of exempt requests; null if requests have no limit.
+    private TokenBucket? _exempt;
     private CallerLimits _limits = CallerLimits.None;
     private long _refreshedAt = time.GetTimestamp();
     private long _open;
@@ -57,8 +66,9 @@ internal sealed class CallerAccount(string name, CallerAccounts owner, TimeProvi
         {
             var rejection = kind switch
             {
-                // Renewals have slots of their own, so that feeds can't crowd them out.
-                RequestKind.Exempt => _open >= 2 * _limits.Open ? Reject(Limit.Open, TimeSpan.Zero) : null,
+                // Renewals have slots and a balance of their own, so that other requests can't crowd them out.
+                RequestKind.Exempt when _open >= 2 * _limits.Open => Reject(Limit.Open, TimeSpan.Zero),
+                RequestKind.Exempt => _exempt?.TryTake(1) == false ? Reject(Limit.Requests, TimeSpan.Zero) : null,
                 _ when _open >= _limits.Open => Reject(Limit.Open, TimeSpan.Zero),
                 RequestKind.Read => Check(Limit.Requests) ?? Check(Limit.ReadBytes),
                 RequestKind.Write => Check(Limit.Requests) ?? Check(Limit.WriteBytes),
@@ -84,6 +94,25 @@ internal sealed class CallerAccount(string name, CallerAccounts owner, TimeProvi
             Charge(Limit.Requests, rejection is null ? 1 : 0);
             return rejection;
         }
+    }
+
+    /// <summary>Admits a request as an ordinary write, after it entered as exempt but releases nothing.</summary>
+    /// <returns>Why it may not pass; null if it may.</returns>
+    public Problem? AdmitWithoutExemption()
+    {
+        lock (_gate)
+        {
+            // It is charged already, so a balance of zero is enough.
+            var rate = DebtOf(Limit.Requests) > TimeSpan.Zero ? Limit.Requests : Limit.WriteBytes;
+            return DebtOf(rate) is { Ticks: > 0 } debt ? Reject(rate, debt) : null;
+        }
+    }
+
+    /// <summary>Charges a renewal on a stream, and waits until the balance of exempt requests covers it.</summary>
+    public Task PaceRenewalAsync(CancellationToken cancellation)
+    {
+        Charge(Limit.Requests, 1);
+        return Volatile.Read(ref _exempt)?.TakeAsync(1, cancellation) ?? Task.CompletedTask;
     }
 
     /// <summary>Ends a request that was admitted.</summary>
@@ -170,6 +199,11 @@ internal sealed class CallerAccount(string name, CallerAccounts owner, TimeProvi
                 }
             }
 
+            if (limits[Limit.Requests] != _limits[Limit.Requests])
+            {
+                _exempt = limits[Limit.Requests] is { } requests ? CreateExemptBalance(requests) : null;
+            }
+
             _limits = limits;
         }
     }
@@ -191,10 +225,17 @@ internal sealed class CallerAccount(string name, CallerAccounts owner, TimeProvi
         {
             _isRemoved |=
                 _open == 0
+                && _exempt?.IsFull != false
                 && Array.TrueForAll(_balances, static balance => balance?.IsFull != false)
                 && (evenIfRecent || _usage.Sum() == default);
             return _isRemoved;
         }
+    }
+
+    private TokenBucket CreateExemptBalance(long requests)
+    {
+        var rate = Math.Clamp(requests, MinExemptRate, int.MaxValue);
+        return TokenBucket.PerSecond(rate, rate * ExemptBurstSeconds, time);
     }
 
     private Problem? Check(Limit rate) =>

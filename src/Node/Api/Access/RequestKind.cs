@@ -19,7 +19,8 @@ internal enum RequestKind
     Transaction,
 
     /// <summary>
-    /// It renews or releases what the caller holds. No rate rejects it, or a busy caller would lose its locks.
+    /// It renews or releases what the caller holds. It has a balance of its own, or a busy caller would
+    /// lose its locks.
     /// </summary>
     Exempt,
 }

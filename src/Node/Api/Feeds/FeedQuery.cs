@@ -13,6 +13,9 @@ internal sealed record FeedQuery(long? From, string FromField, ChangeFilter Filt
     /// <summary>Whether each change is an event of its own, in Debezium's envelope.</summary>
     public bool IsDebezium { get; init; }
 
+    /// <summary>Where the initial rows continue; null if they start from the first.</summary>
+    public SnapshotPosition? ResumeAt { get; init; }
+
     /// <summary>Checks that this node has the changes.</summary>
     /// <param name="request">The request.</param>
     /// <param name="revision">The node's newest revision.</param>
@@ -54,7 +57,13 @@ internal sealed record FeedQuery(long? From, string FromField, ChangeFilter Filt
 
         using var view = node.Store.Read();
         revision = view.Position.Revision;
-        return From is > 0 and var from && from < view.OldestRevision
+        if (ResumeAt?.Revision > revision)
+        {
+            const string Behind = "this node has not reached the revision of the rows yet";
+            return new Problem(ProblemCode.NotCaughtUp, Behind) { Retryable = true };
+        }
+
+        return (ResumeAt?.Revision ?? From) is > 0 and var from && from < view.OldestRevision
             ? Compacted(from, view.OldestRevision, FromField) with
             {
                 Revision = revision,
@@ -99,7 +108,7 @@ internal sealed record FeedQuery(long? From, string FromField, ChangeFilter Filt
     {
         var envelope = IsDebezium ? new DebeziumJson(node.Options.Cluster) : null;
         return From == 0
-            ? Feed.FromRows(node.Feeds, Filter, envelope)
+            ? Feed.FromRows(node.Feeds, Filter, envelope, ResumeAt)
             : Feed.From(node.Feeds, Filter, FirstRevision(node.Store, revision), envelope);
     }
 

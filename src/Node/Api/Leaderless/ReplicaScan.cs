@@ -33,6 +33,9 @@ internal sealed class ReplicaScan(
     /// <summary>Whether the response format can carry <see cref="Next"/>.</summary>
     public bool CanResume { get; set; }
 
+    /// <summary>Whether the client expects pages, and this one has a row to continue after.</summary>
+    public bool CanEndEarly => CanResume && query.Limit is not null && _last is not null;
+
     /// <summary>Fetches the first page, and responds with the scan.</summary>
     public static async ValueTask RunAsync(RequestContext request, Table table, RangeQuery query, RowOptions options)
     {
@@ -88,7 +91,7 @@ internal sealed class ReplicaScan(
             // A further row matches after the limit, so the client gets a token to continue.
             if (Count == query.Limit)
             {
-                Next = new PageToken(revision, query.Hash, _last).ToString();
+                EndEarly(revision);
                 return false;
             }
 
@@ -124,6 +127,9 @@ internal sealed class ReplicaScan(
 
         return _page.Rest is not null;
     }
+
+    /// <summary>Ends the response after the last row that was consumed, with a token for the following ones.</summary>
+    public void EndEarly(long revision) => Next = new PageToken(revision, query.Hash, _last).ToString();
 
     private static long BytesOf(RowPage page)
     {

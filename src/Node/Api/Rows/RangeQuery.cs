@@ -43,11 +43,23 @@ internal sealed record RangeQuery
     /// <summary>The keys from <see cref="After"/> on.</summary>
     public KeyRange Rest => After is { } page ? Continue(page.Key) : Range;
 
-    /// <summary>The keys after <paramref name="key"/>, in the query's order.</summary>
+    /// <summary>
+    /// The keys after <paramref name="key"/>, in the query's order. Only <see cref="Range"/> was authorized, and the
+    /// key may come from a client, so the result never leaves that range.
+    /// </summary>
     public KeyRange Continue(ReadOnlyMemory<byte> key) =>
-        Descending ? Range with { End = key } : Range with { Start = (byte[])[.. key.Span, 0] };
+        Descending
+            ? Range with
+            {
+                End = Range.Clamp(key),
+            }
+            : Range with
+            {
+                Start = Range.Clamp((byte[])[.. key.Span, 0]),
+            };
 
-    public bool Contains(ReadOnlySpan<byte> key) =>
-        key.SequenceCompareTo(Range.Start.Span) >= 0
-        && (Range.End.IsEmpty || key.SequenceCompareTo(Range.End.Span) < 0);
+    /// <summary>Whether a page of this query may have ended with a token.</summary>
+    public bool Accepts(PageToken page) =>
+        page.Query == Hash
+        && (Range.Contains(page.Key.Span) || (page.IsShortened && Range.Start.Span.StartsWith(page.Key.Span)));
 }

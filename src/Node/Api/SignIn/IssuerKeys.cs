@@ -84,7 +84,7 @@ internal sealed class IssuerKeys(
 
     /// <summary>
     /// Has an issuer's keys fetched because a JWT names an unknown one. Anybody can send such JWTs, so callers share
-    /// the result of a recent attempt.
+    /// a running attempt, and get no other for a while.
     /// </summary>
     /// <returns>Whether the leader's rows have the keys that the provider listed at that attempt.</returns>
     public Task<bool> RefreshThrottledAsync(string name)
@@ -104,9 +104,11 @@ internal sealed class IssuerKeys(
             {
                 recent = new(time.GetTimestamp(), leads ? FetchPause : _followerPause, TryRefreshAsync(name, leads));
                 _throttled[name] = recent;
+                return recent.Result;
             }
 
-            return recent.Result;
+            // The provider may have added the key since an attempt that is over.
+            return recent.Result.IsCompleted ? Task.FromResult(false) : recent.Result;
         }
     }
 
@@ -126,7 +128,7 @@ internal sealed class IssuerKeys(
 
         return await RefreshThrottledAsync(name) && issuers.Current.Named(name) is { } issuer
             ? Found(issuer)
-            : Unavailable("the last attempt failed");
+            : Unavailable("the last attempt failed, or was made just now");
     }
 
     private async Task<bool> TryRefreshAsync(string name, bool leads)

@@ -36,7 +36,7 @@ internal sealed class ChangeCursor : IDisposable
     private readonly Subscriber _subscriber;
     private readonly List<long> _marked = new(Subscriber.MaxExactMarks);
     private ChangePosition _resumeAt;
-    private long _scanBudget;
+    private long _scanBudget = MaxScanCost;
     private bool _hasJoined;
     private bool _hasBeenLive;
     private bool _hasUnreadMarks;
@@ -68,6 +68,9 @@ internal sealed class ChangeCursor : IDisposable
 
     /// <summary>Whether the last slice ended inside a transaction.</summary>
     public bool IsInsideTransaction => _resumeAt.Revision > 0;
+
+    /// <summary>What the last slice's scan of the change log cost, in bytes, whatever it yielded.</summary>
+    public long ScanCost => MaxScanCost - _scanBudget;
 
     /// <summary>Whether it reads only what the hub marks.</summary>
     public bool IsLive { get; private set; }

@@ -25,12 +25,19 @@ internal sealed class Feed : IDisposable
     private SnapshotRows? _rows;
     private long _oldestOfRows;
 
-    private Feed(ChangeHub hub, ChangeFilter filter, long next, bool withRows, DebeziumJson? envelope)
+    private Feed(
+        ChangeHub hub,
+        ChangeFilter filter,
+        long next,
+        bool withRows,
+        DebeziumJson? envelope,
+        SnapshotPosition? resumeAt = null
+    )
     {
         var shaper = new RowShaper(hub.Tables);
         var enveloped = envelope is null ? null : new DebeziumEvents(filter, envelope, shaper);
         _hub = hub;
-        _rows = withRows ? new SnapshotRows(filter, shaper, enveloped) : null;
+        _rows = withRows ? new SnapshotRows(filter, shaper, enveloped) { ResumeAt = resumeAt } : null;
         _events = enveloped ?? (IFeedEvents)new FeedEvents(filter, shaper);
         _cursor = new ChangeCursor(hub, filter, next, takesEvents: _events is IEventReceiver);
         hub.Add(this);
@@ -38,12 +45,15 @@ internal sealed class Feed : IDisposable
 
     /// <summary>
     /// The first revision that was not processed yet, from which another node can resume. It is 0 while the rows are
-    /// being sent, when resuming is impossible.
+    /// being sent.
     /// </summary>
     public long Next => _cursor.Next;
 
     /// <summary>Whether an event is partly written. Nothing else may be written in its middle.</summary>
     public bool IsInsideTransaction => _events.IsInsideTransaction;
+
+    /// <inheritdoc cref="ChangeCursor.ScanCost"/>
+    public long ScanCost => _cursor.ScanCost;
 
     /// <summary>Its phase, for metrics. Any thread may read it, and may see a slightly old value.</summary>
     public FeedPhase Phase
@@ -86,9 +96,13 @@ internal sealed class Feed : IDisposable
     public static Feed From(ChangeHub hub, ChangeFilter filter, long revision, DebeziumJson? envelope = null) =>
         new(hub, filter, revision, withRows: false, envelope);
 
-    /// <summary>Begins with every row as it is now.</summary>
-    public static Feed FromRows(ChangeHub hub, ChangeFilter filter, DebeziumJson? envelope = null) =>
-        new(hub, filter, next: 0, withRows: true, envelope);
+    /// <summary>Begins with every row as it is now, or with the rest of the rows of an interrupted feed.</summary>
+    public static Feed FromRows(
+        ChangeHub hub,
+        ChangeFilter filter,
+        DebeziumJson? envelope = null,
+        SnapshotPosition? resumeAt = null
+    ) => new(hub, filter, next: 0, withRows: true, envelope, resumeAt);
 
     /// <summary>Writes some events.</summary>
     /// <param name="output">The output.</param>

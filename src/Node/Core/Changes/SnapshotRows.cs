@@ -6,7 +6,7 @@ namespace RaftCluster.Node.Core.Changes;
 
 /// <summary>
 /// Writes the initial rows of a feed: every row that a reader wants, as of one revision. It works in slices, each from
-/// its own view. Each event has several rows, and a reader can't resume from it.
+/// its own view. Each event has several rows. A reader resumes among them by a <see cref="SnapshotPosition"/>.
 /// </summary>
 /// <param name="filter">The reader's filter. Its kinds of change are ignored.</param>
 /// <param name="shaper">Formats the rows.</param>
@@ -26,6 +26,9 @@ internal sealed class SnapshotRows(ChangeFilter filter, RowShaper shaper, Debezi
     private int _rowsInEvent;
     private long _eventEnd;
 
+    /// <summary>Where an interrupted reader continues; null to send all rows at the newest revision.</summary>
+    public SnapshotPosition? ResumeAt { get; init; }
+
     /// <summary>The revision of all rows, once it has begun.</summary>
     public long Revision => _position!.Value.Revision;
 
@@ -40,6 +43,10 @@ internal sealed class SnapshotRows(ChangeFilter filter, RowShaper shaper, Debezi
                 ? [table]
                 : [.. view.Tables().Where(name => filter.WantsTable(Encoding.UTF8.GetBytes(name)))];
             _rest = KeyRange.Prefix(filter.Prefix);
+            if (ResumeAt is { } resumeAt)
+            {
+                SkipTo(resumeAt);
+            }
         }
 
         return Revision >= view.OldestRevision;
@@ -82,6 +89,17 @@ internal sealed class SnapshotRows(ChangeFilter filter, RowShaper shaper, Debezi
 
     /// <inheritdoc/>
     public void Dispose() => _json.Dispose();
+
+    /// <summary>The position comes from a client, so it only narrows what the filter selects.</summary>
+    private void SkipTo(SnapshotPosition position)
+    {
+        _position = _position!.Value with { Revision = position.Revision };
+        _tables = [.. _tables.Where(table => !position.HasPassed(table))];
+        if (_tables.Count > 0 && _tables[0] == position.Table)
+        {
+            _rest = _rest with { Start = _rest.Clamp((byte[])[.. position.Key.Span, 0]) };
+        }
+    }
 
     private void Write(IFeedOutput output, ReadOnlySpan<byte> table, Row row)
     {

@@ -128,9 +128,13 @@ internal sealed class EtcdCall(Http.Call http, Deadline deadline, CancellationTo
 
     /// <summary>Admits a parsed transaction under its caller's limits.</summary>
     /// <inheritdoc cref="CallerAccount.AdmitTransaction"/>
-    public EtcdStatus? AdmitTransaction(int operations, long writeBytes, bool reads)
+    public EtcdStatus? AdmitTransaction(int operations, long writeBytes, bool reads) =>
+        StatusOfLimit(Account?.AdmitTransaction(operations, writeBytes, reads));
+
+    /// <summary>Turns the rejection by a limit into its status, and tells the client when to retry.</summary>
+    public EtcdStatus? StatusOfLimit(Problem? rejection)
     {
-        if (Account?.AdmitTransaction(operations, writeBytes, reads) is not { } limited)
+        if (rejection is not { } limited)
         {
             return null;
         }

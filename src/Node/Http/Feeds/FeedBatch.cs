@@ -30,7 +30,7 @@ internal sealed class FeedBatch(Call call, Feed feed, FeedWriter writer, string 
         {
             var written = writer.Written;
             var step = await feed.ReadAsync(writer, call.Aborted);
-            call.Account?.Charge(Limit.ReadBytes, writer.Written - written);
+            call.Account?.Charge(Limit.ReadBytes, Math.Max(writer.Written - written, feed.ScanCost));
             if (step == FeedStep.Compacted && writer.Written == 0)
             {
                 await call.RejectAsync(FeedQuery.Compacted(feed.Needed, feed.OldestRevision, fromField));

@@ -11,7 +11,7 @@ namespace RaftCluster.Node.Http.Feeds;
 internal static class FeedParameters
 {
     /// <summary>The query parameters of the feed, except for those that replace headers.</summary>
-    public static readonly string[] Parameters = ["from", "table", "prefix", "op", "format"];
+    public static readonly string[] Parameters = ["from", "table", "prefix", "op", "format", "resume"];
 
     private static readonly (string Name, ChangeOperation Operation)[] _operations =
     [
@@ -39,6 +39,7 @@ internal static class FeedParameters
         ChangeOperation[] operations = [];
         long? last = null;
         var isDebezium = false;
+        SnapshotPosition? resumeAt = null;
         var problem =
             ReadFrom(in query, out var from)
             ?? ReadLast(headers, history, out last)
@@ -46,6 +47,7 @@ internal static class FeedParameters
             ?? query.TakeBound("prefix", out prefix, table ?? TableNames.KeyValue)
             ?? ReadOperations(in query, out operations)
             ?? ReadFormat(in query, out isDebezium)
+            ?? ReadResume(in query, from, out resumeAt)
             ?? query.RejectUnknown(Parameters);
         if (problem is not null)
         {
@@ -56,7 +58,29 @@ internal static class FeedParameters
         var filter = new ChangeFilter(table, prefix, operations);
         feed = last is { } seen
             ? new FeedQuery(seen + 1, HeaderNames.LastEventId, filter) { IsDebezium = isDebezium }
-            : new FeedQuery(from, "from", filter) { IsDebezium = isDebezium };
+            : new FeedQuery(from, "from", filter) { IsDebezium = isDebezium, ResumeAt = resumeAt };
+        return null;
+    }
+
+    private static Problem? ReadResume(in QueryParameters query, long? from, out SnapshotPosition? position)
+    {
+        position = null;
+        if (query.TakeBytes("resume") is not { } bytes)
+        {
+            return null;
+        }
+
+        // Latin-1 keeps the bytes of the key as they are.
+        if (
+            from != 0
+            || Encoding.Latin1.GetString(bytes).Split('/', 3) is not [var number, var table, var key]
+            || Numbers.Read(number, 1, long.MaxValue) is not { } revision
+        )
+        {
+            return Problem.Malformed("resume", "resume goes with from=0, and is REVISION/TABLE/KEY of the last row");
+        }
+
+        position = new SnapshotPosition(revision, table, Encoding.Latin1.GetBytes(key));
         return null;
     }
 

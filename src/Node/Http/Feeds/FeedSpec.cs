@@ -108,6 +108,12 @@ internal static class FeedSpec
                     "debezium: each change is an event of its own, in Debezium's envelope. Lines are then the default, "
                         + "and have no notices between them."
                 ),
+                InQuery(
+                    "resume",
+                    Text,
+                    "With from=0: continues the initial rows after the last that was received. It is "
+                        + "REVISION/TABLE/KEY, with the revision of that row's event."
+                ),
                 InHeader(
                     "Accept",
                     Text,

@@ -53,7 +53,7 @@ internal sealed class FeedStream(Call call, Feed feed, FeedWriter writer)
             var isPaused = await call.PauseAsync(Limit.ReadBytes);
             var written = writer.Written;
             var step = isPaused ? FeedStep.More : await feed.ReadAsync(writer, call.Aborted);
-            call.Account?.Charge(Limit.ReadBytes, writer.Written - written);
+            call.Account?.Charge(Limit.ReadBytes, isPaused ? 0 : Math.Max(writer.Written - written, feed.ScanCost));
 
             // A reader that falls behind because of its limit is not slow.
             _hadToWait &= !isPaused;

@@ -53,9 +53,15 @@ internal static class LeaderlessRowsEndpoint
         while (scan.ConsumePage(output, revision))
         {
             output?.Flush();
-            if (output is not null && !await SlicedResponse.SendAsync(call, memorySlice))
+            if (output is not null && !await SlicedResponse.SendAsync(call, memorySlice, scan.CanEndEarly))
             {
                 return;
+            }
+
+            if (scan.CanEndEarly && SlicedResponse.HasOutlastedToken(call))
+            {
+                scan.EndEarly(revision);
+                break;
             }
 
             if (await scan.FetchAsync() is not null)

@@ -17,8 +17,11 @@ internal static class SlicedResponse
     /// <summary>
     /// Sends what was written. Then it waits for its caller's limit, and for memory if the slice ended for lack of it.
     /// </summary>
+    /// <param name="call">The request.</param>
+    /// <param name="budget">The memory of the slice.</param>
+    /// <param name="canEndEarly">Whether the caller ends the page itself if <see cref="HasOutlastedToken"/>.</param>
     /// <returns>Whether the response can continue.</returns>
-    public static async ValueTask<bool> SendAsync(Call call, ResponseSlice budget)
+    public static async ValueTask<bool> SendAsync(Call call, ResponseSlice budget, bool canEndEarly)
     {
         budget.ShrinkTo(call.Response.BodyWriter.UnflushedBytes);
         if (!await FlushAsync(call, budget.HoldsMemory))
@@ -27,8 +30,13 @@ internal static class SlicedResponse
         }
 
         budget.ShrinkTo(0);
-        _ = await call.WaitForBalanceAsync(Limit.ReadBytes);
-        if (await budget.WaitAsync(_maxWait, call.Api.Time, call.Aborted))
+        var hasEnded = HasOutlastedToken(call);
+        while (!hasEnded && await call.PauseAsync(Limit.ReadBytes))
+        {
+            hasEnded = HasOutlastedToken(call);
+        }
+
+        if (hasEnded ? canEndEarly : await budget.WaitAsync(_maxWait, call.Api.Time, call.Aborted))
         {
             return true;
         }
@@ -37,6 +45,10 @@ internal static class SlicedResponse
         call.Abort();
         return false;
     }
+
+    /// <summary>Whether the token of a caller with a limit on its reads has expired or lost its rights.</summary>
+    public static bool HasOutlastedToken(Call call) =>
+        call.Account is not null && call.Caller?.Limits[Limit.ReadBytes] is not null && !call.IsStillAuthorized;
 
     /// <summary>Keeps the last slice's memory reserved until the client has read it.</summary>
     public static async ValueTask EndAsync(Call call, ResponseSlice budget)

@@ -87,7 +87,7 @@ internal static class RangeParameters
             Revision = revision,
             Hash = HashOf(table, filters, keyRange, keys, descending, revision, history),
         };
-        return after is { } page && (page.Query != range.Hash || (!page.IsShortened && !range.Contains(page.Key.Span)))
+        return after is { } page && !range.Accepts(page)
             ? Problem.Malformed(
                 "after",
                 "after is a page token of another query: repeat the query it came from, limit aside"

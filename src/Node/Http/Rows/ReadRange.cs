@@ -136,9 +136,20 @@ internal sealed class ReadRange(RangeQuery rangeQuery) : RowsRead
                 break;
             }
 
-            if (!await SlicedResponse.SendAsync(call, budget))
+            var canEndEarly = !lines && rangeQuery.Limit is not null && !slice.LastKey.IsEmpty;
+            if (!await SlicedResponse.SendAsync(call, budget, canEndEarly))
             {
                 return;
+            }
+
+            if (canEndEarly && SlicedResponse.HasOutlastedToken(call))
+            {
+                // The client requests the next page with a renewed token, and so makes progress.
+                slice = slice with
+                {
+                    HasMore = true,
+                };
+                break;
             }
 
             if (RangeScan.NextView(call, revision) is not { } newer)

@@ -50,6 +50,18 @@ public sealed class CallerAccountTests
     }
 
     [Fact]
+    public void Renewals_have_a_balance_of_their_own()
+    {
+        var web = CallerOf("web", requests: 5);
+        Assert.Null(Send(web, operations: 1000));
+
+        Assert.Equal(
+            200,
+            Enumerable.Range(0, 999).Count(_ => _accounts.Enter(web, RequestKind.Exempt, out var _) is null)
+        );
+    }
+
+    [Fact]
     public void Report_has_the_busiest_twenty_of_the_last_minute()
     {
         Send(CallerOf("early"), operations: 1000);

@@ -40,6 +40,21 @@ public sealed class LimitedStreamTests : LimitedPair
     }
 
     [Fact]
+    public async Task Slowed_page_ends_with_its_token_and_can_be_continued()
+    {
+        await new EtcdClient(Leader.Node, ("token", GuardedNode.Admin)).FillAsync(Rows, RowBytes);
+        var reading = Leader.DoAsync("GET /v1/kv?limit=1000", await TokenAsync("'readBytes':1000"));
+        await WaitForUsageAsync(Leader, "readBytes", bytes => bytes > 1000);
+
+        await Leader.DoAsync("DELETE /v1/tokens/web");
+
+        var page = (await reading).Json;
+        var rest = (await Leader.DoAsync($"GET /v1/kv?after={page.GetProperty("next")}")).Json;
+        Assert.InRange(page.GetProperty("items").GetArrayLength(), 1, Rows - 1);
+        Assert.Equal(Rows, page.GetProperty("items").GetArrayLength() + rest.GetProperty("items").GetArrayLength());
+    }
+
+    [Fact]
     public async Task Feed_beyond_open_is_rejected_until_another_ends()
     {
         var token = await TokenAsync("'open':1");
@@ -145,7 +160,7 @@ public sealed class LimitedStreamTests : LimitedPair
         for (var row = 0; row < 3; row++)
         {
             Assert.Equal(Text($"a{row}"), Assert.Single((await stream.ReadAsync<WatchResponse>()).Events).Kv.Key);
-            Assert.InRange(await UsageAsync(Leader, "readBytes"), RowBytes, RowBytes + 100);
+            Assert.InRange(await UsageAsync(Leader, "readBytes"), RowBytes, RowBytes + 500);
             Clock.Advance(TimeSpan.FromMinutes(2));
         }
     }

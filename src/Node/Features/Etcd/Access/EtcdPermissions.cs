@@ -29,6 +29,7 @@ internal static class EtcdPermissions
         method switch
         {
             "Cluster/MemberList" or "Maintenance/Status" or "Maintenance/Alarm" => Capability.Monitor,
+            "Lock/Lock" or "Lock/Unlock" or "Election/Campaign" or "Election/Resign" => Capability.Leases,
             _ when method.StartsWith("Lease/", StringComparison.Ordinal) => Capability.Leases,
             _ => Capability.None,
         };
@@ -38,7 +39,8 @@ internal static class EtcdPermissions
         method switch
         {
             "KV/Range" or "KV/RangeStream" or "Election/Leader" or "Election/Observe" => RequestKind.Read,
-            "KV/Put" or "Lock/Lock" or "Election/Campaign" or "Election/Proclaim" => RequestKind.Write,
+            "KV/Put" or "KV/DeleteRange" => RequestKind.Write,
+            "Lock/Lock" or "Election/Campaign" or "Election/Proclaim" => RequestKind.Write,
             "KV/Txn" => RequestKind.Transaction,
             "Lease/LeaseKeepAlive" or "Lease/LeaseRevoke" or "Lock/Unlock" or "Election/Resign" => RequestKind.Exempt,
             _ => RequestKind.Plain,

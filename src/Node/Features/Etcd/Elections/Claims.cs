@@ -98,6 +98,26 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
     }
 
     /// <summary>
+    /// Admits the release of a claim. As in etcd, it deletes whatever key it names. So only the release of a real
+    /// claim is exempt from its caller's limits.
+    /// </summary>
+    public EtcdStatus? AdmitRelease(EtcdCall call, ByteString key)
+    {
+        // A key that the caller may not delete is not looked up. Its delete is rejected later.
+        if (call.Account is not { } account || KeyAccess.Check(call, new DeleteRangeRequest { Key = key }) is not null)
+        {
+            return null;
+        }
+
+        using var rows = api.Session.Read();
+        var isClaim =
+            key.Length is > 0 and <= FieldLimits.MaximumKeyLength
+            && rows.Get(TableNames.KeyValue, key.Span, rows.Position.Revision) is { Lease: not 0 } row
+            && key.Span.EndsWith(SuffixOf(row.Lease));
+        return isClaim ? null : call.StatusOfLimit(account.AdmitWithoutExemption());
+    }
+
+    /// <summary>
     /// Runs a transaction, whichever node leads. It continues if the client leaves, because a claim that was written
     /// unnoticed would stay as long as its lease.
     /// </summary>
@@ -142,6 +162,9 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
             },
         };
 
+    private static byte[] SuffixOf(long lease) =>
+        Encoding.ASCII.GetBytes("/" + lease.ToString("x", CultureInfo.InvariantCulture));
+
     /// <summary>Waiting reveals whether others have claims, so it needs the right to read all of them.</summary>
     private static EtcdStatus? CheckWaitAccess(EtcdCall call, ByteString name) =>
         call.CheckRead(KeyRange.Prefix((byte[])[.. name.Span, (byte)'/']));
@@ -167,11 +190,7 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
         ByteString value
     )
     {
-        var key = ByteString.CopyFrom([
-            .. name.Span,
-            (byte)'/',
-            .. Encoding.ASCII.GetBytes(lease.ToString("x", CultureInfo.InvariantCulture)),
-        ]);
+        var key = ByteString.CopyFrom([.. name.Span, .. SuffixOf(lease)]);
         // A creation revision of 0 means that the row does not exist. If it does, read it instead.
         var request = IfHeld(key, 0, Put(key, lease, value));
         request.Failure.Add(new RequestOp { RequestRange = new RangeRequest { Key = key } });

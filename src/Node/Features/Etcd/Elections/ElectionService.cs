@@ -71,6 +71,11 @@ internal sealed class ElectionService(NodeServices api, EtcdHeaders headers, Cla
             return EtcdStatus.LeaderMissing;
         }
 
+        if (claims.AdmitRelease(call, leader.Key) is { } limited)
+        {
+            return limited;
+        }
+
         var (response, rejection) = await claims.TransactAsync(
             call,
             Claims.IfHeld(

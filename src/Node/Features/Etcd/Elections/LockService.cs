@@ -27,6 +27,11 @@ internal sealed class LockService(Claims claims, KeyValueService rows)
     /// <summary>Releases a lock.</summary>
     public async ValueTask<Reply> UnlockAsync(EtcdCall call, UnlockRequest request)
     {
+        if (claims.AdmitRelease(call, request.Key) is { } limited)
+        {
+            return limited;
+        }
+
         var delete = new DeleteRangeRequest { Key = request.Key };
         var reply = await rows.DeleteRangeAsync(call.ForwardAs(KeyValueService.Delete, delete), delete);
         return reply.Message is DeleteRangeResponse done

@@ -167,7 +167,7 @@ internal sealed class EtcdLeaseService(NodeServices api, EtcdHeaders headers, Et
                 return error ?? EtcdStatus.Ok;
             }
 
-            call.Account?.Charge(Limit.Requests, 1);
+            await (call.Account?.PaceRenewalAsync(end) ?? Task.CompletedTask);
             var reply = await RenewAsync(call, request);
             if (reply.Message is not { } response)
             {

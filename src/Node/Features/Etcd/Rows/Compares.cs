@@ -1,3 +1,4 @@
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Features.Etcd.Messages;
@@ -84,6 +85,7 @@ internal static class Compares
         IRowReader rows,
         Compare compare,
         Pace pace,
+        ReadMeter? meter,
         CancellationToken aborted
     )
     {
@@ -95,13 +97,20 @@ internal static class Compares
         var revision = rows.Position.Revision;
         if (compare.RangeEnd.IsEmpty)
         {
-            return Holds(compare, rows.Get(TableNames.KeyValue, compare.Key.Span, revision));
+            var found = rows.Get(TableNames.KeyValue, compare.Key.Span, revision);
+            if (found is not null)
+            {
+                meter?.Add(found);
+            }
+
+            return Holds(compare, found);
         }
 
         var isAny = false;
         foreach (var row in rows.Range(TableNames.KeyValue, KeyRanges.Of(compare.Key, compare.RangeEnd), revision))
         {
             isAny = true;
+            meter?.Add(row);
             if (!Holds(compare, row))
             {
                 return false;

@@ -37,7 +37,7 @@ internal sealed class KeyValueService(
             error = await reads.ConfirmAsync(call);
         }
 
-        error ??= KeyAccess.Check(call, request);
+        error ??= KeyAccess.Check(call, request) ?? AdmitRead(call, request.PrevKv);
         if (error is not null)
         {
             return error;
@@ -68,9 +68,9 @@ internal sealed class KeyValueService(
         var (outcome, rejection) = await proposals.ProposeAsync(EntryCodec.EncodeTransaction(transaction), call);
         if (outcome is Outcome.Transacted done)
         {
-            return Reply.Of(
-                TransactionResponseBuilder.Build(request, done.Results.AsSpan(), headers.At(done.Revision))
-            );
+            var response = TransactionResponseBuilder.Build(request, done.Results.AsSpan(), headers.At(done.Revision));
+            call.Account?.Charge(Limit.ReadBytes, request.PrevKv ? response.CalculateSize() : 0);
+            return Reply.Of(response);
         }
 
         if (rejection == EtcdStatus.KeyNotFound && request.Lease != 0)
@@ -88,7 +88,10 @@ internal sealed class KeyValueService(
     /// <summary>Removes a key or a range.</summary>
     public async ValueTask<Reply> DeleteRangeAsync(EtcdCall call, DeleteRangeRequest request)
     {
-        if ((TransactionCheck.Check(request) ?? KeyAccess.Check(call, request)) is { } error)
+        if (
+            (TransactionCheck.Check(request) ?? KeyAccess.Check(call, request) ?? AdmitRead(call, request.PrevKv)) is
+            { } error
+        )
         {
             return error;
         }
@@ -108,9 +111,9 @@ internal sealed class KeyValueService(
         );
         if (outcome is Outcome.Transacted done)
         {
-            return Reply.Of(
-                TransactionResponseBuilder.Build(request, done.Results.AsSpan(), headers.At(done.Revision))
-            );
+            var response = TransactionResponseBuilder.Build(request, done.Results.AsSpan(), headers.At(done.Revision));
+            call.Account?.Charge(Limit.ReadBytes, request.PrevKv ? response.CalculateSize() : 0);
+            return Reply.Of(response);
         }
 
         if (!rejection!.ExceedsEntryLimit)
@@ -166,6 +169,10 @@ internal sealed class KeyValueService(
                     + $"run this version: 'raftctl status' shows them"
             )
             : rejection;
+
+    /// <summary>A write that returns the previous values is a read too.</summary>
+    private static EtcdStatus? AdmitRead(EtcdCall call, bool returnsRows) =>
+        returnsRows ? call.AdmitTransaction(operations: 1, writeBytes: 0, reads: true) : null;
 
     private static Transaction PlanOf(RequestOp operation) =>
         new Transaction([], [], new TransactionPlan([operation], withReads: true).Operations, []);

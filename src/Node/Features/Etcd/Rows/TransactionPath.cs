@@ -1,3 +1,4 @@
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Features.Etcd.Messages;
@@ -26,11 +27,12 @@ internal sealed class TransactionPath
         IRowReader rows,
         TxnRequest request,
         Pace pace,
+        ReadMeter? meter,
         CancellationToken aborted
     )
     {
         var path = new TransactionPath();
-        await path.FollowAsync(rows, request, pace, aborted);
+        await path.FollowAsync(rows, request, pace, meter, aborted);
         return path;
     }
 
@@ -81,12 +83,18 @@ internal sealed class TransactionPath
             .Success.Concat(request.Failure)
             .SelectMany(static operation => operation.RequestTxn is { } inner ? All(inner) : [operation]);
 
-    private async ValueTask FollowAsync(IRowReader rows, TxnRequest request, Pace pace, CancellationToken aborted)
+    private async ValueTask FollowAsync(
+        IRowReader rows,
+        TxnRequest request,
+        Pace pace,
+        ReadMeter? meter,
+        CancellationToken aborted
+    )
     {
         var succeeded = true;
         for (var at = 0; succeeded && at < request.Compare.Count; at++)
         {
-            succeeded = await Compares.HoldsAsync(rows, request.Compare[at], pace, aborted);
+            succeeded = await Compares.HoldsAsync(rows, request.Compare[at], pace, meter, aborted);
         }
 
         _succeeded[request] = succeeded;
@@ -94,7 +102,7 @@ internal sealed class TransactionPath
         {
             if (operation.RequestTxn is { } inner)
             {
-                await FollowAsync(rows, inner, pace, aborted);
+                await FollowAsync(rows, inner, pace, meter, aborted);
             }
             else
             {

@@ -33,7 +33,8 @@ internal sealed class TransactionService(
             return TransactAsync(call, request);
         }
 
-        var hasReads = TransactionPath.All(request).Any(static operation => operation.RequestRange is not null);
+        var returnsRows = TransactionPath.All(request).Any(ReturnsRows);
+        var hasReads = returnsRows || HasCompares(request);
         var writes = TransactionPath.All(request).Any(static operation => operation.RequestRange is null);
         if (
             call.AdmitTransaction(CountOperations(request), writes ? request.CalculateSize() : 0, hasReads) is
@@ -43,7 +44,7 @@ internal sealed class TransactionService(
             return new(limited);
         }
 
-        return writes && hasReads ? TransactAndChargeAsync() : TransactAsync(call, request);
+        return writes && returnsRows ? TransactAndChargeAsync() : TransactAsync(call, request);
 
         // The state machine does the reads of a write, so only the response tells their size.
         async ValueTask<Reply> TransactAndChargeAsync()
@@ -54,7 +55,19 @@ internal sealed class TransactionService(
         }
 
         static int CountOperations(TxnRequest request) =>
-            Math.Max(request.Success.Sum(CountOf), request.Failure.Sum(CountOf));
+            Math.Max(request.Compare.Count, Math.Max(request.Success.Sum(CountOf), request.Failure.Sum(CountOf)));
+
+        static bool ReturnsRows(RequestOp operation) =>
+            operation
+                is { RequestRange: not null }
+                    or { RequestPut.PrevKv: true }
+                    or { RequestDeleteRange.PrevKv: true };
+
+        static bool HasCompares(TxnRequest request) =>
+            request.Compare.Count > 0
+            || request
+                .Success.Concat(request.Failure)
+                .Any(static one => one.RequestTxn is { } inner && HasCompares(inner));
 
         static int CountOf(RequestOp operation) => operation.RequestTxn is { } inner ? CountOperations(inner) : 1;
     }
@@ -132,7 +145,8 @@ internal sealed class TransactionService(
 
         using var rows = reads.Read();
         var pace = call.BeginRead();
-        var path = await TransactionPath.FindAsync(rows, request, pace, call.Aborted);
+        using var meter = new ReadMeter(call);
+        var path = await TransactionPath.FindAsync(rows, request, pace, meter, call.Aborted);
         var rejection = path.Check(rows);
         foreach (var range in path.Operations.Select(HistoryReads.RangeOf))
         {
@@ -215,7 +229,7 @@ internal sealed class TransactionService(
     {
         using var rows = reads.Read();
         var pace = call.BeginRead();
-        var error = (await TransactionPath.FindAsync(rows, request, pace, call.Aborted)).Check(rows);
+        var error = (await TransactionPath.FindAsync(rows, request, pace, meter: null, call.Aborted)).Check(rows);
         await pace.EndAsync();
         return error;
     }
@@ -230,7 +244,8 @@ internal sealed class TransactionService(
         using var rows = reads.Read();
         var pace = call.BeginRead();
         await pace.YieldAsync(call.Aborted);
-        var path = await TransactionPath.FindAsync(rows, request, pace, call.Aborted);
+        using var meter = new ReadMeter(call);
+        var path = await TransactionPath.FindAsync(rows, request, pace, meter, call.Aborted);
         var response = new TxnResponse { Header = headers.At(rows.Position.Revision) };
         var rejection = path.Check(rows) ?? await ReadAsync(response, rows, request, path, call, pace);
         await pace.EndAsync();

@@ -230,6 +230,7 @@ internal sealed partial class WatchStream(
             if (_watches.GetValueOrDefault(watch.Id) == watch)
             {
                 await AdvanceAsync(watch);
+                call.Account?.Charge(Limit.ReadBytes, watch.Cursor.ScanCost);
             }
         }
 

@@ -62,7 +62,7 @@ internal sealed class UnaryMethod<T>(MessageParser<T> parser, Func<EtcdCall, T, 
 
     private ValueTask<Reply> RespondAsync(EtcdCall call, T request)
     {
-        if (Kind == RequestKind.Write)
+        if (Kind is RequestKind.Write or RequestKind.Exempt)
         {
             call.Account?.Charge(Limit.WriteBytes, request.CalculateSize());
         }
