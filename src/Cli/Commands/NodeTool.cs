@@ -49,6 +49,13 @@ internal static class NodeTool
             }
             catch (OperationCanceledException)
             {
+                if (!OperatingSystem.IsWindows() && !process.HasExited)
+                {
+                    // Let it remove what it has restored so far.
+                    Posix.Send(process.Id, Posix.SIGTERM);
+                    process.WaitForExit(TimeSpan.FromSeconds(30));
+                }
+
                 process.Kill();
                 throw;
             }

@@ -46,7 +46,7 @@ internal static class ScheduledBackups
         {
             ArchiveEvery = options.ArchiveEvery,
             // Nodes that share a folder without segments have independent sets, as in 0.3.0.
-            RemovesOthers = options.BackupUrl is not null || options.ArchiveEvery is not null,
+            IsArchive = options.BackupUrl is not null || options.ArchiveEvery is not null,
             Encryption = options.BackupRecipients is { } file ? new BackupEncryption(file, dataFolder) : null,
         };
 

@@ -21,6 +21,7 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
 
     private BackupHeader? _lastNamed;
     private BackupHeader? _lastRead;
+    private ChainFile? _firstWithHistoryId;
     private volatile BackupReader? _reader;
     private volatile int _filesRead;
 
@@ -199,6 +200,7 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
 
                 var input = inputs[_filesRead];
                 using var reader = input.Open(opened.Dequeue());
+                CheckHistoryId(new ChainFile(input, reader.Header));
                 _reader = reader;
                 _lastRead = reader.Header;
                 if (reader.Header.IsSegment)
@@ -221,6 +223,23 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
             {
                 stream.Dispose();
             }
+        }
+    }
+
+    /// <summary>State hashes can't replace this check, because a restore that stops inside a file sees none.</summary>
+    private void CheckHistoryId(ChainFile file)
+    {
+        if (file.Header.HistoryId is not { } id)
+        {
+            return;
+        }
+
+        var first = _firstWithHistoryId ??= file;
+        if (id != first.Header.HistoryId)
+        {
+            throw new BackupException(
+                $"{file.Input.Name} is of another cluster than {first.Input.Name}, although their cluster ids are equal"
+            );
         }
     }
 

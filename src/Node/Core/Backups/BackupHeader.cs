@@ -36,6 +36,12 @@ internal sealed record BackupHeader
     /// <summary>The history's epoch.</summary>
     public required int Epoch { get; init; }
 
+    /// <summary>
+    /// The history id, which tells apart clusters with the same id: 16 hexadecimal digits; null if it was not known.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public string? HistoryId { get; init; }
+
     /// <summary>The node that made it.</summary>
     public required string Node { get; init; }
 

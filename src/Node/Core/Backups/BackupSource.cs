@@ -34,6 +34,12 @@ public sealed class BackupSource(
     /// <summary>The revision that this replica has applied.</summary>
     internal long Revision => store.Applied.Revision;
 
+    /// <summary>The history id; null while it may still change, as in a cluster that has just begun.</summary>
+    internal string? FinalHistoryId =>
+        consensus.Status is { StateVersion: > ConsensusOptions.FirstVersion, IsConfigurationCommitted: true }
+            ? consensus.HistoryId.ToString("x16", CultureInfo.InvariantCulture)
+            : null;
+
     /// <summary>Gathers the rows of tables without a leader; null where there can be none.</summary>
     internal Func<bool, CancellationToken, Task<IReplicaRows?>>? GatherLeaderlessRows { get; set; }
 
@@ -79,22 +85,29 @@ public sealed class BackupSource(
     /// <summary>Takes a view, and prepares a segment up to its revision. It needs no backup slot.</summary>
     /// <exception cref="IOException">The history since that revision has just been dropped.</exception>
     internal PreparedBackup PrepareSegment(long since, DateTimeOffset createdAt) =>
-        PrepareChanges(since, () => Header(BackupHeader.Segment) with { CreatedAt = createdAt }, null, out _)
+        PrepareChanges(since, BackupHeader.Segment, _ => createdAt, null, out _)
         ?? throw new IOException($"the history since revision {since} was dropped");
 
     /// <summary>Takes a checkpoint, and prepares a full backup of it.</summary>
+    /// <param name="token">Cancels it.</param>
+    /// <param name="replicaOptions">How the rows of tables without a leader are gathered.</param>
+    /// <param name="caughtUpAt">When the caller asked for the read index; null for now.</param>
     /// <exception cref="StorageException">The checkpoint failed.</exception>
     internal async Task<PreparedBackup> PrepareFullAsync(
         CancellationToken token,
-        CopyBackupOptions replicaOptions = default
+        CopyBackupOptions replicaOptions = default,
+        DateTimeOffset? caughtUpAt = null
     )
     {
+        caughtUpAt ??= time.GetUtcNow();
         var copy = await snapshots.TakeCopyAsync(token).ConfigureAwait(false);
+        var createdAt = TimeOf(copy.Position, caughtUpAt);
         BackupReplicas? leaderlessRows = null;
         try
         {
             leaderlessRows = await GatherLeaderlessRowsAsync(token, replicaOptions).ConfigureAwait(false);
-            var header = Header(BackupHeader.Full).At(copy.Position, RowStore.OldestRevisionOf(copy.Folder)) with
+            var header = Header(BackupHeader.Full, createdAt)
+                .At(copy.Position, RowStore.OldestRevisionOf(copy.Folder)) with
             {
                 Files = [.. copy.Files.Select(file => new BackupFile(file.Name, file.Length))],
             };
@@ -121,11 +134,24 @@ public sealed class BackupSource(
     /// of them.
     /// </param>
     /// <param name="rejection">Why no increment is possible, if the result is null.</param>
+    /// <param name="caughtUpAt">When the caller asked for the read index; null for now.</param>
     internal PreparedBackup? PrepareIncrement(
         long since,
         BackupReplicas? leaderlessRows,
-        out IncrementRejection? rejection
-    ) => PrepareChanges(since, () => Header(BackupHeader.Increment), leaderlessRows, out rejection);
+        out IncrementRejection? rejection,
+        DateTimeOffset? caughtUpAt = null
+    ) => PrepareChanges(since, BackupHeader.Increment, at => TimeOf(at, caughtUpAt), leaderlessRows, out rejection);
+
+    /// <summary>
+    /// The latest moment up to which a position has every acknowledged write: that of the read index, or of its last
+    /// entry if that is later. The entry has the leader's time, so the result is capped by this node's clock.
+    /// </summary>
+    private DateTimeOffset TimeOf(AppliedPosition position, DateTimeOffset? caughtUpAt)
+    {
+        var now = time.GetUtcNow();
+        var latest = new[] { caughtUpAt ?? now, UnixTime.FromMicroseconds(position.Time) }.Max();
+        return latest < now ? latest : now;
+    }
 
     private static IncrementRejection? RejectionOf(long since, IRowReader view)
     {
@@ -141,7 +167,8 @@ public sealed class BackupSource(
 
     private PreparedBackup? PrepareChanges(
         long since,
-        Func<BackupHeader> createHeader,
+        string kind,
+        Func<AppliedPosition, DateTimeOffset> timeOf,
         BackupReplicas? leaderlessRows,
         out IncrementRejection? rejection
     )
@@ -155,7 +182,7 @@ public sealed class BackupSource(
             return null;
         }
 
-        var header = createHeader().At(view.Position, view.OldestRevision) with { Since = since };
+        var header = Header(kind, timeOf(view.Position)).At(view.Position, view.OldestRevision) with { Since = since };
         header = leaderlessRows?.AddTo(header) ?? header;
         return new PreparedBackup(
             header,
@@ -199,7 +226,7 @@ public sealed class BackupSource(
         }
     }
 
-    private BackupHeader Header(string kind)
+    private BackupHeader Header(string kind, DateTimeOffset createdAt)
     {
         var status = consensus.Status;
         using var rows = store.Read();
@@ -214,9 +241,10 @@ public sealed class BackupSource(
             Cluster = options.Cluster,
             ClusterId = history.ClusterId.ToString("x16", CultureInfo.InvariantCulture),
             Epoch = history.Epoch,
+            HistoryId = FinalHistoryId,
             Node = options.Node,
             Product = Product.Version,
-            CreatedAt = time.GetUtcNow(),
+            CreatedAt = createdAt,
             Revision = 0,
             OldestRevision = 0,
             Index = 0,

@@ -83,8 +83,11 @@ internal sealed class IncrementReplay(BackupReader source, HistoryReplay? target
             return;
         }
 
+        // Some entries make no revision, so another node's file may have the same rows at an earlier entry.
+        var current = target.Position;
+        var hasSameRows = current.Revision == header.Revision && current.StateHash == header.Position.StateHash;
         target.ForgetBefore(first);
-        target.End(header.Position, header.OldestRevision);
+        target.End(hasSameRows && header.Index < current.Index ? current : header.Position, header.OldestRevision);
     }
 
     private void Transaction(in RecordedTransaction transaction, bool applies)

@@ -48,12 +48,20 @@ public sealed partial record S3Options(Uri? Endpoint, string Region, string Cred
         {
             addError("s3-credentials", "is missing: a bucket needs a credentials file, or the word ambient");
         }
+        else if (credentials.Contains('\n', StringComparison.Ordinal) || SecretPattern().IsMatch(credentials))
+        {
+            // An error about a missing file would print this text.
+            addError("s3-credentials", "takes the path of a credentials file, not its content");
+        }
 
         return new S3Options(endpoint, region, credentials);
     }
 
     [GeneratedRegex(@"^[A-Za-z0-9_-]{1,64}\z")]
     private static partial Regex RegionPattern();
+
+    [GeneratedRegex(@"aws_\w+\s*=", RegexOptions.IgnoreCase | RegexOptions.CultureInvariant)]
+    private static partial Regex SecretPattern();
 }
 
 /// <summary>A place in a bucket: <c>s3://BUCKET/KEY</c>.</summary>

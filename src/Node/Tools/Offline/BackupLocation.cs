@@ -109,7 +109,11 @@ internal sealed class BackupLocation : IDisposable
             throw UsageError(Describe(histories) + (histories.Count > 1 ? "; choose one with --history NAME" : ""));
         }
 
-        var plan = history.Plan(target, full => target.Time is null || !target.Excludes(InputOf(full).ReadHeader()));
+        var plan = history.PlanForKeys(
+            target,
+            full => target.Time is null || !target.Excludes(InputOf(full).ReadHeader()),
+            HasKeyFor
+        );
         return new BackupChain(plan.ConvertAll(InputOf), target);
     }
 
@@ -121,6 +125,20 @@ internal sealed class BackupLocation : IDisposable
     private static BackupException UsageError(string message) => new(message, ExitCode.Usage);
 
     private BackupInput InputOf(ArchivedFile file) => BackupInput.Of(_store!, file, _identities);
+
+    private bool HasKeyFor(ArchivedFile file)
+    {
+        try
+        {
+            using var reader = file.IsEncrypted ? InputOf(file).Open() : null;
+            return true;
+        }
+        catch (BackupException failed)
+        {
+            // Damage is reported when the restore reaches the file, which may be beyond the target.
+            return failed.ExitCode != ExitCode.Usage;
+        }
+    }
 
     private string Describe(List<ArchivedHistory> histories) =>
         histories.Count == 0 ? $"{_store!.Location} has no scheduled backups" : string.Join("; ", histories);

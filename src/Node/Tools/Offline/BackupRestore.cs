@@ -65,28 +65,20 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
             return (fault, null);
         }
 
-        var isDone = false;
-        try
+        using var unfinished = new UnfinishedFolder(data, existed);
+        using (folder)
         {
-            using (folder)
+            var restored = await BuildFolderAsync(chain, folder!).ConfigureAwait(false);
+            new ReplicaLineage(Recovery.IdOf(restored.Identity), []).Save(folder!.Path);
+            using var audit = AuditLog.Of(data, Node);
+            await audit.RecordAsync(AuditAction.OfUser("restore", json => Write(json, restored))).ConfigureAwait(false);
+            fault = folder!.Claim(restored.Identity, SpecifiedOptions.All);
+            if (fault is null)
             {
-                var restored = await BuildFolderAsync(chain, folder!).ConfigureAwait(false);
-                new ReplicaLineage(Recovery.IdOf(restored.Identity), []).Save(folder!.Path);
-                using var audit = AuditLog.Of(data, Node);
-                await audit
-                    .RecordAsync(AuditAction.OfUser("restore", json => Write(json, restored)))
-                    .ConfigureAwait(false);
-                fault = folder!.Claim(restored.Identity, SpecifiedOptions.All);
-                isDone = fault is null;
-                return (fault, restored);
+                unfinished.Keep();
             }
-        }
-        finally
-        {
-            if (!isDone)
-            {
-                Clear(data, existed);
-            }
+
+            return (fault, restored);
         }
     }
 
@@ -217,15 +209,6 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
     /// thrown to the caller.
     /// </summary>
     private static void IgnoreFatalError(int code, string message) { }
-
-    private static void Clear(string data, bool existed)
-    {
-        Directory.Delete(data, recursive: true);
-        if (existed)
-        {
-            Directory.CreateDirectory(data);
-        }
-    }
 }
 
 /// <summary>The result of a restore.</summary>

@@ -41,25 +41,16 @@ internal static class VerifiedBackup
         }
 
         var folder = Path.Combine(scratch ?? Path.GetTempPath(), $"raftcluster-verify-{Guid.NewGuid():n}");
-        try
+        using var unfinished = new UnfinishedFolder(folder, existed: false);
+        // The chain compares each file's position and state hash with the store's.
+        var position = chain.Assemble(folder);
+        var survey = StoreSurvey.Of(folder);
+        var leaderless = RestoredReplicas.Gather(chain, folder, position.Revision);
+        survey = survey with
         {
-            // The chain compares each file's position and state hash with the store's.
-            var position = chain.Assemble(folder);
-            var survey = StoreSurvey.Of(folder);
-            var leaderless = RestoredReplicas.Gather(chain, folder, position.Revision);
-            survey = survey with
-            {
-                Tables = [.. survey.Tables, .. leaderless.Select(table => new TableRows(table.Name, table.Rows))],
-            };
-            Print(asJson, output, new Verified(chain.Backups, chain.Segments, position, survey));
-        }
-        finally
-        {
-            if (Directory.Exists(folder))
-            {
-                Directory.Delete(folder, recursive: true);
-            }
-        }
+            Tables = [.. survey.Tables, .. leaderless.Select(table => new TableRows(table.Name, table.Rows))],
+        };
+        Print(asJson, output, new Verified(chain.Backups, chain.Segments, position, survey));
     }
 
     /// <summary>Prints which backup each table without a leader comes from.</summary>

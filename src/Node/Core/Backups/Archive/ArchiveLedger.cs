@@ -7,6 +7,7 @@ namespace RaftCluster.Node.Core.Backups.Archive;
 internal sealed class ArchiveLedger
 {
     private readonly Lock _gate = new();
+    private readonly List<string> _writtenBackups = [];
     private List<ArchivedFile> _backups = [];
     private RevisionSpans _spans = new([]);
     private RevisionSpans _addedDuringListing = new([]);
@@ -94,6 +95,7 @@ internal sealed class ArchiveLedger
             else
             {
                 _backups.Add(file);
+                _writtenBackups.Add(file.Name);
             }
         }
     }
@@ -115,7 +117,10 @@ internal sealed class ArchiveLedger
         {
             spans.Add(_addedDuringListing);
             _spans = spans;
-            _backups = files.FindAll(file => !file.IsSegment);
+            // What this process wrote is newest, whatever the names say. Otherwise a name from before the clock was
+            // set back would stay the newest, and make one backup after the other due.
+            _backups = [.. files.Where(file => !file.IsSegment).OrderBy(file => _writtenBackups.IndexOf(file.Name))];
+            _writtenBackups.RemoveAll(name => !_backups.Exists(file => file.Name == name));
             _lastSegment ??= files.FindLast(file => file.IsSegment)?.Revision;
         }
     }

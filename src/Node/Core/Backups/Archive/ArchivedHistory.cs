@@ -36,8 +36,10 @@ internal sealed class ArchivedHistory
             if (Ranges.Count == 0 || full.Revision > Ranges[^1].To)
             {
                 var to = spans.ReachFrom(full.Revision);
-                var toTime = _files.Where(file => file.Revision >= full.Revision && file.Revision <= to).Max(TimeOf);
-                Ranges.Add(new RestorableRange(full.Revision, to, TimeOf(full), toTime));
+                var toTime = _files
+                    .Where(file => file.Revision >= full.Revision && file.Revision <= to)
+                    .Max(file => file.CreatedAt);
+                Ranges.Add(new RestorableRange(full.Revision, to, full.CreatedAt, toTime));
             }
         }
     }
@@ -75,7 +77,7 @@ internal sealed class ArchivedHistory
                     : range.From <= revision && revision <= range.To
             ) ?? throw Unreachable(target);
         var end = target.Time is null ? revision : range.To;
-        bool IsWithinTarget(ArchivedFile file) => file.Revision <= end && !(TimeOf(file) > target.Time);
+        bool IsWithinTarget(ArchivedFile file) => file.Revision <= end && !(file.CreatedAt > target.Time);
 
         var full =
             _files.FindLast(file => file.IsFull && file.Revision >= range.From && IsWithinTarget(file) && isBase(file))
@@ -85,11 +87,7 @@ internal sealed class ArchivedHistory
         // The newest increment has the newest rows of tables without a leader, even if it adds no revision.
         var increment = _files
             .Skip(_files.IndexOf(full))
-            .LastOrDefault(file =>
-                file.Kind == BackupHeader.Increment
-                && IsWithinTarget(file)
-                && (file.Revision > full.Revision || file.Prefix == full.Prefix)
-            );
+            .LastOrDefault(file => file.Kind == BackupHeader.Increment && IsWithinTarget(file));
         if (increment is not null)
         {
             var earlier = _files.Where(file => file.Revision < increment.Revision || file.Prefix == increment.Prefix);
@@ -102,6 +100,52 @@ internal sealed class ArchivedHistory
 
         Extend(plan, _files, end, IsWithinTarget);
         return plan;
+    }
+
+    /// <summary>
+    /// Like <see cref="Plan"/>, but falls back to the files of one node if the keys don't open those of another.
+    /// That happens while the nodes get new keys one after the other. The fallback reaches the same target.
+    /// </summary>
+    public List<ArchivedFile> PlanForKeys(
+        RestoreTarget target,
+        Func<ArchivedFile, bool> isBase,
+        Func<ArchivedFile, bool> hasKey
+    )
+    {
+        var nodes = _files.GroupBy(file => file.Prefix).ToList();
+        if (nodes.Count == 1)
+        {
+            return Plan(target, isBase);
+        }
+
+        // Opening every segment would double the requests, so each node's first one stands for the others.
+        bool IsReadable(List<ArchivedFile> plan) =>
+            plan.DistinctBy(file => file.IsSegment ? file.Prefix : file.Address).All(hasKey);
+
+        var mixed = Plan(target, full => !hasKey(full) || isBase(full));
+        if (IsReadable(mixed))
+        {
+            return mixed;
+        }
+
+        var fixedTarget = target == default ? new RestoreTarget(_files[^1].Revision) : target;
+        foreach (var node in nodes)
+        {
+            try
+            {
+                var plan = new ArchivedHistory(Name, node).Plan(fixedTarget, isBase);
+                if (IsReadable(plan))
+                {
+                    return plan;
+                }
+            }
+            catch (BackupException unfit) when (unfit.ExitCode == ExitCode.Usage)
+            {
+                // This node's files don't reach the target, or no key fits them.
+            }
+        }
+
+        return mixed;
     }
 
     /// <summary>The error for a target that the files don't reach.</summary>
@@ -118,12 +162,6 @@ internal sealed class ArchivedHistory
     /// <inheritdoc/>
     public override string ToString() =>
         $"{Name} has {(Ranges.Count == 0 ? "no full backup" : string.Join(", and ", Ranges))}";
-
-    /// <summary>
-    /// The time that a file restores. A name has its time rounded down, but a full backup or an increment may have
-    /// a transaction from later in that millisecond.
-    /// </summary>
-    private static DateTimeOffset TimeOf(ArchivedFile file) => file.CreatedAt.AddMilliseconds(file.IsSegment ? 0 : 1);
 
     /// <summary>Appends files to a plan until it reaches a revision, or no file continues it.</summary>
     private static void Extend(

@@ -5,24 +5,34 @@ internal static class BackupRetention
 {
     /// <summary>The files that the node's retained full backups make unnecessary, the oldest first.</summary>
     /// <param name="files">The history's files, from the oldest to the newest.</param>
-    /// <param name="prefix">The prefix of the node's own files.</param>
-    /// <param name="keep">How many full backups the node retains; at least 1.</param>
-    /// <param name="includesOthers">Whether the files of other nodes expire too.</param>
-    public static List<ArchivedFile> Expired(List<ArchivedFile> files, string prefix, int keep, bool includesOthers)
+    /// <param name="made">The full backup that the node has just made. It is one of the files.</param>
+    /// <param name="schedule">The node's schedule.</param>
+    public static List<ArchivedFile> Expired(List<ArchivedFile> files, ArchivedFile made, BackupSchedule schedule)
     {
-        var fulls = files.FindAll(file => file.IsFull && file.Prefix == prefix);
-        if (fulls.Count < keep)
+        // Full backups for gaps or new keys must not push out the time that the scheduled ones would cover.
+        var period = schedule.Every.TotalSeconds * (schedule.Increments + 1);
+        var minAgeSeconds = period * (schedule.Keep - 1);
+        var oldestRetained = files
+            .TakeWhile(file => file.Name != made.Name)
+            .Where(file => file.IsFull && file.Prefix == made.Prefix)
+            .Append(made)
+            .SkipLast(schedule.Keep - 1)
+            .LastOrDefault(file =>
+                !schedule.IsArchive || (made.CreatedAt - file.CreatedAt).TotalSeconds >= minAgeSeconds
+            );
+        if (oldestRetained is null)
         {
             // Otherwise the first backup of a new node would remove all older ones of the other nodes.
             return [];
         }
 
-        var oldestRetained = fulls[^keep];
         return
         [
             .. files
-                .TakeWhile(file => file != oldestRetained)
-                .Where(file => file.Prefix == prefix || (includesOthers && file.Revision < oldestRetained.Revision)),
+                .TakeWhile(file => file.Name != oldestRetained.Name)
+                .Where(file =>
+                    file.Prefix == made.Prefix || (schedule.IsArchive && file.Revision < oldestRetained.Revision)
+                ),
         ];
     }
 }

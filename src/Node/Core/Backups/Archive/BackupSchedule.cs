@@ -11,8 +11,11 @@ internal sealed record BackupSchedule(TimeSpan Every, int Keep, int Increments)
     /// <summary>The interval between segments; null for none.</summary>
     public TimeSpan? ArchiveEvery { get; init; }
 
-    /// <summary>Whether old files of other nodes are removed too.</summary>
-    public bool RemovesOthers { get; init; }
+    /// <summary>
+    /// Whether the place is the whole cluster's archive: it records its owner, retains backups by age too, and old
+    /// files of other nodes are removed. Otherwise it is a plain folder, in which each node counts its own backups.
+    /// </summary>
+    public bool IsArchive { get; init; }
 
     /// <summary>The encryption; null to write in clear.</summary>
     public BackupEncryption? Encryption { get; init; }

@@ -16,7 +16,7 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
     /// <summary>The maximum delay before a failed backup is retried.</summary>
     private static readonly TimeSpan _maxRetryDelay = TimeSpan.FromMinutes(1);
 
-    private static readonly TimeSpan _recipientsPollInterval = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan _pollInterval = TimeSpan.FromSeconds(5);
 
     private readonly BackupSource _source;
     private readonly NodeArchive _archive;
@@ -43,7 +43,7 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
     )
     {
         _source = source;
-        _archive = new NodeArchive(source, store, consensus, time, log);
+        _archive = new NodeArchive(source, store, schedule.IsArchive, consensus, time, log);
         _schedule = schedule;
         _audit = audit;
         _time = time;
@@ -82,7 +82,7 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
         {
             try
             {
-                if (_wakeUps.Reader.TryRead(out _) || needsListing)
+                if (_wakeUps.Reader.TryRead(out _) || needsListing || _archive.CanRecordOwner)
                 {
                     await _archive.RefreshAsync(token).ConfigureAwait(false);
                 }
@@ -102,9 +102,10 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
     /// <summary>Waits for a pause, or until the archiver of segments wakes this loop.</summary>
     private async Task WaitAsync(TimeSpan pause, CancellationToken token)
     {
-        // Without segments, only this loop can notice new recipients.
-        var polls = _schedule is { Encryption: not null, ArchiveEvery: null } && pause > _recipientsPollInterval;
-        using var limit = new TimeLimit(polls ? _recipientsPollInterval : pause, _time, token);
+        // Without segments, only this loop can notice new recipients, or that the history id has become final.
+        var isWatching = _schedule.Encryption is not null || _archive.LacksOwner;
+        var polls = isWatching && _schedule.ArchiveEvery is null && pause > _pollInterval;
+        using var limit = new TimeLimit(polls ? _pollInterval : pause, _time, token);
         try
         {
             await _wakeUps.Reader.WaitToReadAsync(limit.Token).ConfigureAwait(false);
@@ -121,6 +122,7 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
         var needsFull = NeedsFullNow(recipients);
         if (!needsFull && TimeUntilNext() > TimeSpan.Zero)
         {
+            _failedBackups = 0;
             ReportSuccess();
             return;
         }
@@ -132,18 +134,24 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
             _schedule.Encryption!.RecordFullBackup(recipients);
         }
 
-        _failedBackups = 0;
         ReportSuccess();
         LogMade(_log, made.IsFull ? "a full backup" : "an increment", made.Address, made.Revision, made.Bytes);
         if (made.IsFull)
         {
             var files = await _archive.RefreshAsync(token).ConfigureAwait(false);
-            var expired = BackupRetention.Expired(files, made.Prefix, _schedule.Keep, _schedule.RemovesOthers);
+            if (!files.Exists(file => file.Name == made.Name))
+            {
+                throw new IOException($"{made.Address} was stored, but is missing from the list of files");
+            }
+
+            var expired = BackupRetention.Expired(files, made, _schedule);
             if (await _archive.RemoveAsync(expired, token).ConfigureAwait(false) is > 0 and var removed)
             {
                 LogRemoved(_log, removed, _archive.Location);
             }
         }
+
+        _failedBackups = 0;
     }
 
     /// <summary>Whether a full backup can't wait: none has the current keys, or segments have a gap.</summary>
@@ -216,6 +224,7 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
 
     private async Task<ArchivedFile> MakeAsync(bool needsFull, AgeRecipients? recipients, CancellationToken token)
     {
+        var caughtUpAt = _time.GetUtcNow();
         await _archive.WaitForReadIndexAsync(token).ConfigureAwait(false);
         await _source.EnterAsync(token).ConfigureAwait(false);
         try
@@ -224,11 +233,12 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
             if (!needsFull && _archive.Ledger.Chain is { Count: > 0 } chain && chain.Count <= _schedule.Increments)
             {
                 var leaderlessRows = await _source.GatherLeaderlessRowsAsync(token).ConfigureAwait(false);
-                increment = _source.PrepareIncrement(chain[^1].Revision, leaderlessRows, out _);
+                increment = _source.PrepareIncrement(chain[^1].Revision, leaderlessRows, out _, caughtUpAt);
             }
 
             // Make a full backup if one is due, or if the history does not allow an increment.
-            using var backup = increment ?? await _source.PrepareFullAsync(token).ConfigureAwait(false);
+            using var backup =
+                increment ?? await _source.PrepareFullAsync(token, default, caughtUpAt).ConfigureAwait(false);
             _archive.Ledger.SetPendingFull(increment is null ? backup.Header.Revision : null);
             _source.UpdateReport(report => report with { Upload = backup });
             return await _archive.SaveAsync(backup, recipients, token).ConfigureAwait(false);
@@ -244,7 +254,7 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
     /// <summary>The time until the next backup is due.</summary>
     private TimeSpan TimeUntilNext()
     {
-        // If the clock was set back, the backup is due at once.
+        // If the clock was set back, one backup is due at once. From then on that is the ledger's newest.
         var age = _time.GetUtcNow() - _archive.Ledger.Newest?.CreatedAt;
         return age >= TimeSpan.Zero && age < _schedule.Every ? _schedule.Every - age.Value : TimeSpan.Zero;
     }

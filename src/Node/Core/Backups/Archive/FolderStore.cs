@@ -45,13 +45,7 @@ internal sealed class FolderStore(string folder) : IBackupStore
     {
         var disk = LocalDisk.Instance;
         var parent = Path.GetDirectoryName(address)!;
-        // Only PrepareAsync creates the folder itself, so that the node notices when it is removed.
-        if (!Directory.Exists(parent) && Directory.Exists(folder))
-        {
-            disk.CreateFolder(parent);
-            disk.SyncFolder(folder);
-        }
-
+        CreateSubfolder(parent);
         var temporaryPath = address + BackupFormat.Unfinished;
         var file = new FileStream(temporaryPath, FileMode.CreateNew, FileAccess.Write, FileShare.Read);
         try
@@ -91,6 +85,32 @@ internal sealed class FolderStore(string folder) : IBackupStore
     }
 
     /// <inheritdoc/>
+    public Task<List<string>> ListMarkersAsync(string history, CancellationToken token)
+    {
+        var parent = new DirectoryInfo(Path.Combine(folder, history));
+        var files = parent.Exists ? parent.GetFiles(OwnerMarker.Prefix + "*") : [];
+        return Task.FromResult(files.Select(file => file.Name).Where(OwnerMarker.IsName).ToList());
+    }
+
+    /// <inheritdoc/>
+    public Task WriteMarkerAsync(string history, string name, CancellationToken token)
+    {
+        var parent = Path.Combine(folder, history);
+        CreateSubfolder(parent);
+        File.Open(Path.Combine(parent, name), FileMode.OpenOrCreate, FileAccess.Write, FileShare.ReadWrite).Dispose();
+        LocalDisk.Instance.SyncFolder(parent);
+        return Task.CompletedTask;
+    }
+
+    /// <inheritdoc/>
+    public Task DeleteMarkerAsync(string history, string name, CancellationToken token)
+    {
+        File.Delete(Path.Combine(folder, history, name));
+        LocalDisk.Instance.SyncFolder(Path.Combine(folder, history));
+        return Task.CompletedTask;
+    }
+
+    /// <inheritdoc/>
     public Task PrepareAsync(BackupOwner owner, Func<ArchivedFile, bool> isAbandoned, CancellationToken token)
     {
         var existed = Directory.Exists(folder);
@@ -120,6 +140,16 @@ internal sealed class FolderStore(string folder) : IBackupStore
 
     /// <inheritdoc/>
     public void Dispose() { }
+
+    private void CreateSubfolder(string path)
+    {
+        // Only PrepareAsync creates the folder itself, so that the node notices when it is removed.
+        if (!Directory.Exists(path) && Directory.Exists(folder))
+        {
+            LocalDisk.Instance.CreateFolder(path);
+            LocalDisk.Instance.SyncFolder(folder);
+        }
+    }
 
     private static IEnumerable<ArchivedFile> FilesIn(DirectoryInfo parent, string history) =>
         parent

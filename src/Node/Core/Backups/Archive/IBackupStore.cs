@@ -29,6 +29,15 @@ internal interface IBackupStore : IDisposable
     /// <summary>Deletes a file, if it exists.</summary>
     Task DeleteAsync(ArchivedFile file, CancellationToken token);
 
+    /// <summary>Lists the names of a history's <see cref="OwnerMarker"/> files.</summary>
+    Task<List<string>> ListMarkersAsync(string history, CancellationToken token);
+
+    /// <summary>Stores a marker. Several nodes may do that at once.</summary>
+    Task WriteMarkerAsync(string history, string name, CancellationToken token);
+
+    /// <summary>Deletes a marker, if it exists.</summary>
+    Task DeleteMarkerAsync(string history, string name, CancellationToken token);
+
     /// <summary>Makes the store ready for a node's writes, and removes the unfinished ones that a crash left.</summary>
     /// <param name="owner">The node and its history.</param>
     /// <param name="isAbandoned">Whether an unfinished file is the node's, and is no longer being written.</param>

@@ -14,6 +14,7 @@ namespace RaftCluster.Node.Core.Backups.Archive;
 internal sealed partial class NodeArchive(
     BackupSource source,
     IBackupStore store,
+    bool recordsOwner,
     IConsensus consensus,
     TimeProvider time,
     ILogger log
@@ -33,6 +34,7 @@ internal sealed partial class NodeArchive(
     private readonly ConcurrentDictionary<string, bool> _beingWritten = [];
     private ArchivedFile? _foreignFile;
     private volatile bool _isWritable;
+    private volatile bool _hasMarker;
 
     /// <summary>The folder's path, or the bucket's URL.</summary>
     public string Location => store.Location;
@@ -42,6 +44,14 @@ internal sealed partial class NodeArchive(
 
     /// <summary>Whether the store was listed, and has no other cluster's files under this history's name.</summary>
     public bool IsWritable => _isWritable;
+
+    /// <summary>Whether the store should have this cluster's <see cref="OwnerMarker"/>, and has none yet.</summary>
+    public bool LacksOwner => recordsOwner && !_hasMarker;
+
+    /// <summary>
+    /// Whether <see cref="RefreshAsync"/> would write the marker. That waits until the history id is final.
+    /// </summary>
+    public bool CanRecordOwner => LacksOwner && source.FinalHistoryId is not null;
 
     /// <summary>
     /// Whether a later attempt may succeed after this failure. A failure of the node's own store ends the node.
@@ -68,7 +78,7 @@ internal sealed partial class NodeArchive(
         Ledger.BeginListing();
         var listed = await store.ListAsync(_owner.History, token).ConfigureAwait(false);
         var files = ArchivedFile.InOrder(listed.Where(file => !file.IsUnreadable));
-        await CheckNotForeignAsync(files, token).ConfigureAwait(false);
+        await CheckOwnerAsync(files, token).ConfigureAwait(false);
         Ledger.EndListing(files.FindAll(file => file.Prefix == _owner.Prefix));
         _isWritable = true;
         return files;
@@ -171,7 +181,39 @@ internal sealed partial class NodeArchive(
     /// A cluster that starts again on empty disks has the same id as before. It must neither mix its files with the
     /// earlier cluster's, nor remove those, because they may be all that is left.
     /// </summary>
-    private async Task CheckNotForeignAsync(List<ArchivedFile> files, CancellationToken token)
+    private async Task CheckOwnerAsync(List<ArchivedFile> files, CancellationToken token)
+    {
+        var markers = await store.ListMarkersAsync(_owner.History, token).ConfigureAwait(false);
+        _hasMarker = markers.Contains(OwnerMarker.NameOf(consensus.HistoryId));
+        var mustWrite = CanRecordOwner;
+        if (mustWrite || markers.Count > (_hasMarker ? 1 : 0))
+        {
+            // The history id comes with the log, so this replica may not have it yet.
+            await WaitForReadIndexAsync(token).ConfigureAwait(false);
+        }
+
+        var own = OwnerMarker.NameOf(consensus.HistoryId);
+        foreach (var other in markers.Where(marker => marker != own))
+        {
+            if (files.Count > 0)
+            {
+                throw Refuse(files[^1]);
+            }
+
+            // The earlier cluster's backups were moved away.
+            await store.DeleteMarkerAsync(_owner.History, other, token).ConfigureAwait(false);
+        }
+
+        await CheckRevisionsAsync(files, token).ConfigureAwait(false);
+        if (mustWrite)
+        {
+            await store.WriteMarkerAsync(_owner.History, own, token).ConfigureAwait(false);
+            _hasMarker = true;
+        }
+    }
+
+    /// <summary>Without a marker, only a revision that this cluster has not reached shows a foreign file.</summary>
+    private async Task CheckRevisionsAsync(List<ArchivedFile> files, CancellationToken token)
     {
         // The verdict stays while the file does, also after the new cluster has passed its revision.
         _foreignFile = files.Find(file => file.Address == _foreignFile?.Address);
@@ -183,12 +225,17 @@ internal sealed partial class NodeArchive(
 
         if (_foreignFile is not null)
         {
-            _isWritable = false;
-            throw new IOException(
-                $"{_foreignFile.Address} is of an earlier cluster with the same name and id: restore that cluster, "
-                    + "move its files away, or choose another place for the backups"
-            );
+            throw Refuse(_foreignFile);
         }
+    }
+
+    private IOException Refuse(ArchivedFile foreign)
+    {
+        _isWritable = false;
+        return new IOException(
+            $"{foreign.Address} is of an earlier cluster with the same name and id: restore that cluster, "
+                + "move its files away, or choose another place for the backups"
+        );
     }
 
     [LoggerMessage(1703, LogLevel.Warning, "{Count} old backups stay in {Location} until the next full one: {Reason}")]

@@ -28,6 +28,11 @@ internal sealed partial class SegmentArchiver(
         using var timer = new PeriodicTimer(schedule.ArchiveEvery!.Value, time);
         while (await timer.WaitForNextTickAsync(token).ConfigureAwait(false))
         {
+            if (archive.IsWritable && archive.CanRecordOwner)
+            {
+                wakeScheduler();
+            }
+
             if (archive.IsWritable)
             {
                 await StepAsync(token).ConfigureAwait(false);

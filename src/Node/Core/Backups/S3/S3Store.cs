@@ -60,12 +60,29 @@ internal sealed class S3Store(S3Url url, S3Connection connection) : IBackupStore
     public Stream OpenRead(ArchivedFile file) => new S3DownloadStream(connection, ObjectAt(file.Address), file.Bytes);
 
     /// <inheritdoc/>
-    public Task DeleteAsync(ArchivedFile file, CancellationToken token) =>
-        connection.SendAsync(
-            file.Address,
-            (client, stop) => client.DeleteObjectAsync(url.Bucket, ObjectAt(file.Address).Key, stop),
-            token
-        );
+    public Task DeleteAsync(ArchivedFile file, CancellationToken token) => DeleteObjectAsync(file.Address, token);
+
+    /// <inheritdoc/>
+    public async Task<List<string>> ListMarkersAsync(string history, CancellationToken token)
+    {
+        var request = new ListObjectsV2Request
+        {
+            BucketName = url.Bucket,
+            Prefix = $"{url.KeyPrefix}{history}/{OwnerMarker.Prefix}",
+        };
+        var page = await connection
+            .SendAsync(Location, (client, stop) => client.ListObjectsV2Async(request, stop), token)
+            .ConfigureAwait(false);
+        return [.. (page.S3Objects ?? []).Select(each => each.Key.Split('/')[^1]).Where(OwnerMarker.IsName)];
+    }
+
+    /// <inheritdoc/>
+    public Task WriteMarkerAsync(string history, string name, CancellationToken token) =>
+        WriteAsync(AddressOf(history, name), expectedBytes: 0, _ => Task.CompletedTask, token);
+
+    /// <inheritdoc/>
+    public Task DeleteMarkerAsync(string history, string name, CancellationToken token) =>
+        DeleteObjectAsync(AddressOf(history, name), token);
 
     /// <inheritdoc/>
     public async Task PrepareAsync(BackupOwner owner, Func<ArchivedFile, bool> isAbandoned, CancellationToken token)
@@ -104,6 +121,13 @@ internal sealed class S3Store(S3Url url, S3Connection connection) : IBackupStore
 
     /// <inheritdoc/>
     public void Dispose() => connection.Dispose();
+
+    private Task<DeleteObjectResponse> DeleteObjectAsync(string address, CancellationToken token) =>
+        connection.SendAsync(
+            address,
+            (client, stop) => client.DeleteObjectAsync(url.Bucket, ObjectAt(address).Key, stop),
+            token
+        );
 
     private S3Url ObjectAt(string address) => url with { Key = url.KeyPrefix + address[(Location.Length + 1)..] };
 

@@ -78,7 +78,12 @@ internal sealed class S3UploadStream(S3Connection connection, S3Url target, long
     {
         if (_uploadId is null)
         {
-            await SendWholeAsync(token).ConfigureAwait(false);
+            // A proxy may respond with 200 and a page of its own.
+            if (string.IsNullOrEmpty((await SendWholeAsync(token).ConfigureAwait(false)).ETag))
+            {
+                throw new IOException($"{target}: the response has no ETag, so it is not from a server of S3");
+            }
+
             return;
         }
 

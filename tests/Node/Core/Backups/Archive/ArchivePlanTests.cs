@@ -19,6 +19,8 @@ public sealed class ArchivePlanTests
     [InlineData("a1 b1-4 a1-3 a3-5", null, "a1 a1-3 a3-5")]
     [InlineData("a1 a1-3 a1+4 a3-5 a4+6", 5L, "a1 a1+4 a3-5")]
     [InlineData("a1 a1+1 a1-2", null, "a1 a1+1 a1-2")]
+    [InlineData("b1 a1 b1+1", null, "a1 b1+1")]
+    [InlineData("b1 b1+1 a1", null, "a1")]
     [InlineData("a1 a1+6", 3L, "a1 a1+6")]
     [InlineData("a9 a1 a1-3", null, "a9")]
     public void Plan_leads_from_the_newest_full_backup_to_the_target(string files, long? revision, string plan) =>
@@ -36,6 +38,12 @@ public sealed class ArchivePlanTests
             StringComparison.Ordinal
         );
 
+    [Theory]
+    [InlineData("a1 b1 a1-3 b1+3 a3-5", "a1 a1-3 a3-5")]
+    [InlineData("a1 b1 a1-3 b1-5", "b1 b1-5")]
+    public void Plan_falls_back_to_the_node_with_the_key_but_never_ends_early(string files, string plan) =>
+        Assert.Equal(plan, Describe(HistoryOf(files).PlanForKeys(default, _ => true, file => file.Prefix == "a-e1-")));
+
     [Fact]
     public void Full_backup_of_a_slow_clock_gives_way_to_an_earlier_one()
     {
@@ -51,10 +59,40 @@ public sealed class ArchivePlanTests
     [InlineData("b1 b1-3 a4", 2, true, "")]
     [InlineData("a1 a1+1 b1 a1", 1, true, "a1 a1+1")]
     public void Retention_removes_what_the_retained_backups_cover(string files, int keep, bool all, string expired) =>
+        Assert.Equal(expired, Expired(files, new(TimeSpan.FromSeconds(1), keep, 0) { IsArchive = all }));
+
+    [Theory]
+    [InlineData(2, 0, true, "a1 a2")]
+    [InlineData(1, 2, true, "a1")]
+    [InlineData(60, 0, true, "")]
+    [InlineData(60, 0, false, "a1 a2 a3")]
+    public void Extra_full_backups_do_not_shorten_an_archive(int every, int increments, bool all, string expired) =>
         Assert.Equal(
             expired,
-            Describe(BackupRetention.Expired(ArchivedFile.InOrder(Parse(files)), "a-e1-", keep, all))
+            Expired("a1 a2 a3 a4 a5", new(TimeSpan.FromSeconds(every), Keep: 2, increments) { IsArchive = all })
         );
+
+    [Fact]
+    public void Backup_after_the_clock_was_set_back_stays_the_newest()
+    {
+        var files = Parse("a1 a1").ToList();
+        var ledger = new ArchiveLedger();
+        ledger.Add(files[0]);
+        ledger.EndListing(files);
+        Assert.Equal(files[0], ledger.Newest);
+        Assert.Empty(BackupRetention.Expired(files, files[0], new(TimeSpan.FromHours(1), Keep: 1, 0)));
+    }
+
+    [Theory, InlineData("[default]\nSECRET"), InlineData("aws_secret_access_key = SECRET")]
+    public void Credentials_in_the_place_of_their_path_are_not_printed(string content)
+    {
+        var read = OptionReader.Read(
+            [.. "--node n1 --data d --backup-url s3://b --s3-credentials".Split(' '), content],
+            new Dictionary<string, string>()
+        );
+        var error = Assert.IsType<OptionsResult.Invalid>(read).Errors.Single();
+        Assert.DoesNotContain("SECRET", error, StringComparison.Ordinal);
+    }
 
     [Theory]
     [InlineData(0L, 0L)]
@@ -79,6 +117,9 @@ public sealed class ArchivePlanTests
         var read = OptionReader.Read($"--node n1 --data d {options}".Split(' '), new Dictionary<string, string>());
         Assert.Contains(message, Assert.IsType<OptionsResult.Invalid>(read).Errors.Single(), StringComparison.Ordinal);
     }
+
+    private static string Expired(string files, BackupSchedule schedule) =>
+        Describe(BackupRetention.Expired(ArchivedFile.InOrder(Parse(files)), Parse(files).Last(), schedule));
 
     private static ArchivedHistory HistoryOf(string files) => new("history", Parse(files));
 

@@ -18,7 +18,7 @@ internal sealed class ArchivingNode(TestNode node) : IAsyncDisposable
     public static readonly BackupSchedule Continuous = new(TimeSpan.FromHours(24), Keep: 7, Increments: 0)
     {
         ArchiveEvery = TimeSpan.FromMilliseconds(20),
-        RemovesOthers = true,
+        IsArchive = true,
     };
 
     private BackupScheduler? _scheduler;
@@ -45,6 +45,10 @@ internal sealed class ArchivingNode(TestNode node) : IAsyncDisposable
         var code = await BackupCommand.RunAsync(words, output, error);
         return new CommandRun(code, output.ToString(), error.ToString());
     }
+
+    /// <summary>Gives the cluster a final history id.</summary>
+    public void SetHistoryId(ulong id) =>
+        (node.Consensus.HistoryId, node.Consensus.StateVersion) = (id, ClusterConfiguration.FirstWithOrigin);
 
     public void Start(IBackupStore store, BackupSchedule? schedule = null) =>
         _scheduler = new(node.Backups, store, schedule ?? Continuous, node.Consensus, null, TimeProvider.System, Log);

@@ -184,6 +184,44 @@ public sealed class BucketArchiveTests(S3Servers servers) : IClassFixture<S3Serv
         Assert.Single(await neighbour.ListAsync(null, Token));
     }
 
+    [Theory, MemberData(nameof(Servers))]
+    public async Task Bucket_records_its_owner_and_another_cluster_is_refused(string server)
+    {
+        await ConnectAsync(server);
+        await using var node = await CreateAsync();
+        node.SetHistoryId(1);
+        node.Start(Store());
+        await node.CatchUpAsync();
+        await using var anew = await CreateAsync();
+        anew.SetHistoryId(2);
+        anew.Start(Store());
+        await anew.UntilAsync(report => (report.Error ?? report.Newest?.Name) is not null);
+        Assert.Contains("of an earlier cluster", anew.Report.Error, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Restore_that_a_signal_ends_leaves_nothing()
+    {
+        Assert.SkipWhen(OperatingSystem.IsWindows(), "it needs signals");
+        await ConnectAsync(S3Server.Rclone);
+        await using var node = await CreateAsync();
+        node.Start(Store());
+        await node.CatchUpAsync();
+        await node.ArchiveAsync("a");
+        Proxy.Fault = request => request.Is("GET", ".raftsegment") ? ProxyFault.Stall : ProxyFault.None;
+        var data = _folder.Sub("data");
+        using var restore = Process.Start(
+            NodeProcess.Program.With(["backup", "restore", _url, "--node", "r1", "--data", data, .. Reach])
+        )!;
+        await Eventually.HoldsAsync(
+            "it has rows",
+            () => Directory.Exists(data) && Directory.GetFiles(data, "CURRENT", SearchOption.AllDirectories).Length > 0
+        );
+        Signals.Send(restore.Id, Signal.Terminate);
+        await restore.WaitForExitAsync(Token);
+        Assert.False(Directory.Exists(data));
+    }
+
     [Fact]
     public async Task Rejected_delete_is_a_warning_and_the_backup_counts()
     {

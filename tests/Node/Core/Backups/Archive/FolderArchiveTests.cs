@@ -189,6 +189,65 @@ public sealed class FolderArchiveTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Cluster_that_has_passed_the_earlier_one_leaves_its_files_alone()
+    {
+        _node.SetHistoryId(1);
+        await StartAsync();
+        var old = await _node.ArchiveAsync("a");
+        await _node.StopAsync();
+        await using var anew = await CreateAsync();
+        anew.SetHistoryId(2);
+        await anew.Node.PutAsync("x", "1");
+        await anew.Node.PutAsync("y", "1");
+        anew.Start(_store, Continuous with { Keep = 1 });
+        await anew.UntilAsync(report => (report.Error ?? report.Newest?.Name) is not null);
+        Assert.Contains("of an earlier cluster", anew.Report.Error, StringComparison.Ordinal);
+        (await RestoreAsync()).Reaches(old);
+
+        await anew.StopAsync();
+        Array.ForEach(Directory.GetFiles(Backups), File.Delete);
+        anew.Start(_store);
+        var last = await anew.ArchiveAsync("z");
+        (await RestoreAsync()).Reaches(last);
+    }
+
+    [Fact]
+    public async Task Restore_that_stops_inside_a_foreign_segment_fails()
+    {
+        _node.SetHistoryId(1);
+        await StartAsync();
+        await _node.StopAsync();
+        var since = _node.Node.Store.Applied.Revision;
+        await using var other = await CreateAsync();
+        other.SetHistoryId(2);
+        await other.Node.PutAsync("x", "1");
+        await other.Node.PutAsync("y", "1");
+        using var segment = other.Node.Backups.PrepareSegment(since, DateTimeOffset.UtcNow);
+        await using (var file = File.Create(Path.Combine(Backups, segment.FileName)))
+        {
+            await segment.WriteAsync(file, TestContext.Current.CancellationToken);
+        }
+
+        (await RestoreAsync("--to-revision", $"{since + 1}")).Fails(ExitCode.Corrupt, $"{segment.FileName} is of");
+        (await RunAsync("verify", Backups, "--quick")).Fails(ExitCode.Corrupt, $"{segment.FileName} is of");
+    }
+
+    [Fact]
+    public async Task Full_backup_is_dated_before_the_writes_that_it_lacks()
+    {
+        var backups = _node.Node.Backups;
+        await _node.Node.PutAsync("early", "1");
+        backups.GatherLeaderlessRows = async (_, _) =>
+        {
+            await _node.Node.PutAsync("late", "1");
+            return null;
+        };
+        using var backup = await backups.PrepareFullAsync(TestContext.Current.CancellationToken);
+        var createdAt = UnixTime.ToMicroseconds(backup.Header.CreatedAt);
+        Assert.InRange(createdAt, backup.Header.Time, _node.Node.Store.Applied.Time);
+    }
+
+    [Fact]
     public async Task Lag_stays_low_in_an_idle_cluster_which_makes_no_segments()
     {
         await StartAsync();
@@ -219,7 +278,9 @@ public sealed class FolderArchiveTests : IAsyncLifetime
 
         Assert.True(_node.Report.IsEncrypted);
         Assert.All(
-            Directory.GetFiles(Backups, "*", SearchOption.AllDirectories),
+            Directory
+                .GetFiles(Backups, "*", SearchOption.AllDirectories)
+                .Where(file => !OwnerMarker.IsName(Path.GetFileName(file))),
             file =>
             {
                 Assert.EndsWith(".age", file, StringComparison.Ordinal);
