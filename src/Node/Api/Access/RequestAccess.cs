@@ -84,6 +84,12 @@ internal static class RequestAccess
             return null;
         }
 
+        // Lease ids are easy to guess, and an empty lease has no rows to show whose it is.
+        if (lease > 0 && caller.Require(Capability.Leases) is { } forbidden)
+        {
+            return forbidden;
+        }
+
         // An allowed lease is remembered, so that a request with many rows checks it only once.
         var problem = CheckLease(request, caller, lease, LeaseUse.Attach);
         request.AllowedLease = problem is null ? lease : 0;

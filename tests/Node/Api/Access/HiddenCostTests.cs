@@ -54,6 +54,16 @@ public sealed class HiddenCostTests : LimitedPair
         await Leader.DoAsync($"POST /v3/lock/unlock {{'key':'{claim}'}}", token);
     }
 
+    [Fact]
+    public async Task Limited_token_without_leases_puts_no_row_on_one()
+    {
+        var token = await Leader.MakeTokenAsync("web", "{'role':'write','on':['kv/a/'],'without':['leases']}");
+        var lease = await Leader.GrantLeaseAsync();
+
+        Assert.Equal(403, (await Leader.SendAsync($"PUT /v1/kv/a/1?lease={lease} x", token)).Status);
+        await Leader.DoAsync("PUT /v1/kv/a/1?ttl=1h x", token);
+    }
+
     [Theory]
     [InlineData("lock/lock")]
     [InlineData("lock/unlock")]
