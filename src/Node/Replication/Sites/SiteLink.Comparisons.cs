@@ -34,7 +34,11 @@ internal sealed partial class SiteLink
 
         // Compare at the revision that this page has reached. The stored position may be older, because it is not
         // written for every page.
-        site = site with { Position = head.Next - 1, Mark = head.Last };
+        site = site with
+        {
+            Position = head.Next - 1,
+            Mark = head.Last,
+        };
         if (round > site.Round)
         {
             // The other site learns the number from this row, and compares too.
