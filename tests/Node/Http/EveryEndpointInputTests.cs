@@ -60,6 +60,7 @@ public sealed partial class EveryEndpointInputTests
         ["query table"] = ["", new string('t', 129)],
         ["query format /v1/changes"] = ["", "avro", "cloudevents"],
         ["query op"] = ["", "snapshot", "insert,x"],
+        ["query resume"] = ["", "x", "0/kv/a", "5/kv"],
         ["query leaderless"] = ["maybe"],
         ["query verbose"] = ["maybe"],
         ["query reports"] = ["maybe"],
