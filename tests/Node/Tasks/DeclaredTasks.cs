@@ -52,7 +52,7 @@ internal sealed partial class DeclaredTasks
             ": Background" => OnFailure.EndNode,
             _ => by.Contains("Job", StringComparison.Ordinal) ? OnFailure.Log : OnFailure.Restart,
         };
-        if (by == "WhileLeading.RunAsync")
+        if (by.StartsWith("WhileLeading", StringComparison.Ordinal))
         {
             All[$"{name}: terms"] = OnFailure.Restart;
         }
@@ -60,7 +60,7 @@ internal sealed partial class DeclaredTasks
 
     [GeneratedRegex(
         """
-            (?<by>BackgroundTasks\.\w+|WhileLeading\.RunAsync|:\ Background)\(\s*
+            (?<by>BackgroundTasks\s*\.\w+|WhileLeading\s*\.RunAsync|:\ Background)\(\s*
             (\$?"(?<name>[^"]+)"(,\s*OnFailure\.(?<then>\w+))?)?
             """,
         RegexOptions.IgnorePatternWhitespace
