@@ -24,6 +24,18 @@ public static class EntryFormats
     /// <summary>The oldest format whose readers know that a table may have no leader.</summary>
     public const byte OfLeaderless = 4;
 
+    /// <summary>The oldest format whose readers know tables that are shared with other sites.</summary>
+    public const byte OfSharedTables = 4;
+
+    /// <summary>The oldest format in which a compaction can raise the revision.</summary>
+    public const byte OfRaisedRevisions = 4;
+
+    /// <summary>The oldest format that has the leases of etcd's API, whose ids a client may choose.</summary>
+    public const byte OfChosenLeases = 4;
+
+    /// <summary>The oldest format in which a range that a transaction reads may have no limit.</summary>
+    public const byte OfUnlimitedRanges = 4;
+
     /// <summary>The oldest format whose readers know <c>"all"</c> as a table's <c>w</c> or <c>r</c>.</summary>
     public const byte OfAllReplicas = 5;
 

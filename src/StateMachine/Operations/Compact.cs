@@ -27,7 +27,7 @@ public abstract partial record Operation
 
         internal override string Label => "compact";
 
-        internal override byte Format => Raises ? EntryFormats.OfChoices : EntryFormats.OfTransactions;
+        internal override byte Format => Raises ? EntryFormats.OfRaisedRevisions : EntryFormats.OfTransactions;
 
         internal override bool Grows => false;
 

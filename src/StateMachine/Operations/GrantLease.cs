@@ -39,7 +39,7 @@ public abstract partial record Operation
 
         internal override string Label => "grant-lease";
 
-        internal override byte Format => IsExtended ? EntryFormats.OfChoices : EntryFormats.OfTransactions;
+        internal override byte Format => IsExtended ? EntryFormats.OfChosenLeases : EntryFormats.OfTransactions;
 
         internal override bool Grows => true;
 

@@ -23,7 +23,7 @@ public abstract partial record Operation
 
         internal override string Label => "merge-changes";
 
-        internal override byte Format => EntryFormats.OfLeaderless;
+        internal override byte Format => EntryFormats.OfSharedTables;
 
         internal override bool Grows => Sender != 0;
 

@@ -14,7 +14,7 @@ public abstract partial record Operation
 
         internal override string Label => "merge-row";
 
-        internal override byte Format => EntryFormats.OfChoices;
+        internal override byte Format => EntryFormats.OfSharedTables;
 
         internal override bool Grows => true;
 

@@ -38,7 +38,7 @@ public abstract partial record Operation
         internal override string Label => "range";
 
         internal override byte Format =>
-            Limit > MaximumLimit ? EntryFormats.OfChoices : Math.Max(FormatOf(Start), FormatOf(End));
+            Limit > MaximumLimit ? EntryFormats.OfUnlimitedRanges : Math.Max(FormatOf(Start), FormatOf(End));
 
         internal override bool Grows => false;
 

@@ -43,7 +43,7 @@ internal sealed record TokenRow(Right Right, ImmutableArray<Scope> On, Immutable
             { Limits.IsEmpty: false } or { Without: not Capability.None } => EntryFormats.OfCallerLimits,
             { Expires: not null } => EntryFormats.OfTokenExpiry,
             { Roles.IsEmpty: false } or { Password: not null } => EntryFormats.OfRoles,
-            { Right: Right.Site } => EntryFormats.OfLeaderless,
+            { Right: Right.Site } => EntryFormats.OfSharedTables,
             _ => EntryFormats.OfTransactions,
         };
 

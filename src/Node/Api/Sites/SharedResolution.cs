@@ -57,7 +57,7 @@ internal sealed class SharedResolution(string table, byte[] key, JsonElement? va
         // The version gets its stamp when the entry is applied, because another write may be applied first.
         return Plan.Propose(
             EntryCodec.EncodeTransactionWithFormat(
-                EntryFormats.OfLeaderless,
+                EntryFormats.OfSharedTables,
                 // If the condition fails, the transaction reads the row instead, so that the error can report its
                 // revision.
                 new Transaction(

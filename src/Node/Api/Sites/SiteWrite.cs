@@ -63,7 +63,7 @@ internal sealed class SiteWrite(string name, ImmutableArray<Uri> urls) : Write
             .Where(other => urls.IsEmpty && (other.IsSuspended || other.GapTime is not null))
             .Select(static other => (other with { IsSuspended = false, GapTime = null }).ToPut());
         return Plan.Propose(
-            EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfLeaderless, Transaction.Of([put, .. resumed]))
+            EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfSharedTables, Transaction.Of([put, .. resumed]))
         );
     }
 

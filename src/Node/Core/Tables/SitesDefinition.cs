@@ -126,7 +126,7 @@ internal static class SitesDefinition
         {
             { Leaderless: null, Sites.IsEmpty: true, Conflicts: ConflictRule.Merge } => EntryFormats.OfUploads,
             { Sharing.IsHeld: true } => EntryFormats.OfBlockedHomes,
-            _ => EntryFormats.OfLeaderless,
+            _ => EntryFormats.OfSharedTables,
         };
 
     /// <summary>Writes the member; nothing for a table that is not shared.</summary>

@@ -134,7 +134,7 @@ internal sealed record LocalSite(
             staged = staged with { Count = staged.Count + 1 };
             var needed = Math.Max(staged.Weight, _maxTriedWeight.GetValueOrDefault(site.Name));
             _maxTriedWeight[site.Name] = needed;
-            site = site with { Revision = await ProposeAsync(next, EntryFormats.OfLeaderless, stop, needed) };
+            site = site with { Revision = await ProposeAsync(next, EntryFormats.OfSharedTables, stop, needed) };
             changes = changes[StagedChunks.MaxChunkBytes..];
         }
 
@@ -175,7 +175,7 @@ internal sealed record LocalSite(
     /// <returns>The revision afterwards.</returns>
     /// <exception cref="LinkException">It was not written, or may not have been.</exception>
     public Task<long> ProposeAsync(Transaction transaction, CancellationToken stop) =>
-        ProposeAsync(transaction, EntryFormats.OfLeaderless, stop);
+        ProposeAsync(transaction, EntryFormats.OfSharedTables, stop);
 
     /// <summary>
     /// Proposes a transaction that changes this site's <see cref="OwnSite.Origin"/>, in the entry format that this

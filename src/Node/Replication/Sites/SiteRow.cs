@@ -85,7 +85,7 @@ internal sealed record SiteRow(
     /// otherwise 4. Format 4 introduced sites along with tables without a leader, after which its constant is named.
     /// </summary>
     [JsonIgnore]
-    public byte EntryFormat => IsCopiedApart ? EntryFormats.OfCopiesApart : EntryFormats.OfLeaderless;
+    public byte EntryFormat => IsCopiedApart ? EntryFormats.OfCopiesApart : EntryFormats.OfSharedTables;
 
     /// <summary>The separately stored list, as it was read.</summary>
     private ImmutableArray<CopiedTable> Stored { get; init; } = [];
