@@ -9,10 +9,12 @@ using RaftCluster.Bench.Wire;
 
 namespace RaftCluster.Bench;
 
-/// <summary>The command line.</summary>
+/// <summary>
+/// The command line of <c>bench</c>, the load generator that measures this product and compares it with etcd.
+/// </summary>
 internal static partial class BenchCommand
 {
-    /// <summary>Makes it.</summary>
+    /// <summary>Creates it.</summary>
     public static RootCommand Create() =>
         new("Puts the same load on this product and on etcd, in turn.")
         {
@@ -126,7 +128,7 @@ internal static partial class BenchCommand
         };
         command.Validators.Add(parsed =>
         {
-            // What is not given is well, and what is wrong by itself is said already.
+            // An omitted option is valid, and an option that is invalid by itself has already been reported.
             if (
                 parsed.GetResult(works) is { } given
                 && !given.Errors.Any()
@@ -306,7 +308,7 @@ internal static partial class BenchCommand
         catch (Exception failed)
             when (failed is IOException or Failover.RefusedException or System.ComponentModel.Win32Exception)
         {
-            // A server that won't start, a program that isn't there: a matter of the machine, not of this code.
+            // A server that won't start or a missing program is a problem of the machine, not of this code.
             await Console.Error.WriteLineAsync($"bench: {failed.Message}");
             return 1;
         }

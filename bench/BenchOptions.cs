@@ -2,7 +2,7 @@ using RaftCluster.Bench.Load;
 
 namespace RaftCluster.Bench;
 
-/// <summary>What to measure.</summary>
+/// <summary>The options of a benchmark run.</summary>
 internal sealed record BenchOptions
 {
     /// <summary>This product: <c>raft</c>; the other one: <c>etcd</c>; or <c>both</c>.</summary>
@@ -11,7 +11,7 @@ internal sealed record BenchOptions
     /// <summary>The protocol for this product.</summary>
     public required Wire.IDialect Api { get; init; }
 
-    /// <summary>What is spoken with etcd: <c>grpc</c> or <c>json</c>.</summary>
+    /// <summary>The protocol for etcd: <c>grpc</c> or <c>json</c>.</summary>
     public required string EtcdApi { get; init; }
 
     /// <summary>How long a round lasts.</summary>
@@ -20,16 +20,16 @@ internal sealed record BenchOptions
     /// <summary>How long each product is warmed up with each work.</summary>
     public required TimeSpan WarmUp { get; init; }
 
-    /// <summary>How many requests are under way, round by round.</summary>
+    /// <summary>How many requests are in flight, round by round.</summary>
     public required IReadOnlyList<int> Clients { get; init; }
 
-    /// <summary>The most connections to etcd over gRPC; more clients share them.</summary>
+    /// <summary>The maximum number of connections to etcd over gRPC; more clients share them.</summary>
     public required int Connections { get; init; }
 
     /// <summary>What the requests do.</summary>
     public required IReadOnlyList<Work> Works { get; init; }
 
-    /// <summary>Which nodes are asked.</summary>
+    /// <summary>Which nodes get the requests.</summary>
     public required IReadOnlyList<Via> Vias { get; init; }
 
     /// <summary>Bytes in a key: 12 to 1,024.</summary>

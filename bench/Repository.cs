@@ -1,6 +1,6 @@
 namespace RaftCluster.Bench;
 
-/// <summary>Where things are in the working copy this program was built in.</summary>
+/// <summary>Locates files in the working copy that this program was built in.</summary>
 internal static class Repository
 {
     /// <summary>The node, built in the same configuration as this program.</summary>

@@ -6,7 +6,9 @@ using RaftCluster.Bench.Wire;
 
 namespace RaftCluster.Bench;
 
-/// <summary>A whole run: servers up, rows written, rounds of the products in turn, report.</summary>
+/// <summary>
+/// A complete benchmark run: it starts the servers, writes the rows, measures the products in turn, and reports.
+/// </summary>
 /// <param name="options">What to measure.</param>
 internal sealed class Run(BenchOptions options)
 {
@@ -65,7 +67,7 @@ internal sealed class Run(BenchOptions options)
         var ceilings = new List<Measurement>();
         foreach (var dialect in dialects)
         {
-            // The gateway quotes values, so its answers are longer.
+            // The gateway quotes values, so its responses are longer.
             var ceilingSize = dialect == Dialects.EtcdJson ? 2 * options.ValueSize : options.ValueSize;
             await using var servers = new CeilingServers(Path.Combine(options.Folder, "ceiling"), dialect, ceilingSize);
             await servers.StartAsync(stop);
@@ -146,15 +148,15 @@ internal sealed class Run(BenchOptions options)
             {
                 foreach (var clients in options.Clients)
                 {
-                    // In turn, and the other way round next time: what comes second may find a warmer or fuller
-                    // machine.
+                    // Alternate the order, because a later round may find a warmer or fuller machine.
                     foreach (var product in repeat % 2 == 1 ? products : Enumerable.Reverse(products))
                     {
                         var idle = products.Where(other => other != product).SelectMany(other => other.ProcessIds);
                         var measured = await RoundAsync(product, work, via, clients, repeat, [.. idle], stop);
                         _measurements.Add(measured);
                         Console.Error.WriteLine(
-                            $"{repeat}/{options.Repeats} {product.Name} {measured.Work} via {measured.Via} {clients} clients: {measured.OperationsPerSecond:N0}/s, {measured.Errors} errors"
+                            $"{repeat}/{options.Repeats} {product.Name} {measured.Work} via {measured.Via} {clients} "
+                                + $"clients: {measured.OperationsPerSecond:N0}/s, {measured.Errors} errors"
                         );
                     }
                 }

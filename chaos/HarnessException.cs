@@ -1,5 +1,5 @@
 namespace RaftCluster.Chaos;
 
-/// <summary>The harness can't go on, for a reason that says nothing of the product.</summary>
+/// <summary>The harness can't continue, for a reason that is not a defect of the product.</summary>
 /// <param name="message">The reason.</param>
 internal sealed class HarnessException(string message) : Exception(message);

@@ -2,10 +2,10 @@ using Spectre.Console;
 
 namespace RaftCluster.Chaos;
 
-/// <summary>Where people look.</summary>
+/// <summary>Creates the console that the harness prints to.</summary>
 internal static class Terminal
 {
-    /// <summary>A file has no width: nothing is wrapped for it.</summary>
+    /// <summary>A file has no width, so its output is not wrapped.</summary>
     private const int FileWidth = 1_000;
 
     /// <summary>Opens it.</summary>

@@ -1,12 +1,12 @@
 namespace RaftCluster.Chaos;
 
-/// <summary>What the harness tells scripts when it ends.</summary>
+/// <summary>The exit codes of the harness.</summary>
 internal static class Verdicts
 {
-    /// <summary>Everything ran and nothing was violated; of a mutant: it was caught.</summary>
+    /// <summary>Everything ran without a violation. For a mutant: it was caught.</summary>
     public const int Ok = 0;
 
-    /// <summary>A promise was broken; of a mutant: it was not caught.</summary>
+    /// <summary>A guarantee was violated. For a mutant: it was not caught.</summary>
     public const int Violated = 1;
 
     /// <summary>The command line is wrong.</summary>

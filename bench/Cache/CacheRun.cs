@@ -8,7 +8,7 @@ using RaftCluster.Testing;
 
 namespace RaftCluster.Bench.Cache;
 
-/// <summary>The same calls on each cache, one after the other, as a Markdown table.</summary>
+/// <summary>Runs the same calls against each cache in turn, and prints a Markdown table.</summary>
 internal sealed class CacheRun(TimeSpan time, byte[] value)
 {
     private const int Keys = 256;
@@ -72,7 +72,7 @@ internal sealed class CacheRun(TimeSpan time, byte[] value)
 
         foreach (var (call, send) in ((string, Func<string, Task>)[])[("write", WriteAsync), ("read", ReadAsync)])
         {
-            // The first round has the runtime compile both sides.
+            // The first round warms up the JIT on both sides.
             _ = await RoundAsync(32, send);
             var alone = await RoundAsync(1, send);
             var rate = (await RoundAsync(32, send)).Count / time.TotalSeconds;

@@ -4,7 +4,7 @@ using System.Net.Sockets;
 
 namespace RaftCluster.Bench.Cache;
 
-/// <summary>A Redis of this run's own, with its files on the disk that the nodes use.</summary>
+/// <summary>A Redis server that is started for this run, with its files on the disk that the nodes use.</summary>
 internal sealed class RedisServer(Process process, DirectoryInfo folder, int port) : IAsyncDisposable
 {
     internal string Address => $"127.0.0.1:{port}";

@@ -6,7 +6,7 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Bench.Calls;
 
-/// <summary>Makes every kind of call again and again, each with its own client and default options.</summary>
+/// <summary>Makes every kind of call repeatedly, each with its own client and default options.</summary>
 internal sealed class Callers : IAsyncDisposable
 {
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(50);
@@ -129,7 +129,7 @@ internal sealed class Callers : IAsyncDisposable
         );
     }
 
-    /// <summary>Holds for so long that the rival waits in the queue.</summary>
+    /// <summary>Holds the lock long enough for the rival to wait in the queue.</summary>
     private async Task HoldAsync(IAsyncDisposable held)
     {
         await using (held)

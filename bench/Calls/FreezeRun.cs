@@ -11,7 +11,7 @@ internal static class FreezeRun
 {
     private static readonly TimeSpan _settle = TimeSpan.FromSeconds(1);
 
-    /// <summary>Long enough for every kind to meet the frozen node.</summary>
+    /// <summary>Long enough for every kind of call to reach the frozen node.</summary>
     private static readonly TimeSpan _frozen = TimeSpan.FromSeconds(4);
 
     private static string BuiltNode =>

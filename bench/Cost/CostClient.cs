@@ -3,13 +3,13 @@ using System.Globalization;
 namespace RaftCluster.Bench.Cost;
 
 /// <summary>
-/// One client of etcd's protocol, with one request under way. Every value that it writes is new, and it checks every
-/// answer. The numbers are those of the fields in etcd's <c>rpc.proto</c>.
+/// A client of etcd's protocol with one request in flight. Every value that it writes is new, and it checks every
+/// response. The numbers are the field numbers in etcd's <c>rpc.proto</c>.
 /// </summary>
 /// <param name="channel">Its connection.</param>
 /// <param name="rows">How many rows the cluster has: a multiple of 100.</param>
 /// <param name="filled">The revision that wrote the last of them.</param>
-/// <param name="stop">Gives up.</param>
+/// <param name="stop">Cancels the operation.</param>
 internal sealed class CostClient(GrpcChannel channel, int rows, long filled, CancellationToken stop) : IAsyncDisposable
 {
     /// <summary>The rows of a transaction.</summary>
@@ -19,7 +19,7 @@ internal sealed class CostClient(GrpcChannel channel, int rows, long filled, Can
     private const int ValueBytes = 256;
     private const int PageRows = 500;
 
-    /// <summary>A prime that is greater than any number of rows, so that its multiples meet each row once.</summary>
+    /// <summary>A prime that is greater than any number of rows, so that its multiples visit each row once.</summary>
     private const long Stride = 15_485_863;
 
     private readonly Random _random = new();
@@ -48,7 +48,7 @@ internal sealed class CostClient(GrpcChannel channel, int rows, long filled, Can
         return ReadAsync(new Message().Add(1, KeyOf(first)).Add(2, KeyOf(first + Batch)), Batch, Batch);
     }
 
-    /// <summary>Reads a page as Kubernetes lists: the answer also counts the rest of the list.</summary>
+    /// <summary>Reads a page as Kubernetes lists: the response also counts the rest of the list.</summary>
     public Task PageAsync(int number, bool isOld)
     {
         var listed = rows / 5;

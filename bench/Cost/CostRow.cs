@@ -1,11 +1,11 @@
 namespace RaftCluster.Bench.Cost;
 
 /// <summary>One kind of request whose processor time is compared.</summary>
-/// <param name="Name">How it is called on the command line.</param>
-/// <param name="Title">How it is called in the table.</param>
-/// <param name="Clients">How many requests are under way.</param>
+/// <param name="Name">Its name on the command line.</param>
+/// <param name="Title">Its name in the table.</param>
+/// <param name="Clients">How many requests are in flight.</param>
 /// <param name="Writes">How many requests a round has; 0 for reads, whose rounds last for a fixed time.</param>
-/// <param name="Send">Sends the request with a number, and checks the answer.</param>
+/// <param name="Send">Sends the request with a number, and checks the response.</param>
 internal sealed record CostRow(string Name, string Title, int Clients, int Writes, Func<CostClient, int, Task> Send)
 {
     /// <summary>Writes all rows, before any other.</summary>
@@ -42,6 +42,6 @@ internal sealed record CostRow(string Name, string Title, int Clients, int Write
         All.FirstOrDefault(row => row.Name == name)
         ?? throw new FormatException($"no row is called '{name}': {string.Join(", ", All)}");
 
-    /// <summary>Its name: what help shows of it.</summary>
+    /// <summary>Returns its name, which the help displays.</summary>
     public override string ToString() => Name;
 }

@@ -22,7 +22,7 @@ internal sealed class CostRun(string program, string etcd, string folder, int ro
 
     /// <summary>Measures.</summary>
     /// <returns>The process's exit code.</returns>
-    /// <exception cref="IOException">A server did not start, or gave a wrong answer.</exception>
+    /// <exception cref="IOException">A server did not start, or gave a wrong response.</exception>
     public async Task<int> MeasureAsync(IReadOnlyList<CostRow> wanted, CancellationToken stop)
     {
         if (!OperatingSystem.IsLinux() || !Programs.IsThere(etcd))
@@ -50,7 +50,7 @@ internal sealed class CostRun(string program, string etcd, string folder, int ro
             await CompareAsync(CostRow.Fill, rows / CostClient.Batch, [ours, theirs], stop);
             foreach (var row in wanted)
             {
-                // In this order, a machine whose speed drifts slows both alike.
+                // In this order, a drift in the machine's speed affects both products equally.
                 await CompareAsync(row, (int)Math.Ceiling(row.Writes * scale), [ours, theirs, theirs, ours], stop);
             }
 

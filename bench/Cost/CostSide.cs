@@ -6,7 +6,7 @@ using RaftCluster.Bench.Servers;
 
 namespace RaftCluster.Bench.Cost;
 
-/// <summary>The three servers of one product in a comparison, and what is measured of them.</summary>
+/// <summary>The three servers of one product in a comparison, with the methods that measure them.</summary>
 /// <param name="servers">The servers.</param>
 /// <param name="rows">How many rows they get.</param>
 internal sealed class CostSide(IFailoverServers servers, int rows)
@@ -26,9 +26,9 @@ internal sealed class CostSide(IFailoverServers servers, int rows)
     /// <summary>Runs a round, and adds it to a total.</summary>
     /// <param name="row">The request.</param>
     /// <param name="writes">How many; 0 for reads.</param>
-    /// <param name="duration">How long reads go on.</param>
+    /// <param name="duration">How long reads continue.</param>
     /// <param name="total">The total.</param>
-    /// <param name="stop">Gives up.</param>
+    /// <param name="stop">Cancels the operation.</param>
     public async Task RunAsync(CostRow row, int writes, TimeSpan duration, CostTotal total, CancellationToken stop)
     {
         var node = await servers.NodeAsync(Via.Leader, stop);
@@ -91,7 +91,7 @@ internal sealed class CostSide(IFailoverServers servers, int rows)
     public double Resident() => servers.ProcessIds.Max(Memory.Resident) / (double)(1 << 20);
 
     /// <summary>Kills all servers, and starts them again.</summary>
-    /// <returns>The seconds until each has answered a linearizable read.</returns>
+    /// <returns>The seconds until each has served a linearizable read.</returns>
     public async Task<double> RestartAsync(CancellationToken stop)
     {
         var numbers = Enumerable.Range(0, servers.Nodes.Count).ToList();

@@ -8,15 +8,15 @@ namespace RaftCluster.Bench.Cost;
 /// <summary>One HTTP/2 connection for calls of etcd's services, any number at a time.</summary>
 internal sealed class GrpcChannel(IPEndPoint node, string? token = null) : IDisposable
 {
-    // A window that never fills, so that the client sends no pings to measure the line.
+    // The window never fills, so the client sends no pings to estimate the bandwidth.
     private readonly HttpClient _http = new(
         new SocketsHttpHandler { UseProxy = false, InitialHttp2StreamWindowSize = 16 << 20 }
     );
 
-    /// <summary>Sends a message, and reads the first answer.</summary>
+    /// <summary>Sends a message, and reads the first response.</summary>
     /// <param name="method">The service and its method, as <c>KV/Put</c>.</param>
     /// <param name="request">The message.</param>
-    /// <param name="stop">Gives up.</param>
+    /// <param name="stop">Cancels the operation.</param>
     /// <exception cref="IOException">The call failed.</exception>
     public async Task<Message> CallAsync(string method, Message request, CancellationToken stop)
     {
@@ -33,7 +33,7 @@ internal sealed class GrpcChannel(IPEndPoint node, string? token = null) : IDisp
         return new Message(body.AsSpan(GrpcRequest.PrefixLength));
     }
 
-    /// <summary>Sends a message, and reads answers as they come.</summary>
+    /// <summary>Sends a message, and reads responses as they come.</summary>
     public async IAsyncEnumerable<Message> FollowAsync(
         string method,
         Message request,

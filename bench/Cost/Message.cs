@@ -3,7 +3,7 @@ using RaftCluster.Bench.Wire;
 
 namespace RaftCluster.Bench.Cost;
 
-/// <summary>A protobuf message, written and read by the numbers of its fields. They are below 16.</summary>
+/// <summary>A protobuf message that is written and read by field numbers, which must be below 16.</summary>
 internal sealed class Message
 {
     private readonly List<byte> _bytes = [];
@@ -61,7 +61,7 @@ internal sealed class Message
         return count;
     }
 
-    /// <summary>The revision in the header, with which each of etcd's answers begins.</summary>
+    /// <summary>The revision in the header, with which each of etcd's responses begins.</summary>
     public long Revision()
     {
         var rest = Bytes;

@@ -50,7 +50,7 @@ internal sealed class DevicesRun(string folder, int writes, int rows, Cancellati
         return Line("raftcluster, 3 nodes", upload, rows, download);
     }
 
-    /// <summary>One pouchdb-server stands for the device, and replicates to and from another one.</summary>
+    /// <summary>One pouchdb-server acts as the device, and replicates to and from another one.</summary>
     public async Task<string> MeasurePouchAsync(string program)
     {
         await using var pair = new PouchSites(program, folder);

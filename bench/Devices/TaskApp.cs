@@ -2,7 +2,7 @@ using System.Diagnostics;
 
 namespace RaftCluster.Bench.Devices;
 
-/// <summary>The sample task list as a process: a real app with a real replica, which syncs when it is told.</summary>
+/// <summary>Runs the sample task list as a process: a real app with a real replica, which syncs on command.</summary>
 internal sealed class TaskApp(string file, string url) : IDisposable
 {
     private readonly Process _process = Process.Start(

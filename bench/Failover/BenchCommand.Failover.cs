@@ -5,7 +5,7 @@ using RaftCluster.Bench.Wire;
 
 namespace RaftCluster.Bench;
 
-/// <content>What is measured when a leader goes, and when it should have stayed.</content>
+/// <content>The commands that measure failovers and unnecessary elections.</content>
 internal static partial class BenchCommand
 {
     private static Command Gaps()

@@ -6,11 +6,11 @@ using RaftCluster.Bench.Servers;
 namespace RaftCluster.Bench.Failover;
 
 /// <summary>
-/// How often a leader that lives is replaced on a busy machine: each time is an interruption for nothing.
+/// Counts how often a healthy leader is replaced on a busy machine. Each such election is a needless interruption.
 /// </summary>
-/// <param name="servers">Whose leader.</param>
+/// <param name="servers">The cluster.</param>
 /// <param name="clients">How many clients write.</param>
-/// <param name="hogs">How many threads compute for nothing beside them.</param>
+/// <param name="hogs">How many additional threads burn processor time.</param>
 /// <param name="duration">For how long.</param>
 internal sealed class ElectionRun(IFailoverServers servers, int clients, int hogs, TimeSpan duration)
 {
@@ -59,7 +59,8 @@ internal sealed class ElectionRun(IFailoverServers servers, int clients, int hog
         Console.WriteLine(
             string.Create(
                 CultureInfo.InvariantCulture,
-                $"{servers.Name}: {elections} elections in {seconds:0} s, with {clients} clients ({writes / seconds:N0} writes a second) and {hogs} computing threads"
+                $"{servers.Name}: {elections} elections in {seconds:0} s, "
+                    + $"with {clients} clients ({writes / seconds:N0} writes a second) and {hogs} computing threads"
             )
         );
         return 0;

@@ -5,7 +5,7 @@ using RaftCluster.Bench.Servers;
 
 namespace RaftCluster.Bench.Failover;
 
-/// <summary>How a leader goes.</summary>
+/// <summary>How a leader is lost.</summary>
 internal enum Loss
 {
     /// <summary>Its process is killed.</summary>
@@ -14,21 +14,21 @@ internal enum Loss
     /// <summary>It is asked to stop, with SIGTERM.</summary>
     Stop,
 
-    /// <summary>It hands over to another node, and goes on.</summary>
+    /// <summary>It hands over to another node, and keeps running.</summary>
     Transfer,
 
-    /// <summary>It stands still, with SIGSTOP: to the others as if its machine or its cable were gone.</summary>
+    /// <summary>It is paused with SIGSTOP. To the other nodes this looks like a lost machine or cable.</summary>
     Freeze,
 
-    /// <summary>It stays, and a follower that is not asked stands still.</summary>
+    /// <summary>The leader stays, and a follower that gets no requests is paused.</summary>
     FreezeFollower,
 }
 
 /// <summary>
-/// For how long no write is acknowledged when the leader goes: one client, through a node that stays.
+/// Measures how long no write is acknowledged when the leader is lost. One client writes through a surviving node.
 /// </summary>
-/// <param name="products">Whose leaders.</param>
-/// <param name="losses">How they go.</param>
+/// <param name="products">The clusters.</param>
+/// <param name="losses">The network paths to lose the leader.</param>
 /// <param name="repeats">How often each.</param>
 /// <param name="every">How often a write is sent.</param>
 internal sealed class GapRun(
@@ -66,7 +66,8 @@ internal sealed class GapRun(
                 Console.WriteLine(
                     string.Create(
                         CultureInfo.InvariantCulture,
-                        $"| {product.Name} | {Words(loss)} | {Statistics.Median(sorted):0} | {sorted[^1]:0} | {sorted[0]:0} | {sorted.Length} | {of.Sum(gap => gap.Failed)} |"
+                        $"| {product.Name} | {Words(loss)} | {Statistics.Median(sorted):0} | {sorted[^1]:0} "
+                            + $"| {sorted[0]:0} | {sorted.Length} | {of.Sum(gap => gap.Failed)} |"
                     )
                 );
                 foreach (var gap in of.Where(gap => gap.Refusals > 0))
@@ -91,16 +92,16 @@ internal sealed class GapRun(
         }
     }
 
-    /// <summary>Takes the leaders away in one way, again and again, from the products in turn.</summary>
+    /// <summary>Removes the leader in one way repeatedly, alternating between the products.</summary>
     /// <param name="loss">How.</param>
-    /// <param name="measured">Is told each gap, when it is known.</param>
+    /// <param name="measured">Receives each gap when it has been measured.</param>
     /// <param name="stop">Ends the run.</param>
     public async Task<IReadOnlyList<WriteGap>> LoseAsync(Loss loss, Action<WriteGap> measured, CancellationToken stop)
     {
         var gaps = new List<WriteGap>();
         for (var round = 1; round <= repeats; round++)
         {
-            // In turn, and the other way round next time.
+            // Alternate the order of the products.
             foreach (var product in round % 2 == 1 ? products : products.Reverse())
             {
                 gaps.Add(await LoseAsync(product, loss, round, stop));
@@ -139,7 +140,7 @@ internal sealed class GapRun(
             }
             catch (RefusedException refused) when (refusals.Count < MostRefusals)
             {
-                // Not lost, so there is no gap to measure: counted, and tried again.
+                // The leader was not lost, so there is no gap to measure. Count that and retry.
                 refusals.Add(refused.Message);
                 await servers.ReadyAsync(stop);
             }
@@ -232,13 +233,13 @@ internal sealed class GapRun(
     }
 }
 
-/// <summary>One time that a leader went.</summary>
-/// <param name="Product">Whose.</param>
+/// <summary>The measurement of one loss of a leader.</summary>
+/// <param name="Product">The product.</param>
 /// <param name="Round">Which time, from 1.</param>
 /// <param name="Milliseconds">For how long no write was acknowledged.</param>
-/// <param name="Failed">How many writes were refused, or not answered.</param>
-/// <param name="Refusals">How often it did not go before, though it was asked to.</param>
-/// <param name="LastRefusal">Why, the last time.</param>
+/// <param name="Failed">How many writes were rejected or got no response.</param>
+/// <param name="Refusals">How often the leader rejected the request to step down first.</param>
+/// <param name="LastRefusal">The reason for the last rejection.</param>
 internal sealed record WriteGap(
     string Product,
     int Round,
@@ -248,5 +249,5 @@ internal sealed record WriteGap(
     string? LastRefusal
 );
 
-/// <summary>A leader did not go.</summary>
+/// <summary>A leader did not step down on request.</summary>
 internal sealed class RefusedException(string why) : Exception(why);

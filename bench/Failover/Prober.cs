@@ -5,8 +5,8 @@ using RaftCluster.Bench.Servers;
 namespace RaftCluster.Bench.Failover;
 
 /// <summary>
-/// Sends a write through one node every few milliseconds, whether or not earlier ones were answered, and notes when
-/// each was acknowledged: one that hangs does not hide that later ones are served.
+/// Sends a write through one node every few milliseconds without waiting for earlier ones, and records when each is
+/// acknowledged. So a hanging write does not hide that later ones succeed.
 /// </summary>
 internal sealed class Prober : IAsyncDisposable
 {
@@ -24,7 +24,7 @@ internal sealed class Prober : IAsyncDisposable
     private int _underWay;
     private int _failed;
 
-    /// <param name="servers">Who is asked.</param>
+    /// <param name="servers">The cluster.</param>
     /// <param name="asked">Through which node.</param>
     /// <param name="every">How often.</param>
     public Prober(IFailoverServers servers, int asked, TimeSpan every)
@@ -33,7 +33,7 @@ internal sealed class Prober : IAsyncDisposable
         _sending = SendAsync(every);
     }
 
-    /// <summary>How many were refused, or not answered.</summary>
+    /// <summary>How many were rejected, or not responded to.</summary>
     public int Failed => Volatile.Read(ref _failed);
 
     /// <summary>Whether a write that was sent after a moment is acknowledged.</summary>
@@ -86,7 +86,7 @@ internal sealed class Prober : IAsyncDisposable
         }
         catch (OperationCanceledException)
         {
-            // Enough was seen.
+            // The measurement has ended.
         }
     }
 

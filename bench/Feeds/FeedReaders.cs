@@ -9,12 +9,12 @@ using RaftCluster.Bench.Wire;
 namespace RaftCluster.Bench.Feeds;
 
 /// <summary>
-/// Readers of one node's change feed: so many that follow a prefix of ten rows each, and some that follow everything.
-/// They count what they get and look no closer, since they share the processors with what is measured.
+/// Readers of one node's change feed. Many follow a prefix of ten rows each, and a few follow everything. They only
+/// count events, because they share the processors with the servers being measured.
 /// </summary>
 internal sealed class FeedReaders : IDisposable
 {
-    /// <summary>Every prefix stands for ten rows.</summary>
+    /// <summary>Each prefix covers ten rows.</summary>
     public const int RowsOfPrefix = 10;
 
     private readonly List<Reader> _prefixes = [];
@@ -24,7 +24,9 @@ internal sealed class FeedReaders : IDisposable
     /// <summary>How many events they got, all together.</summary>
     public long Events => _prefixes.Concat(_all).Sum(reader => reader.Events);
 
-    /// <summary>How long after a leader took a write up its event was read: by one that follows everything.</summary>
+    /// <summary>
+    /// The delay from the leader accepting a write to a reader of the entire feed receiving its event.
+    /// </summary>
     public Histogram Delays => _all.Count > 0 ? _all[0].Delays! : new Histogram();
 
     /// <summary>Connects them, and waits until each has heard from the node.</summary>
@@ -63,7 +65,7 @@ internal sealed class FeedReaders : IDisposable
     }
 
     /// <summary>Waits until those that follow everything have got so many events.</summary>
-    /// <exception cref="IOException">They get others, or none for a long time.</exception>
+    /// <exception cref="IOException">They received a different number of events, or none for a long time.</exception>
     public async Task HaveAsync(long events, CancellationToken stop)
     {
         var begun = Stopwatch.GetTimestamp();
@@ -82,7 +84,8 @@ internal sealed class FeedReaders : IDisposable
         if (_all.Exists(reader => reader.Events != events))
         {
             throw new IOException(
-                $"a reader that follows everything has {_all.Max(reader => reader.Events)} events where there were {events}"
+                $"a reader that follows everything has {_all.Max(reader => reader.Events)} events where there were "
+                    + $"{events}"
             );
         }
     }
@@ -99,7 +102,7 @@ internal sealed class FeedReaders : IDisposable
         _end.Dispose();
     }
 
-    /// <summary>One connection. HTTP/1.0, so that nothing stands between the lines.</summary>
+    /// <summary>One connection. It uses HTTP/1.0, so that no chunk headers appear between the lines.</summary>
     private sealed class Reader(IPEndPoint node, string query, bool timed) : IDisposable
     {
         private const int AtLength = 24;
@@ -146,13 +149,13 @@ internal sealed class FeedReaders : IDisposable
             catch (Exception ended)
                 when (ended is IOException or SocketException or OperationCanceledException or ObjectDisposedException)
             {
-                // What is missing shows in the count.
+                // Missing events show in the count.
                 _begun.TrySetException(ended);
             }
         }
 
-        /// <summary>Counts lines. Only their beginnings are looked at, and of one reader the time in them.</summary>
-        /// <returns>How many bytes are kept for the next time: a line's beginning that is not whole.</returns>
+        /// <summary>Counts lines. It inspects only the start of each line and, for one reader, its time.</summary>
+        /// <returns>How many bytes of an incomplete line are kept for the next call.</returns>
         private int Take(Span<byte> bytes)
         {
             var at = 0;

@@ -8,7 +8,7 @@ using RaftCluster.Bench.Wire;
 namespace RaftCluster.Bench.Feeds;
 
 /// <summary>
-/// What readers of the change feed cost those who write: the same load with and without them, in turn.
+/// Measures what readers of the change feed cost the writers, by running the same load with and without them in turn.
 /// </summary>
 /// <param name="dll">The built node.</param>
 /// <param name="folder">Where data and logs go; removed afterwards.</param>
@@ -23,7 +23,7 @@ internal sealed class FeedsRun(string dll, string folder) : IDisposable
     /// <param name="counts">How many readers that follow a prefix, one count after the other.</param>
     /// <param name="all">How many more that follow everything, when there are any.</param>
     /// <param name="via">Which node they read from.</param>
-    /// <param name="clients">How many writes are under way.</param>
+    /// <param name="clients">How many writes are in flight.</param>
     /// <param name="duration">How long a round lasts.</param>
     /// <param name="repeats">How often each count is measured.</param>
     /// <param name="stop">Ends the run.</param>
@@ -43,7 +43,7 @@ internal sealed class FeedsRun(string dll, string folder) : IDisposable
             await servers.StartAsync(stop);
             var leader = await servers.NodeAsync(Via.Leader, stop);
             Round.Sweep(16, _ => Dialects.Raft.Open(leader, Work.Put, _rows, 1), RowCount);
-            // Once for each count beforehand: code is compiled better while it runs.
+            // Warm up once for each count, because the JIT optimizes code while it runs.
             foreach (var count in counts)
             {
                 await RoundAsync(servers, count, all, via, clients, duration, stop);
@@ -52,7 +52,7 @@ internal sealed class FeedsRun(string dll, string folder) : IDisposable
             var rounds = new List<FeedRound>();
             for (var repeat = 1; repeat <= repeats; repeat++)
             {
-                // In turn, and the other way round next time: what comes second may find a warmer or fuller machine.
+                // Alternate the order, because a later round may find a warmer or fuller machine.
                 foreach (var count in repeat % 2 == 1 ? counts : counts.Reverse())
                 {
                     rounds.Add(await RoundAsync(servers, count, all, via, clients, duration, stop));
@@ -95,7 +95,7 @@ internal sealed class FeedsRun(string dll, string folder) : IDisposable
         var used = Processor.Read(servers.ProcessIds, []).Since(before);
         if (count > 0)
         {
-            // Nothing may be missing for the load.
+            // No event may be lost because of the load.
             await readers.HaveAsync(await LastRevisionAsync(leader, stop) - first, stop);
         }
 
@@ -113,7 +113,7 @@ internal sealed class FeedsRun(string dll, string folder) : IDisposable
         );
     }
 
-    /// <summary>The revision once the writes that were under way at the end are done too.</summary>
+    /// <summary>The revision once the writes that were in flight at the end are done too.</summary>
     private async Task<long> LastRevisionAsync(IPEndPoint node, CancellationToken stop)
     {
         var revision = 0L;
@@ -146,9 +146,12 @@ internal sealed class FeedsRun(string dll, string folder) : IDisposable
             var of = rounds.Where(round => round.Readers == count).ToList();
             var rate = Median(of, round => round.Rate);
             Console.WriteLine(
-                $"| {count:N0} | {rate:N0} | {rate / without:P0} | {of.Min(round => round.Rate):N0}..{of.Max(round => round.Rate):N0} "
-                    + $"| {Median(of, round => round.P50):0.0} | {Median(of, round => round.P99):0.0} | {Median(of, round => round.Events):N0} "
-                    + $"| {Median(of, round => round.Delay):0.0} | {Median(of, round => round.Servers):0} | {Median(of, round => round.Generator):0} "
+                $"| {count:N0} | {rate:N0} | {rate / without:P0} "
+                    + $"| {of.Min(round => round.Rate):N0}..{of.Max(round => round.Rate):N0} "
+                    + $"| {Median(of, round => round.P50):0.0} | {Median(of, round => round.P99):0.0} "
+                    + $"| {Median(of, round => round.Events):N0} "
+                    + $"| {Median(of, round => round.Delay):0.0} | {Median(of, round => round.Servers):0} "
+                    + $"| {Median(of, round => round.Generator):0} "
                     + $"| {Median(of, round => round.Others):0.00} |"
             );
         }
@@ -172,7 +175,8 @@ internal sealed class FeedsRun(string dll, string folder) : IDisposable
     )
     {
         public override string ToString() =>
-            $"{Readers} readers: {Rate:N0} writes/s, {Events:N0} events/s, servers {Servers:0} µs/write, load {Generator:0} µs/write, "
+            $"{Readers} readers: {Rate:N0} writes/s, {Events:N0} events/s, servers {Servers:0} µs/write, "
+            + $"load {Generator:0} µs/write, "
             + $"others {Others:0.00} processors, {Errors} errors";
     }
 }

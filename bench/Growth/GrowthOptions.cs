@@ -1,9 +1,9 @@
 namespace RaftCluster.Bench.Growth;
 
-/// <summary>What a cost may grow with.</summary>
+/// <summary>The dimension that grows in a measurement.</summary>
 internal enum Cause
 {
-    /// <summary>How many requests are under way.</summary>
+    /// <summary>How many requests are in flight.</summary>
     Clients,
 
     /// <summary>How long a value is.</summary>
@@ -15,20 +15,20 @@ internal enum Cause
     /// <summary>How many nodes there are.</summary>
     Nodes,
 
-    /// <summary>How many follow what is written.</summary>
+    /// <summary>The number of readers of the change feed.</summary>
     Readers,
 }
 
-/// <summary>What of it is measured, and how.</summary>
+/// <summary>The options of <c>bench growth</c>.</summary>
 internal sealed record GrowthOptions
 {
-    /// <summary>How many requests are under way where something else grows.</summary>
+    /// <summary>How many requests are in flight where something else grows.</summary>
     public const int UsualClients = 64;
 
     /// <summary>Which causes.</summary>
     public required IReadOnlyList<Cause> Only { get; init; }
 
-    /// <summary>Numbers of requests under way.</summary>
+    /// <summary>Numbers of requests in flight.</summary>
     public required IReadOnlyList<int> Clients { get; init; }
 
     /// <summary>Lengths of values, in bytes.</summary>

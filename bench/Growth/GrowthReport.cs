@@ -7,7 +7,7 @@ using RaftCluster.Bench.Report;
 
 namespace RaftCluster.Bench.Growth;
 
-/// <summary>A run: as programs read it, as people do, and as pictures.</summary>
+/// <summary>The results of a growth run, which it writes as JSON, as Markdown and as charts.</summary>
 /// <param name="At">When it began.</param>
 /// <param name="Processors">How many the machine has.</param>
 /// <param name="Seconds">How long a round lasted.</param>
@@ -54,10 +54,12 @@ internal sealed record GrowthReport(
         text.AppendLine();
         text.AppendLine(
             CultureInfo.InvariantCulture,
-            $"Made by `bench growth` on {report.At:yyyy-MM-dd HH:mm} UTC: {report.Processors} processors, which the nodes and the load share; rounds of {report.Seconds:0.#} s, medians of {report.Repeats}."
+            $"Made by `bench growth` on {report.At:yyyy-MM-dd HH:mm} UTC: {report.Processors} processors, "
+                + $"which the nodes and the load share; rounds of {report.Seconds:0.#} s, medians of {report.Repeats}."
         );
         text.AppendLine(
-            "Where nothing else is said: three nodes, 64 clients of the leader, 10,000 rows, keys of 32 bytes, values of 256."
+            "Where nothing else is said: three nodes, 64 clients of the leader, 10,000 rows, keys of 32 bytes, "
+                + "values of 256."
         );
         foreach (var steps in report.Steps.GroupBy(step => step.Cause))
         {
@@ -114,7 +116,9 @@ internal sealed record GrowthReport(
                 Suite.SuiteMarkdown.Figure(Statistics.Median(step.Select(figure)));
             text.Append(
                 CultureInfo.InvariantCulture,
-                $"| {step.Key.At:N0} | {step.Key.Work} | {Of(one => one.Rate)} | {Of(one => one.P50)} | {Of(one => one.P99)} | {Of(one => one.ServerMicroseconds)} | {Of(one => one.ResidentMebibytes)} |"
+                $"| {step.Key.At:N0} | {step.Key.Work} | {Of(one => one.Rate)} | {Of(one => one.P50)} "
+                    + $"| {Of(one => one.P99)} | {Of(one => one.ServerMicroseconds)} "
+                    + $"| {Of(one => one.ResidentMebibytes)} |"
             );
             text.AppendLine(
                 !hasEvents ? ""

@@ -9,7 +9,9 @@ using RaftCluster.Bench.Wire;
 
 namespace RaftCluster.Bench.Growth;
 
-/// <summary>How this product's throughput and latency change when one thing grows and all else stays.</summary>
+/// <summary>
+/// Measures how this product's throughput and latency change when one dimension grows and all others stay fixed.
+/// </summary>
 /// <param name="options">What is measured.</param>
 internal sealed class GrowthRun(GrowthOptions options)
 {
@@ -171,7 +173,8 @@ internal sealed class GrowthRun(GrowthOptions options)
                 Say(
                     string.Create(
                         CultureInfo.InvariantCulture,
-                        $"{GrowthReport.Name(cause)} {at:N0} {last.Work} {repeat}/{options.Repeats}: {last.Rate:N0}/s, p99 {last.P99:0.00} ms{errors}"
+                        $"{GrowthReport.Name(cause)} {at:N0} {last.Work} {repeat}/{options.Repeats}: {last.Rate:N0}/s, "
+                            + $"p99 {last.P99:0.00} ms{errors}"
                     )
                 );
             }

@@ -1,6 +1,6 @@
 namespace RaftCluster.Bench.Growth;
 
-/// <summary>One work, measured once at one step of a growth.</summary>
+/// <summary>One measurement of one workload at one size.</summary>
 /// <param name="Cause">What grows.</param>
 /// <param name="At">How large it is: a number, or bytes.</param>
 /// <param name="Work">What each request did.</param>
@@ -9,13 +9,12 @@ namespace RaftCluster.Bench.Growth;
 /// <param name="P50">Milliseconds.</param>
 /// <param name="P99">Milliseconds.</param>
 /// <param name="ServerMicroseconds">Processor time of all nodes for a request.</param>
-/// <param name="Errors">Wrong answers, and requests that got none.</param>
-/// <param name="LastError">What one of them was.</param>
+/// <param name="Errors">The number of wrong or missing responses.</param>
+/// <param name="LastError">One of the errors.</param>
 /// <param name="ResidentMebibytes">The median memory of a node afterwards.</param>
-/// <param name="EventMilliseconds">
-/// With readers: half of the events were read no later after the leader took the write up.
-/// </param>
-/// <param name="OtherProcessors">How many processors were kept busy by what is no part of the benchmark.</param>
+/// <param name="EventMilliseconds">With readers: the median delay from the leader accepting a write to its event being
+/// read.</param>
+/// <param name="OtherProcessors">How many processors were kept busy by processes outside the benchmark.</param>
 internal sealed record GrowthStep(
     Cause Cause,
     int At,

@@ -7,8 +7,8 @@ using RaftCluster.Bench.Servers;
 namespace RaftCluster.Bench.Leaderless;
 
 /// <summary>
-/// Kills each node in turn while four clients write through the others, and compares the slowest request with the
-/// slowest before.
+/// Kills each node in turn while four clients write through the others, and compares the slowest request after the kill
+/// with the slowest before it.
 /// </summary>
 /// <param name="servers">The cluster.</param>
 /// <param name="work">The clients' requests.</param>
@@ -37,7 +37,8 @@ internal sealed class KillRun(IFailoverServers servers, Work work, TimeSpan wind
             Console.WriteLine(
                 string.Create(
                     CultureInfo.InvariantCulture,
-                    $"{role, -9}{before.Count + after.Count, 10}{bad, 8}{Slowest(before), 13:0.0} ms{Slowest(after), 12:0.0} ms"
+                    $"{role, -9}{before.Count + after.Count, 10}{bad, 8}{Slowest(before), 13:0.0} "
+                        + $"ms{Slowest(after), 12:0.0} ms"
                 )
             );
             servers.Start(victim);

@@ -7,7 +7,8 @@ using RaftCluster.Bench.Servers;
 namespace RaftCluster.Bench.Leaderless;
 
 /// <summary>
-/// Grows a placed table from three nodes on, and measures its balance, each join, and what a put costs.
+/// Grows a cluster with a placed table from three nodes upwards, and measures the table's balance, each join, and the
+/// cost of a put.
 /// </summary>
 /// <param name="servers">The first three nodes.</param>
 /// <param name="keys">How many rows the table has.</param>
@@ -89,7 +90,7 @@ internal sealed class SpreadRun(RaftServers servers, int keys, int clients, Time
                 ),
         ];
 
-    /// <returns>The copies that moved over the newcomer's share, and the puts that failed meanwhile.</returns>
+    /// <returns>The replicas that moved, divided by the new node's share, and the puts that failed meanwhile.</returns>
     private async Task<(double Moved, long Failed)> JoinAsync(int count, CancellationToken stop)
     {
         var before = CopiesIn(await GetAsync("/placement?layout=true", stop));
@@ -110,7 +111,7 @@ internal sealed class SpreadRun(RaftServers servers, int keys, int clients, Time
         return ((double)CopiesIn(placement).Except(before).Count() * count / before.Count, (await writing).Failed);
     }
 
-    /// <summary>The rows of the fullest node over 3/m of the table, once no node has strays.</summary>
+    /// <summary>The rows of the fullest node divided by 3/m of the table, once no node has hinted rows.</summary>
     private async Task<double> FullestAsync(CancellationToken stop)
     {
         while (true)

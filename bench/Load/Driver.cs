@@ -3,14 +3,15 @@ using System.Net.Sockets;
 
 namespace RaftCluster.Bench.Load;
 
-/// <summary>One thread's share of a round: keeps every slot of its connection busy until the time is over.</summary>
+/// <summary>Drives one connection on one thread, and keeps all its slots busy until the round ends.</summary>
 /// <param name="connect">Opens a connection.</param>
 /// <param name="rows">How many rows there are to choose from.</param>
 /// <param name="seed">Chooses the rows.</param>
 internal sealed class Driver(Func<IConnection> connect, int rows, ulong seed)
 {
     /// <summary>
-    /// After so many broken connections in a row the server is gone, and trying on would only burn the processor.
+    /// After this many consecutive broken connections the server is considered down. Retrying would only waste
+    /// processor time.
     /// </summary>
     private const int MaximumFailuresInARow = 20;
 
@@ -18,10 +19,10 @@ internal sealed class Driver(Func<IConnection> connect, int rows, ulong seed)
 
     private ulong _state = (seed * 0x9E3779B97F4A7C15) | 1;
 
-    /// <summary>How long the good answers took.</summary>
+    /// <summary>How long the good responses took.</summary>
     public Histogram Latency { get; } = new();
 
-    /// <summary>Answers that were not what was asked for, and requests that got none.</summary>
+    /// <summary>The number of wrong or missing responses.</summary>
     public long Errors { get; private set; }
 
     /// <summary>What the last error was, for the report; null when there was none.</summary>
@@ -29,7 +30,7 @@ internal sealed class Driver(Func<IConnection> connect, int rows, ulong seed)
 
     /// <summary>Sends and receives until <paramref name="until"/>.</summary>
     /// <param name="until">A <see cref="Stopwatch.GetTimestamp"/>.</param>
-    /// <param name="stop">Ends it earlier.</param>
+    /// <param name="stop">Cancels it.</param>
     public void Run(long until, CancellationToken stop)
     {
         var failures = 0;
@@ -53,15 +54,17 @@ internal sealed class Driver(Func<IConnection> connect, int rows, ulong seed)
     /// <param name="first">The first row.</param>
     /// <param name="last">The first row that isn't touched.</param>
     /// <param name="step">How many rows a request touches.</param>
-    /// <exception cref="IOException">An answer was not what was asked for.</exception>
+    /// <exception cref="IOException">A response was wrong.</exception>
     public void Sweep(int first, int last, int step)
     {
         using var connection = connect();
         Complete(connection, (last - first + step - 1) / step, number => first + (number * step));
     }
 
-    /// <summary>Sends so many requests for each slot of the connection, to rows that the seed chooses.</summary>
-    /// <exception cref="IOException">An answer was not what was asked for.</exception>
+    /// <summary>
+    /// Sends the given number of requests for each slot of the connection, to rows that the seed chooses.
+    /// </summary>
+    /// <exception cref="IOException">A response was wrong.</exception>
     public void Send(int each)
     {
         using var connection = connect();
@@ -90,7 +93,8 @@ internal sealed class Driver(Func<IConnection> connect, int rows, ulong seed)
             var answer = connection.Receive();
             if (!answer.Good)
             {
-                // A server that can't keep up refuses, or does not know: the row is touched again, and not for ever.
+                // An overloaded server rejects the request or reports an unknown outcome. Retry the row a limited
+                // number of times.
                 if (++refusals > MaximumRefusals)
                 {
                     throw new IOException($"a request failed again and again: {What(answer)}");

@@ -3,8 +3,8 @@ using System.Numerics;
 namespace RaftCluster.Bench.Load;
 
 /// <summary>
-/// Durations in buckets that are at most 1/32 wide of what they hold: recording is two shifts and an addition, and
-/// allocates nothing. For one thread; merge afterwards.
+/// A latency histogram whose buckets are at most 1/32 as wide as their values. Recording takes two shifts and an
+/// addition, and allocates nothing. It is not thread-safe: use one per thread and merge them afterwards.
 /// </summary>
 internal sealed class Histogram
 {
@@ -34,7 +34,7 @@ internal sealed class Histogram
         Count += other.Count;
     }
 
-    /// <summary>The duration that a share of all recorded ones doesn't exceed, to within 1/32.</summary>
+    /// <summary>The duration that the given share of all recorded ones does not exceed, to within 1/32.</summary>
     /// <param name="share">Above 0, at most 1.</param>
     /// <returns>Nanoseconds: the upper bound of the bucket; 0 when nothing was recorded.</returns>
     public long Percentile(double share)

@@ -2,12 +2,12 @@ using System.Diagnostics;
 
 namespace RaftCluster.Bench.Load;
 
-/// <summary>What one round came to.</summary>
+/// <summary>The result of one round of load.</summary>
 /// <param name="Seconds">How long it lasted.</param>
-/// <param name="Operations">Good answers within it.</param>
-/// <param name="Errors">All else.</param>
+/// <param name="Operations">Good responses within it.</param>
+/// <param name="Errors">The number of wrong or missing responses.</param>
 /// <param name="LastError">What one of the errors was; null when there was none.</param>
-/// <param name="Latency">How long the good answers took.</param>
+/// <param name="Latency">How long the good responses took.</param>
 internal sealed record RoundResult(double Seconds, long Operations, long Errors, string? LastError, Histogram Latency);
 
 /// <summary>Runs a thread for each connection, all at once.</summary>
@@ -24,7 +24,7 @@ internal static class Round
     /// <param name="connect">Opens the connection of a number from 0.</param>
     /// <param name="rows">How many rows there are to choose from.</param>
     /// <param name="duration">How long.</param>
-    /// <param name="stop">Ends it earlier.</param>
+    /// <param name="stop">Cancels it.</param>
     public static RoundResult Run(
         int connections,
         Func<int, IConnection> connect,
@@ -59,8 +59,8 @@ internal static class Round
         );
     }
 
-    /// <summary>Has each client send so many requests. The same seed gives the same rows.</summary>
-    /// <exception cref="IOException">An answer was not what was asked for.</exception>
+    /// <summary>Makes each client send the given number of requests. The same seed gives the same rows.</summary>
+    /// <exception cref="IOException">A response was wrong.</exception>
     public static void Send(int connections, Func<int, IConnection> connect, int rows, int each, int seed) =>
         OnThreads(
             [
@@ -85,7 +85,7 @@ internal static class Round
     /// <param name="first">The first row.</param>
     /// <param name="last">The first row that is not touched.</param>
     /// <param name="step">How many rows a request touches.</param>
-    /// <exception cref="IOException">An answer was not what was asked for.</exception>
+    /// <exception cref="IOException">A response was wrong.</exception>
     public static void Sweep(int connections, Func<int, IConnection> connect, int first, int last, int step)
     {
         var drivers = new Driver[connections];

@@ -3,15 +3,15 @@ namespace RaftCluster.Bench.Load;
 /// <summary>The rows of a run: keys of one length that differ in their last digits, and values of one length.</summary>
 internal sealed class Rows
 {
-    /// <summary>So many values differ: two equal ones hardly ever meet in a block that a store compresses.</summary>
+    /// <summary>The number of distinct values. Equal values then rarely end up in the same compressed block.</summary>
     private const int Values = 1 << 20;
 
     private readonly int _keySize;
     private readonly byte[] _letters;
 
     /// <summary>
-    /// Makes the letters that values are cut from; keys are written where they are needed, so that ten million rows
-    /// cost no memory here.
+    /// Generates the letters that values are sliced from. Keys are written on demand, so ten million rows need no
+    /// memory here.
     /// </summary>
     /// <param name="count">How many keys; at least 1.</param>
     /// <param name="keySize">The length of a key in bytes; at least 12.</param>

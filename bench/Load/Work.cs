@@ -7,19 +7,19 @@ internal enum Work
     Put,
 
     /// <summary>
-    /// The same by clients that share connections: what they put while a request is under way goes together in the next
-    /// one. Of etcd the same as <see cref="Put"/>, since gRPC shares connections anyhow.
+    /// A put by clients that share connections. Puts that arrive while a request is in flight are batched into the next
+    /// one. For etcd it equals <see cref="Put"/>, since gRPC shares connections anyway.
     /// </summary>
     PutGathered,
 
     /// <summary>Reads a row, as fresh as the last acknowledged write.</summary>
     GetLinearizable,
 
-    /// <summary>Reads a row of the asked node's own copy, at once.</summary>
+    /// <summary>Reads a row from the node's local replica, without waiting.</summary>
     GetLocal,
 
     /// <summary>
-    /// Reads a row no older than what the client has seen; of etcd, which has no such thing, its local read.
+    /// Reads a row no older than what the client has seen. etcd has no such level, so its local read is used.
     /// </summary>
     GetSession,
 
@@ -30,7 +30,7 @@ internal enum Work
     Transaction,
 
     /// <summary>
-    /// Writes a row of JSON in a table that the leader writes; of etcd the same as <see cref="Put"/>, as the next ones.
+    /// Writes a JSON row to a table with a leader. For etcd, this and the following puts equal <see cref="Put"/>.
     /// </summary>
     PutTable,
 
@@ -41,36 +41,37 @@ internal enum Work
     PutCopiedOne,
 
     /// <summary>
-    /// Reads a row of a table without a leader, from a majority of the copies; of etcd the same as
+    /// Reads a row of a table without a leader from a majority of the replicas. For etcd it equals
     /// <see cref="GetLinearizable"/>.
     /// </summary>
     GetCopied,
 }
 
-/// <summary>Which node the clients speak to.</summary>
+/// <summary>The node that the clients send their requests to.</summary>
 internal enum Via
 {
     /// <summary>The leader.</summary>
     Leader,
 
-    /// <summary>One follower, which forwards or asks the leader as it must.</summary>
+    /// <summary>One follower, which forwards requests or queries the leader as needed.</summary>
     Follower,
 }
 
-/// <summary>The names of the command line and the report.</summary>
+/// <summary>The names of the workloads on the command line and in the report.</summary>
 internal static class WorkNames
 {
     /// <summary>How many rows a transaction writes; etcd takes 128 at most.</summary>
     public const int TransactionKeys = 100;
 
     /// <summary>
-    /// The longest value of a row that a transaction writes, in bytes: the whole stays below HTTP/2's first window.
+    /// The maximum value size in a transaction, in bytes, so that the request fits HTTP/2's initial window.
     /// </summary>
     public const int LongestTransactionValue = 500;
 
     /// <summary>All names, as they are listed to people.</summary>
     public const string All =
-        "put, put-gathered, get-linearizable, get-local, get-session, mix, txn, put-table, put-copied, put-copied-1, get-copied";
+        "put, put-gathered, get-linearizable, get-local, get-session, mix, txn, put-table, put-copied, put-copied-1, "
+        + "get-copied";
 
     /// <summary>Reads a name of the command line.</summary>
     /// <exception cref="FormatException">There is no such work.</exception>

@@ -5,7 +5,7 @@ using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Micro;
 
-/// <summary>Entries between requests and the log, and keys between rows and the store.</summary>
+/// <summary>Microbenchmarks of encoding log entries and storage keys.</summary>
 [MemoryDiagnoser]
 public class CodecBenchmarks
 {
@@ -26,7 +26,7 @@ public class CodecBenchmarks
     [Benchmark]
     public byte[] ComposeEntryOf64() => EntryCodec.ComposeEntry(new RequestId(1, 2), 1, _puts);
 
-    /// <summary>An entry of 64 transactions, gone through.</summary>
+    /// <summary>Iterates over an entry of 64 transactions.</summary>
     [Benchmark]
     public int ReadEntryOf64()
     {
@@ -40,11 +40,11 @@ public class CodecBenchmarks
         return count;
     }
 
-    /// <summary>The key under which a row stands.</summary>
+    /// <summary>Encodes the storage key of a row.</summary>
     [Benchmark]
     public int RowKeyOf() => RowKey.Write(_target, "kv"u8, _key);
 
-    /// <summary>The key under which a row of before stands.</summary>
+    /// <summary>Encodes the storage key of an old version of a row.</summary>
     [Benchmark]
     public int HistoryKeyOf()
     {

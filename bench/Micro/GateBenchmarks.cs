@@ -9,9 +9,7 @@ using RaftCluster.Node.Core.Consistency;
 
 namespace RaftCluster.Micro;
 
-/// <summary>
-/// The gate before every read, on a node that is a cluster by itself: what it costs without a network.
-/// </summary>
+/// <summary>Microbenchmarks of the read gate on a single-node cluster, which show its cost without a network.</summary>
 [MemoryDiagnoser]
 public class GateBenchmarks
 {
@@ -57,7 +55,7 @@ public class GateBenchmarks
     public ValueTask<ReadGateResult> Linearizable() =>
         _gate.OpenAsync(new ReadFreshness(ReadConsistency.Linearizable, 0, default), CancellationToken.None);
 
-    /// <summary>64 linearizable reads at once, which share proofs: for each of them.</summary>
+    /// <summary>The cost per read of 64 concurrent linearizable reads, which share proofs of leadership.</summary>
     [Benchmark(OperationsPerInvoke = 64)]
     public async Task LinearizableTogether()
     {

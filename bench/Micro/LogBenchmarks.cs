@@ -3,7 +3,7 @@ using RaftCluster.Node.Consensus.Log;
 
 namespace RaftCluster.Micro;
 
-/// <summary>The log, on this machine's disk.</summary>
+/// <summary>Microbenchmarks of the log, on this machine's disk.</summary>
 [MemoryDiagnoser]
 public class LogBenchmarks
 {
@@ -33,7 +33,7 @@ public class LogBenchmarks
         return synced;
     }
 
-    /// <summary>Eight such entries appended before the disk is asked once for all.</summary>
+    /// <summary>Appends eight such entries, and syncs them together.</summary>
     [Benchmark(OperationsPerInvoke = 8)]
     public async Task<bool> AppendEightAndSync()
     {

@@ -3,7 +3,8 @@ using BenchmarkDotNet.Jobs;
 using BenchmarkDotNet.Running;
 using BenchmarkDotNet.Toolchains.InProcess.Emit;
 
-// In this process: no project has to be made and built on the way, which the rules of this repository's own would meet.
+// Run in this process. Otherwise a project would be generated and built, and this repository's build rules would apply
+// to it.
 var job = (args.Contains("--quick") ? Job.ShortRun : Job.Default).WithToolchain(InProcessEmitToolchain.Instance);
 var summaries = BenchmarkSwitcher
     .FromAssembly(typeof(RaftCluster.Micro.CodecBenchmarks).Assembly)

@@ -2,7 +2,9 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Micro;
 
-/// <summary>Rows as in all measurements: keys of 32 bytes, values of 256.</summary>
+/// <summary>
+/// Sample rows for the microbenchmarks, with keys of 32 bytes and values of 256 as in all measurements.
+/// </summary>
 internal static class Sample
 {
     public const string Table = "kv";

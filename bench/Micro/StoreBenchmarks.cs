@@ -4,7 +4,7 @@ using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Micro;
 
-/// <summary>Entries that are applied to real rows, in a folder of their own.</summary>
+/// <summary>Microbenchmarks of applying entries to a real store in a separate folder.</summary>
 [MemoryDiagnoser]
 public class StoreBenchmarks : IDisposable
 {

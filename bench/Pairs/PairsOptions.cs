@@ -2,7 +2,7 @@ using RaftCluster.Bench.Load;
 
 namespace RaftCluster.Bench.Pairs;
 
-/// <summary>The builds to compare, and how.</summary>
+/// <summary>The options of a comparison between two builds.</summary>
 /// <param name="Program">The build to judge.</param>
 /// <param name="Before">The build to compare it with.</param>
 /// <param name="Works">The kinds of requests.</param>

@@ -7,9 +7,9 @@ using RaftCluster.Bench.Wire;
 namespace RaftCluster.Bench.Pairs;
 
 /// <summary>
-/// Compares two builds. Both clusters of a pair get the same requests, so they flush and merge the same files. They
-/// take short turns, so both meet the same machine. Each pair has new processes and folders, so the pairs are
-/// independent.
+/// Compares two builds. Both clusters of a pair get the same requests, so they flush and compact the same files. They
+/// alternate in short turns, so both see the same machine conditions. Each pair has new processes and folders, so the
+/// pairs are independent.
 /// </summary>
 internal sealed class PairsRun(PairsOptions options)
 {
@@ -130,7 +130,7 @@ internal sealed class PairsRun(PairsOptions options)
 
     private async Task<Usage[]> CostsAsync(RaftServers[] clusters, Work work, CancellationToken stop)
     {
-        // Requests of each client in a turn, which so lasts some tenths of a second.
+        // The requests of each client in a turn, chosen so that a turn lasts a few tenths of a second.
         var each = work == Work.Transaction ? 3 : 48;
         foreach (var cluster in clusters)
         {

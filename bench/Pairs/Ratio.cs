@@ -3,7 +3,7 @@ namespace RaftCluster.Bench.Pairs;
 /// <summary>The geometric mean of the ratios of pairs, with its 95 % confidence interval.</summary>
 internal readonly record struct Ratio(double Mean, double Low, double High)
 {
-    /// <summary>From so many pairs on, <see cref="StudentsT"/> is right to a thousandth.</summary>
+    /// <summary>With at least this many pairs, <see cref="StudentsT"/> is accurate to a thousandth.</summary>
     public const int FewestPairs = 6;
 
     /// <summary>Computes it from independent pairs of positive figures.</summary>

@@ -8,7 +8,9 @@ using RaftCluster.Bench.Wire;
 
 namespace RaftCluster.Bench.Recovery;
 
-/// <summary>How a node comes back: a follower that lacks a lot, and a cluster with many rows.</summary>
+/// <summary>
+/// Measures recovery: how a follower that is far behind catches up, and how a cluster with many rows restarts.
+/// </summary>
 /// <param name="dll">The built node.</param>
 /// <param name="folder">Where data and logs go; removed afterwards.</param>
 internal sealed class RecoveryRun(string dll, string folder) : IDisposable
@@ -20,7 +22,7 @@ internal sealed class RecoveryRun(string dll, string folder) : IDisposable
     private readonly HttpClient _http = new() { Timeout = TimeSpan.FromSeconds(5) };
 
     /// <summary>
-    /// Kills a follower, writes what it is to lack, starts it again under load, and says what the return cost.
+    /// Kills a follower, writes data that it misses, restarts it under load, and reports the cost of its catch-up.
     /// </summary>
     /// <param name="behind">How many bytes it is to lack.</param>
     /// <param name="stop">Ends the run.</param>
@@ -69,7 +71,8 @@ internal sealed class RecoveryRun(string dll, string folder) : IDisposable
                 Row("writes a second, one node down", $"{without:N0} ({without / whole:P0})");
                 Row(
                     "writes a second, while it caught up, median",
-                    $"{Median(rates):N0} ({Median(rates) / whole:P0} of three nodes', {Median(rates) / without:P0} of two's)"
+                    $"{Median(rates):N0} ({Median(rates) / whole:P0} of three nodes', "
+                        + $"{Median(rates) / without:P0} of two's)"
                 );
                 Row("the slowest second meanwhile", $"{rates.Min():N0}");
                 return rates.Min() > 0 ? 0 : 1;
@@ -185,7 +188,8 @@ internal sealed class RecoveryRun(string dll, string folder) : IDisposable
             if (member.GetProperty("url").GetString() == $"http://{late}")
             {
                 return member.TryGetProperty("snapshot", out var snapshot)
-                    ? $"snapshot: {snapshot.GetProperty("bytes").GetInt64() >> 20} of {snapshot.GetProperty("totalBytes").GetInt64() >> 20} MiB"
+                    ? $"snapshot: {snapshot.GetProperty("bytes").GetInt64() >> 20} of "
+                        + $"{snapshot.GetProperty("totalBytes").GetInt64() >> 20} MiB"
                     : $"lags by {member.GetProperty("lag")} entries";
             }
         }

@@ -3,7 +3,7 @@ using System.Text.Json.Serialization;
 
 namespace RaftCluster.Bench.Report;
 
-/// <summary>The results as programs read them: every repeat, and under what conditions.</summary>
+/// <summary>The machine-readable results: every repeat, and the conditions of the run.</summary>
 /// <param name="At">When the run began.</param>
 /// <param name="Processors">How many the machine has.</param>
 /// <param name="KeySize">Bytes in a key.</param>

@@ -3,9 +3,7 @@ using System.Xml.Linq;
 
 namespace RaftCluster.Bench.Report;
 
-/// <summary>
-/// Lines over two logarithmic scales, where twice as much is as far everywhere. What is 0 stands at the left edge.
-/// </summary>
+/// <summary>Draws a line chart with two logarithmic axes. The value 0 is drawn at the left edge.</summary>
 internal static class LineChart
 {
     private const double Width = 760;
@@ -25,7 +23,7 @@ internal static class LineChart
         var points = lines.SelectMany(line => line.Points).Where(point => point.Y > 0).ToList();
         var (leastX, mostX) = Range(points.Select(point => Math.Max(1, point.X)));
         var (lowest, mostY) = Range(points.Select(point => point.Y));
-        // On the axis itself the lowest point would pass for nothing at all.
+        // A point on the axis itself would look like zero.
         var leastY = Steps(lowest / 5, lowest * 0.95).Last();
         double X(double x) =>
             Left + ((Width - Left - Right) * Math.Log(Math.Max(1, x) / leastX) / Math.Log(mostX / leastX));

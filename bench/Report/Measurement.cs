@@ -2,23 +2,22 @@ using RaftCluster.Bench.Load;
 
 namespace RaftCluster.Bench.Report;
 
-/// <summary>One round of one product.</summary>
-/// <param name="Product">Whose.</param>
-/// <param name="Protocol">What was spoken.</param>
+/// <summary>The measurements of one round of one product.</summary>
+/// <param name="Product">The product.</param>
+/// <param name="Protocol">The protocol.</param>
 /// <param name="Work">What each request did.</param>
-/// <param name="Via">Which node was asked.</param>
-/// <param name="Clients">How many requests were under way at any time.</param>
+/// <param name="Via">Which node got the requests.</param>
+/// <param name="Clients">How many requests were in flight at any time.</param>
 /// <param name="Repeat">Which repeat, from 1.</param>
-/// <param name="OperationsPerSecond">Good answers a second.</param>
-/// <param name="MedianMilliseconds">Half of them took no longer.</param>
-/// <param name="P99Milliseconds">99 of 100 took no longer.</param>
-/// <param name="Errors">Wrong answers, and requests that got none.</param>
-/// <param name="LastError">What one of them was.</param>
-/// <param name="ServerMicrosecondsPerOperation">
-/// Processor time of the three servers together, for each good answer.
-/// </param>
+/// <param name="OperationsPerSecond">Good responses a second.</param>
+/// <param name="MedianMilliseconds">The median latency.</param>
+/// <param name="P99Milliseconds">The 99th percentile of the latency.</param>
+/// <param name="Errors">The number of wrong or missing responses.</param>
+/// <param name="LastError">One of the errors.</param>
+/// <param name="ServerMicrosecondsPerOperation">Processor time of the three servers together, for each good
+/// response.</param>
 /// <param name="GeneratorProcessors">How many processors the load generator kept busy.</param>
-/// <param name="OtherProcessors">How many processors were kept busy by what is no part of the benchmark.</param>
+/// <param name="OtherProcessors">How many processors were kept busy by processes outside the benchmark.</param>
 internal sealed record Measurement(
     string Product,
     string Protocol,

@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace RaftCluster.Bench.Report;
 
-/// <summary>What the kernel says of a process, read from <c>/proc</c>.</summary>
+/// <summary>Reads a process's memory use and disk writes from <c>/proc</c>.</summary>
 internal static class Memory
 {
     /// <summary>

@@ -3,7 +3,8 @@ using System.Globalization;
 namespace RaftCluster.Bench.Report;
 
 /// <summary>
-/// Processor time, read from <c>/proc</c>: how much was used by whom. All zero where there is no <c>/proc</c>.
+/// The processor time of the machine, the servers and the load generator, read from <c>/proc</c>. All values are zero
+/// where there is no <c>/proc</c>.
 /// </summary>
 /// <param name="Machine">Seconds that all processors were busy.</param>
 /// <param name="Servers">Seconds that the servers under load used.</param>
@@ -11,10 +12,10 @@ namespace RaftCluster.Bench.Report;
 /// <param name="Idle">Seconds that the servers not under load used.</param>
 internal readonly record struct Processor(double Machine, double Servers, double Generator, double Idle)
 {
-    /// <summary>Linux counts in hundredths of a second for everybody, whatever the kernel's own tick is.</summary>
+    /// <summary>Linux always reports hundredths of a second here, whatever the kernel's internal tick is.</summary>
     private const double TicksPerSecond = 100;
 
-    /// <summary>Seconds used by nobody of the benchmark.</summary>
+    /// <summary>Seconds used by processes outside the benchmark.</summary>
     public double Others => Math.Max(0, Machine - Servers - Generator - Idle);
 
     /// <summary>Reads it.</summary>

@@ -1,9 +1,9 @@
 namespace RaftCluster.Bench.Report;
 
-/// <summary>Figures over repeats.</summary>
+/// <summary>Computes the median and the spread of repeated measurements.</summary>
 internal static class Statistics
 {
-    /// <summary>The middle one; of an even number of them, between the two in the middle.</summary>
+    /// <summary>The median. For an even count, it is between the two middle values.</summary>
     /// <param name="values">At least one.</param>
     public static double Median(IEnumerable<double> values)
     {
@@ -12,7 +12,7 @@ internal static class Statistics
     }
 
     /// <summary>
-    /// The distance between the least and the greatest, as a share of the median; 0 when the median is.
+    /// The distance between the minimum and the maximum, as a share of the median; 0 if the median is 0.
     /// </summary>
     /// <param name="values">At least one.</param>
     public static double Spread(IReadOnlyCollection<double> values) =>

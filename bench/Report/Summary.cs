@@ -1,6 +1,6 @@
 namespace RaftCluster.Bench.Report;
 
-/// <summary>The repeats of one product, work, node and number of clients.</summary>
+/// <summary>Summarizes the repeats of one combination of product, workload, node and number of clients.</summary>
 /// <param name="Median">The repeat that stands in the middle by operations a second.</param>
 /// <param name="Errors">All repeats' errors.</param>
 /// <param name="Spread">The distance between the best and the worst repeat, as a share of the median.</param>
@@ -10,10 +10,10 @@ internal sealed record Summary(Measurement Median, long Errors, double Spread, d
     /// <summary>Repeats further apart than this say more about the machine than about the product.</summary>
     private const double NoisySpread = 0.15;
 
-    /// <summary>Others may use so much of one processor before it counts.</summary>
+    /// <summary>The share of one processor that other processes may use before a result counts as noisy.</summary>
     private const double NoisyOthers = 0.15;
 
-    /// <summary>Whether the figures deserve distrust.</summary>
+    /// <summary>Whether the results are too noisy to trust.</summary>
     public bool Noisy => Spread > NoisySpread || OtherProcessors > NoisyOthers;
 
     /// <summary>Gathers the repeats, in the order in which they were first measured.</summary>

@@ -3,7 +3,7 @@ using System.Xml.Linq;
 
 namespace RaftCluster.Bench.Report;
 
-/// <summary>The few shapes that the charts are made of.</summary>
+/// <summary>Creates the SVG shapes that the charts consist of.</summary>
 internal static class Svg
 {
     /// <summary>This product's colour.</summary>
@@ -20,7 +20,7 @@ internal static class Svg
     /// <summary>A picture on white, so that it can be read on any page.</summary>
     /// <param name="width">Pixels.</param>
     /// <param name="height">Pixels.</param>
-    /// <param name="title">What it shows; read to those who don't see it.</param>
+    /// <param name="title">Its title, which screen readers announce.</param>
     /// <param name="shapes">What is on it.</param>
     public static XElement Picture(double width, double height, string title, IEnumerable<XElement> shapes) =>
         new(

@@ -3,15 +3,18 @@ using System.Text;
 
 namespace RaftCluster.Bench.Report;
 
-/// <summary>The results as people read them.</summary>
+/// <summary>Formats the results as a Markdown table.</summary>
 internal static class Table
 {
-    /// <summary>A Markdown table with a line for each product under each load, and what to distrust below it.</summary>
+    /// <summary>
+    /// A Markdown table with a line for each product under each load, followed by warnings about noise.
+    /// </summary>
     public static string Markdown(IReadOnlyList<Summary> summaries)
     {
         var text = new StringBuilder();
         text.AppendLine(
-            "| work | via | clients | product | ops/s | p50 ms | p99 ms | errors | servers µs/op | spread | beside etcd |"
+            "| work | via | clients | product | ops/s | p50 ms | p99 ms | errors | servers µs/op | spread "
+                + "| beside etcd |"
         );
         text.AppendLine("|---|---|--:|---|--:|--:|--:|--:|--:|--:|--:|");
         foreach (var summary in summaries)
@@ -19,7 +22,10 @@ internal static class Table
             var m = summary.Median;
             text.AppendLine(
                 CultureInfo.InvariantCulture,
-                $"| {m.Work} | {m.Via} | {m.Clients} | {m.Product} ({m.Protocol}) | {m.OperationsPerSecond:N0} | {m.MedianMilliseconds:0.00} | {m.P99Milliseconds:0.00} | {summary.Errors} | {m.ServerMicrosecondsPerOperation:0} | {summary.Spread:0%}{(summary.Noisy ? " !" : "")} | {Beside(summary, summaries)} |"
+                $"| {m.Work} | {m.Via} | {m.Clients} | {m.Product} ({m.Protocol}) | {m.OperationsPerSecond:N0} "
+                    + $"| {m.MedianMilliseconds:0.00} | {m.P99Milliseconds:0.00} | {summary.Errors} "
+                    + $"| {m.ServerMicrosecondsPerOperation:0} | {summary.Spread:0%}{(summary.Noisy ? " !" : "")} "
+                    + $"| {Beside(summary, summaries)} |"
             );
         }
 
@@ -29,7 +35,9 @@ internal static class Table
             text.AppendLine();
             text.AppendLine(
                 CultureInfo.InvariantCulture,
-                $"The machine was noisy: in {noisy} of {summaries.Count} lines (!) the repeats lie more than 15% apart, or other programs used more than 0.15 processors (at most {summaries.Max(summary => summary.OtherProcessors):0.00})."
+                $"The machine was noisy: in {noisy} of {summaries.Count} lines (!) the repeats lie more than 15% apart,"
+                    + $" or other programs used more than 0.15 processors (at most "
+                    + $"{summaries.Max(summary => summary.OtherProcessors):0.00})."
             );
         }
 

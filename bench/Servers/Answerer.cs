@@ -12,9 +12,9 @@ namespace RaftCluster.Bench.Servers;
 /// <summary>The server process behind <see cref="CeilingServers"/>.</summary>
 internal static class Answerer
 {
-    /// <summary>Answers until it is killed.</summary>
+    /// <summary>Responds until it is killed.</summary>
     /// <param name="port">The loopback port.</param>
-    /// <param name="grpc">HTTP/2 with gRPC answers rather than HTTP/1.1.</param>
+    /// <param name="grpc">HTTP/2 with gRPC responses rather than HTTP/1.1.</param>
     /// <param name="valueSize">How long a value is.</param>
     /// <param name="stop">Ends it.</param>
     public static async Task RunAsync(int port, bool grpc, int valueSize, CancellationToken stop)

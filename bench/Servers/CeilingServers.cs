@@ -5,11 +5,11 @@ using RaftCluster.Bench.Wire;
 namespace RaftCluster.Bench.Servers;
 
 /// <summary>
-/// One Kestrel process that answers at once and stores nothing: what the load generator, the loopback and the web
-/// server cost by themselves. No product can look faster than this from here.
+/// One Kestrel process that responds at once and stores nothing. It shows the cost of the load generator, the loopback
+/// and the web server alone, which bounds what any product can reach here.
 /// </summary>
 /// <param name="folder">Where its log goes.</param>
-/// <param name="dialect">Whose requests it answers.</param>
+/// <param name="dialect">Whose requests it responds to.</param>
 /// <param name="valueSize">How long a value is.</param>
 internal sealed class CeilingServers(string folder, IDialect dialect, int valueSize) : IServers
 {

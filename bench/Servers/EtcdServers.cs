@@ -5,7 +5,7 @@ using RaftCluster.Bench.Wire;
 
 namespace RaftCluster.Bench.Servers;
 
-/// <summary>etcd processes, as their defaults make them, on loopback.</summary>
+/// <summary>An etcd cluster on loopback, with its default settings.</summary>
 /// <param name="program">etcd.</param>
 /// <param name="folder">Where data and logs go.</param>
 /// <param name="dialect">gRPC or the JSON gateway.</param>
@@ -95,7 +95,8 @@ internal sealed class EtcdServers(string program, string folder, IDialect dialec
                 .RootElement.GetProperty("members")
                 .EnumerateArray()
                 .Select(member =>
-                    $"{(member.TryGetProperty("name", out var named) ? named.GetString() : name)}={member.GetProperty("peerURLs")[0].GetString()}"
+                    $"{(member.TryGetProperty("name", out var named) ? named.GetString() : name)}="
+                    + $"{member.GetProperty("peerURLs")[0].GetString()}"
                 )
         );
         var process = ServerProcess.Start(

@@ -3,7 +3,7 @@ using System.Net;
 namespace RaftCluster.Bench.Servers;
 
 /// <summary>
-/// Servers whose processes can be taken away, in every way there is, and brought back; and joined by new ones.
+/// Servers whose processes can be killed, stopped, paused and restarted, and that new members can join.
 /// </summary>
 internal interface IFailoverServers : IServers
 {
@@ -45,12 +45,12 @@ internal interface IFailoverServers : IServers
     /// <summary>Takes a new member away again, and ends its process.</summary>
     Task LeaveAsync(Newcomer newcomer, CancellationToken stop);
 
-    /// <summary>Whether a node answers a read with a row.</summary>
-    /// <param name="node">Who is asked.</param>
+    /// <summary>Whether a node responds to a read with a row.</summary>
+    /// <param name="node">The node to query.</param>
     /// <param name="key">The row.</param>
-    /// <param name="isLocal">Whether it may answer of its own copy; the read is linearizable otherwise.</param>
+    /// <param name="isLocal">Whether it may read its local replica. Otherwise the read is linearizable.</param>
     /// <param name="stop">Ends it.</param>
-    /// <exception cref="HttpRequestException">It does not answer.</exception>
+    /// <exception cref="HttpRequestException">It does not respond.</exception>
     Task<bool> HasAsync(IPEndPoint node, byte[] key, bool isLocal, CancellationToken stop);
 }
 

@@ -4,13 +4,13 @@ using RaftCluster.Bench.Wire;
 
 namespace RaftCluster.Bench.Servers;
 
-/// <summary>Three server processes of one product, or one to compare with.</summary>
+/// <summary>The server processes under test: three of one product, or a single one for comparison.</summary>
 internal interface IServers : IAsyncDisposable
 {
     /// <summary>The product's name in the report.</summary>
     string Name { get; }
 
-    /// <summary>What is spoken with it.</summary>
+    /// <summary>Its protocol.</summary>
     IDialect Dialect { get; }
 
     /// <summary>The processes, for their processor time.</summary>
@@ -22,7 +22,7 @@ internal interface IServers : IAsyncDisposable
     /// <summary>Has the servers use their newest formats, if they begin with older ones.</summary>
     Task RaiseFormatsAsync(CancellationToken stop) => Task.CompletedTask;
 
-    /// <summary>Rids the servers of what earlier writes left, where that would slow the next round.</summary>
+    /// <summary>Clears what earlier writes left in the servers, where that would slow the next round.</summary>
     Task FlushAsync(CancellationToken stop) => Task.CompletedTask;
 
     /// <summary>Finds the node that clients are to speak to, now.</summary>

@@ -1,6 +1,6 @@
 namespace RaftCluster.Bench.Servers;
 
-/// <summary>Programs of this machine.</summary>
+/// <summary>Finds programs that are installed on this machine.</summary>
 internal static class Programs
 {
     /// <summary>Whether there is one.</summary>

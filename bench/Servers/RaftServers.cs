@@ -6,7 +6,7 @@ using RaftCluster.Bench.Wire;
 
 namespace RaftCluster.Bench.Servers;
 
-/// <summary>Nodes of this product, as their defaults make them, on loopback.</summary>
+/// <summary>A cluster of this product on loopback, with its default settings.</summary>
 /// <param name="program">The node: its assembly, which the runtime runs, or a program of its own.</param>
 /// <param name="folder">Where data and logs go.</param>
 /// <param name="options">Further options of every node.</param>
@@ -99,7 +99,7 @@ internal sealed class RaftServers(string program, string folder, params string[]
     /// <inheritdoc/>
     public async Task LeaveAsync(Newcomer newcomer, CancellationToken stop)
     {
-        // Refused while the newcomer's vote, which it is given by itself, is on its way.
+        // This is rejected while the new node's automatic promotion is in progress.
         await Until.AnsweredAsync(
             $"{newcomer.Member} is removed",
             _processes,
@@ -130,7 +130,7 @@ internal sealed class RaftServers(string program, string folder, params string[]
 
     /// <summary>
     /// Has a cluster of 0.2.0 use its newest formats: it keeps those of 0.1.0 until a request needs more. Version 0.1.0
-    /// refuses the request as malformed.
+    /// rejects the request as malformed.
     /// </summary>
     public Task RaiseFormatsAsync(CancellationToken stop) =>
         Until.AnsweredAsync(
@@ -170,7 +170,7 @@ internal sealed class RaftServers(string program, string folder, params string[]
             )
         );
 
-    /// <summary>Waits until a node answers a path with success.</summary>
+    /// <summary>Waits until a node responds to a path with success.</summary>
     public Task ServesAsync(IPEndPoint node, string path, CancellationToken stop) =>
         Until.AnsweredAsync(
             $"raftcluster's {node} is ready",

@@ -46,7 +46,7 @@ internal sealed partial class ServerProcess : IAsyncDisposable
             },
         };
 
-        // A node refuses variables of this form that are not its own.
+        // A node rejects variables of this form that are not its own.
         _ = process.StartInfo.Environment.Remove("RAFT_TEST_PORTS");
         void Write(object sender, DataReceivedEventArgs line)
         {
@@ -68,9 +68,8 @@ internal sealed partial class ServerProcess : IAsyncDisposable
     }
 
     /// <summary>
-    /// Free loopback ports, all different, below those that Linux gives to connections by itself: none of these takes
-    /// the port of a node that is started again. <c>RAFT_TEST_PORTS</c> states another range, as 20000-20999, where
-    /// several people share a machine.
+    /// Finds distinct free loopback ports below Linux's ephemeral range, so that no outgoing connection takes the port
+    /// of a restarting node. On a shared machine, <c>RAFT_TEST_PORTS</c> specifies another range, such as 20000-20999.
     /// </summary>
     public static int[] FreePorts(int count)
     {
@@ -87,8 +86,8 @@ internal sealed partial class ServerProcess : IAsyncDisposable
         return free[..count];
     }
 
-    /// <summary>Throws with the end of its log when the process has ended by itself.</summary>
-    /// <exception cref="IOException">It has.</exception>
+    /// <summary>Throws with the end of its log if the process has exited by itself.</summary>
+    /// <exception cref="IOException">The process has exited.</exception>
     public void MustRun()
     {
         if (!_disposed && _process.HasExited)

@@ -3,7 +3,8 @@ using RaftCluster.Bench.Report;
 namespace RaftCluster.Bench.Servers;
 
 /// <summary>
-/// Lets servers finish what a load left them to do, so that it counts for them and does not slow the next round.
+/// Waits for servers to finish the background work that a load caused, so that it is charged to them and does not slow
+/// the next round.
 /// </summary>
 internal static class Settling
 {

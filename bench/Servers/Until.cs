@@ -11,11 +11,11 @@ internal static class Until
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(100);
 
     /// <summary>
-    /// Asks again and again, so often that the time it took is known to a few milliseconds, until the answer is yes.
+    /// Polls until the condition is true, often enough to measure the wait to within a few milliseconds.
     /// </summary>
-    /// <param name="what">What is waited for, for the complaint.</param>
+    /// <param name="what">What is waited for, for the error message.</param>
     /// <param name="processes">Whose end ends the wait.</param>
-    /// <param name="ask">Asks; a refused connection and no answer in time mean no.</param>
+    /// <param name="ask">The condition. A refused connection or a timeout counts as false.</param>
     /// <param name="timeLimit">How long at most.</param>
     /// <param name="stop">Ends the wait.</param>
     /// <exception cref="IOException">It took too long, or a process ended.</exception>
@@ -46,7 +46,7 @@ internal static class Until
                     || (early is OperationCanceledException && !stop.IsCancellationRequested)
                 )
             {
-                // Not up yet: asked again below.
+                // Not up yet: retried below.
             }
 
             if (Stopwatch.GetElapsedTime(begun) > timeLimit)
@@ -58,10 +58,11 @@ internal static class Until
         }
     }
 
-    /// <summary>Asks again and again until there is an answer.</summary>
-    /// <param name="what">What is waited for, for the complaint.</param>
+    /// <summary>Polls until there is a result.</summary>
+    /// <param name="what">What is waited for, for the error message.</param>
     /// <param name="processes">Whose end ends the wait.</param>
-    /// <param name="ask">Answers, or null for not yet, as a refused connection or a broken or late answer does.</param>
+    /// <param name="ask">Returns the result, or null to poll again. A refused connection or a broken or late response
+    /// counts as null.</param>
     /// <param name="stop">Ends the wait.</param>
     /// <exception cref="IOException">It took too long, or a process ended.</exception>
     public static async Task<T> AnsweredAsync<T>(
@@ -93,7 +94,7 @@ internal static class Until
                     || (early is OperationCanceledException && !stop.IsCancellationRequested)
                 )
             {
-                // Not up yet: asked again below.
+                // Not up yet: retried below.
             }
 
             try

@@ -17,8 +17,8 @@ internal sealed class JsonServer(IPEndPoint address)
     public string Url => $"http://{address}";
 
     /// <summary>Sends a request.</summary>
-    /// <returns>The answer; null when a GET finds nothing.</returns>
-    /// <exception cref="IOException">It was refused.</exception>
+    /// <returns>The response; null when a GET finds nothing.</returns>
+    /// <exception cref="IOException">It was rejected.</exception>
     public async Task<JsonElement?> SendAsync(string method, string path, string? body, CancellationToken stop)
     {
         using var request = new HttpRequestMessage(new HttpMethod(method), Url + path)
@@ -63,7 +63,8 @@ internal sealed class JsonServer(IPEndPoint address)
             for (; Stopwatch.GetElapsedTime(begun) < duration; made++)
             {
                 var request =
-                    $"PUT {path}{Random.Shared.NextInt64()} HTTP/1.1\r\nHost: {address}\r\nContent-Type: application/json\r\nContent-Length: {Row.Length}\r\n\r\n{Row}";
+                    $"PUT {path}{Random.Shared.NextInt64()} HTTP/1.1\r\nHost: {address}\r\n"
+                    + $"Content-Type: application/json\r\nContent-Length: {Row.Length}\r\n\r\n{Row}";
                 _ = await socket.SendAsync(Encoding.ASCII.GetBytes(request), stop);
                 var length = 0;
                 while (!answer.AsSpan(0, length).Contains((byte)'}'))

@@ -9,9 +9,8 @@ namespace RaftCluster.Bench.Sites;
 /// </summary>
 /// <param name="programs">The folder of PostgreSQL's programs.</param>
 /// <param name="folder">Where the data go.</param>
-/// <param name="syncs">
-/// Whether the subscriber syncs each transaction before it shows it, as this product does. By default it does not.
-/// </param>
+/// <param name="syncs">Whether the subscriber syncs each transaction before it becomes visible, as this product does.
+/// By default it does not.</param>
 internal sealed class PostgresSites(string programs, string folder, bool syncs) : ISitePair
 {
     private readonly int[] _ports = ServerProcess.FreePorts(2);
@@ -48,7 +47,8 @@ internal sealed class PostgresSites(string programs, string folder, bool syncs) 
             _sessions.Add(Start(Command("psql", "-XqAt", "-v", "ON_ERROR_STOP=1", Address(at))));
             _ = await AskAsync(
                 at,
-                $"create extension pglogical; create table bench (key text primary key, text text); select pglogical.create_node('s{at}', '{Address(at)}')",
+                $"create extension pglogical; create table bench (key text primary key, text text); "
+                    + $"select pglogical.create_node('s{at}', '{Address(at)}')",
                 stop
             );
             _ = await AskAsync(at, "select pglogical.replication_set_add_table('default', 'bench')", stop);
@@ -58,7 +58,8 @@ internal sealed class PostgresSites(string programs, string folder, bool syncs) 
     public Task ImportAsync(int rows, CancellationToken stop) =>
         AskAsync(
             0,
-            $"insert into bench select 'imported-' || n, '{ISitePair.Text}' from generate_series(1, {rows}) n; select 1",
+            $"insert into bench select 'imported-' || n, '{ISitePair.Text}' from generate_series(1, {rows}) n; "
+                + $"select 1",
             stop
         );
 
@@ -68,7 +69,8 @@ internal sealed class PostgresSites(string programs, string folder, bool syncs) 
         {
             _ = await AskAsync(
                 at,
-                $"select pglogical.create_subscription('to{at}', '{Address(1 - at)}', synchronize_data := {at == 1}, forward_origins := '{{}}')",
+                $"select pglogical.create_subscription('to{at}', '{Address(1 - at)}', synchronize_data := {at == 1}, "
+                    + $"forward_origins := '{{}}')",
                 stop
             );
             await Until.SoonAsync(
@@ -167,7 +169,7 @@ internal sealed class PostgresSites(string programs, string folder, bool syncs) 
         return process.ExitCode == 0 ? said : throw new IOException($"{string.Join(' ', command)}: {said}");
     }
 
-    /// <summary>Runs statements that answer with one line.</summary>
+    /// <summary>Runs statements that return one line.</summary>
     private async Task<string> AskAsync(int site, string statements, CancellationToken stop)
     {
         await _sessions[site].StandardInput.WriteLineAsync($"{statements};".AsMemory(), stop);

@@ -6,13 +6,14 @@ using RaftCluster.Bench.Servers;
 namespace RaftCluster.Bench.Sites;
 
 /// <summary>
-/// Measures one pair of sites: the import, the first copy, and writes until they are at the other site.
+/// Measures one pair of sites: the import, the initial copy, and the time until writes arrive at the other site.
 /// </summary>
 internal sealed class SitesRun(ISitePair pair, int clients, CancellationToken stop)
 {
     /// <summary>The head of the table, in Markdown.</summary>
     public const string Head =
-        "| Sites | Import, rows/s | First copy, rows/s | Writes/s at the other site | Lag p50, ms | Lag p99, ms | Lag samples |\n|---|--:|--:|--:|--:|--:|--:|";
+        "| Sites | Import, rows/s | First copy, rows/s | Writes/s at the other site | Lag p50, ms | Lag p99, ms "
+        + "| Lag samples |\n|---|--:|--:|--:|--:|--:|--:|";
 
     private static readonly TimeSpan _timeLimit = TimeSpan.FromMinutes(10);
     private static readonly TimeSpan _countEach = TimeSpan.FromMilliseconds(25);
@@ -36,7 +37,8 @@ internal sealed class SitesRun(ISitePair pair, int clients, CancellationToken st
         var (writes, lags) = await LoadAsync(duration);
         return string.Create(
             CultureInfo.InvariantCulture,
-            $"| {pair.Name} | {import:N0} | {copy:N0} | {writes:N0} | {lags.Percentile(0.5) / 1e6:N0} | {lags.Percentile(0.99) / 1e6:N0} | {lags.Count} |"
+            $"| {pair.Name} | {import:N0} | {copy:N0} | {writes:N0} | {lags.Percentile(0.5) / 1e6:N0} "
+                + $"| {lags.Percentile(0.99) / 1e6:N0} | {lags.Count} |"
         );
     }
 

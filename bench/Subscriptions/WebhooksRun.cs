@@ -75,7 +75,7 @@ internal sealed class WebhooksRun(
     }
 
     /// <summary>
-    /// The commit lies between a put's sending and its answer, so the time from its sending is a bound.
+    /// The commit happens between sending a put and its response, so the time since sending is an upper bound.
     /// </summary>
     private async Task ProbeAsync()
     {
@@ -95,7 +95,9 @@ internal sealed class WebhooksRun(
         Console.WriteLine(Text($"| from sending a put to its push | p50 {median:0.0} ms, p99 {tail:0.0} ms | | |"));
     }
 
-    /// <summary>The puts go to so many rows that those under the subscription's prefix get the wanted rate.</summary>
+    /// <summary>
+    /// The puts are spread over enough rows that those under the subscription's prefix get the requested rate.
+    /// </summary>
     private async Task BesidePutsAsync(int clients, TimeSpan duration)
     {
         _ = LoadOf(CoveredRows).Run(leader, Work.Put, clients, duration, stop);

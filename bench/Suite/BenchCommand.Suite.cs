@@ -4,7 +4,7 @@ using RaftCluster.Bench.Suite;
 
 namespace RaftCluster.Bench;
 
-/// <content>The whole table beside etcd.</content>
+/// <content>The command <c>suite</c>, which measures the complete results table against etcd.</content>
 internal static partial class BenchCommand
 {
     private const int QuickStored = 20_000;

@@ -1,12 +1,12 @@
 namespace RaftCluster.Bench.Suite;
 
-/// <summary>What became of a row since an earlier run.</summary>
+/// <summary>How a row of the results table changed since an earlier run.</summary>
 /// <param name="Name">The row.</param>
 /// <param name="Before">The ratio to etcd then; this product's own figure where one of the runs had no etcd.</param>
 /// <param name="Now">The same, now.</param>
 /// <param name="IsRatio">Which of the two they are.</param>
 /// <param name="Gain">How many times better it is now: above 1 better, below worse.</param>
-/// <param name="IsWorse">Whether that is further than the repeats of both runs lie apart, and a tenth at least.</param>
+/// <param name="IsWorse">Whether it got worse by more than the spread of both runs, and by at least a tenth.</param>
 internal sealed record Change(string Name, double Before, double Now, bool IsRatio, double Gain, bool IsWorse)
 {
     private const double LeastLoss = 0.1;

@@ -2,7 +2,7 @@ using RaftCluster.Bench.Report;
 
 namespace RaftCluster.Bench.Suite;
 
-/// <summary>What came out for a row.</summary>
+/// <summary>The verdict on a row of the results table.</summary>
 internal enum Verdict
 {
     /// <summary>Every condition holds.</summary>
@@ -18,29 +18,29 @@ internal enum Verdict
     NotCompared,
 }
 
-/// <summary>One thing that is wanted of a row.</summary>
+/// <summary>One target that a row of the results table must meet.</summary>
 /// <param name="What">Of which figure.</param>
-/// <param name="Ratio">This product's over etcd's.</param>
-/// <param name="Bound">What the ratio is held to.</param>
+/// <param name="Ratio">This product's value divided by etcd's.</param>
+/// <param name="Bound">The bound for the ratio.</param>
 /// <param name="IsLeast">Whether it must be at least that; at most, otherwise.</param>
 /// <param name="Repeats">The ratio of every repeat by itself.</param>
 internal sealed record Condition(string What, double Ratio, double Bound, bool IsLeast, IReadOnlyList<double> Repeats)
 {
-    /// <summary>Fewer repeats than this agree by chance.</summary>
+    /// <summary>With fewer repeats than this, they may agree by chance.</summary>
     public const int EnoughRepeats = 3;
 
     /// <summary>Whether it holds.</summary>
     public bool Holds => Of(Ratio);
 
     /// <summary>
-    /// Whether every repeat says the same: then noise, which meets both products, has not decided it.
+    /// Whether all repeats agree. Then noise, which affects both products, has not decided the result.
     /// </summary>
     public bool IsSure => Repeats.Count >= EnoughRepeats && Repeats.All(ratio => Of(ratio) == Holds);
 
     private bool Of(double ratio) => IsLeast ? ratio >= Bound : ratio <= Bound;
 }
 
-/// <summary>A row with what was measured for it and what follows.</summary>
+/// <summary>A row of the results table, with its samples and its verdict.</summary>
 /// <param name="Row">The row.</param>
 /// <param name="Ours">This product's samples.</param>
 /// <param name="Etcd">etcd's.</param>
@@ -65,19 +65,14 @@ internal sealed record Judgement(
     public double? Ratio => Conditions.Count > 0 ? Conditions[0].Ratio : null;
 
     /// <summary>
-    /// Whether the machine deserves distrust: by its probes, or since the repeats of a product lie far apart.
+    /// Whether the machine was noisy, according to its probes or to the spread of a product's repeats.
     /// </summary>
-    /// <remarks>
-    /// The time that an election takes is a matter of chance: there a spread says nothing of the machine.
-    /// </remarks>
+    /// <remarks>Election times are random, so their spread says nothing about the machine.</remarks>
     public bool IsNoisy =>
         Complaints.Count > 0 || (Row is not GapRow && Math.Max(Spread(Ours), Spread(Etcd)) > MostSpread);
 
     /// <summary>What follows.</summary>
-    /// <remarks>
-    /// On a noisy machine a condition that every repeat breaks is missed and one that every repeat keeps is kept all
-    /// the same.
-    /// </remarks>
+    /// <remarks>Even on a noisy machine, a condition is decided if all repeats agree on it.</remarks>
     public Verdict Verdict =>
         Conditions switch
         {
@@ -87,7 +82,7 @@ internal sealed record Judgement(
             _ => Verdict.Reached,
         };
 
-    /// <summary>Judges a row.</summary>
+    /// <summary>Checks a row.</summary>
     public static Judgement Of(SuiteRow row, IReadOnlyCollection<Sample> samples, IReadOnlyList<string> complaints)
     {
         var ours = samples
@@ -107,7 +102,7 @@ internal sealed record Judgement(
         );
     }
 
-    /// <summary>How far a product's repeats lie apart, as a share of their median.</summary>
+    /// <summary>How far a product's repeats differ, as a share of their median.</summary>
     public static double Spread(IReadOnlyList<Sample> samples) =>
         samples.Count == 0 ? 0 : Statistics.Spread([.. samples.Select(sample => sample.Value)]);
 
@@ -132,7 +127,7 @@ internal sealed record Judgement(
             case LoadRow:
                 if (row is LoadRow { WithMedian: true })
                 {
-                    // Lower, not equal; the histogram tells times apart that differ by a 32nd.
+                    // Strictly lower: the histogram distinguishes times that differ by 1/32.
                     yield return Pairs("p50", 1 - (1 / 64d), isLeast: false, ours, etcd, sample => sample.P50!.Value);
                 }
 

@@ -8,7 +8,8 @@ using RaftCluster.Bench.Wire;
 namespace RaftCluster.Bench.Suite;
 
 /// <summary>
-/// The rows under load: three nodes of each product up all the time, and the load on one of them after the other.
+/// The part of the suite that measures under load. Three nodes of each product stay up, and the load runs against one
+/// product at a time.
 /// </summary>
 internal sealed class LoadPart(SuiteContext context, IReadOnlyList<RoundRow> wanted)
 {
@@ -116,7 +117,7 @@ internal sealed class LoadPart(SuiteContext context, IReadOnlyList<RoundRow> wan
         };
 
     /// <summary>
-    /// What the load generator does by itself, over both protocols and with as many clients as the rows have.
+    /// Measures the load generator's ceiling over both protocols, with as many clients as the rows have.
     /// </summary>
     private async Task CeilingsAsync(CancellationToken stop)
     {
@@ -148,7 +149,8 @@ internal sealed class LoadPart(SuiteContext context, IReadOnlyList<RoundRow> wan
                     )
                 );
                 context.Say(
-                    $"the load generator's own ceiling, {dialect.Name}, {clients} clients: {context.Ceilings[^1].Rate:N0} requests/s"
+                    $"the load generator's own ceiling, {dialect.Name}, {clients} clients: "
+                        + $"{context.Ceilings[^1].Rate:N0} requests/s"
                 );
             }
         }

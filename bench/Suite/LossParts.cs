@@ -3,7 +3,10 @@ using RaftCluster.Bench.Failover;
 
 namespace RaftCluster.Bench.Suite;
 
-/// <summary>Leaders that go: three nodes of each product, and one client through a node that stays.</summary>
+/// <summary>
+/// The part of the suite that measures leader loss, with three nodes of each product and one client that uses a
+/// surviving node.
+/// </summary>
 internal sealed class GapPart(SuiteContext context, IReadOnlyList<GapRow> wanted)
 {
     private const string Part = "gaps";
@@ -50,7 +53,8 @@ internal sealed class GapPart(SuiteContext context, IReadOnlyList<GapRow> wanted
 }
 
 /// <summary>
-/// Starts with empty folders: from the start of the first process to the first write that is acknowledged.
+/// The part of the suite that measures cold starts: the time from starting the first process on an empty folder to the
+/// first acknowledged write.
 /// </summary>
 internal sealed class StartPart(SuiteContext context, IReadOnlyList<StartRow> wanted)
 {

@@ -2,7 +2,7 @@ using System.Diagnostics;
 
 namespace RaftCluster.Bench.Suite;
 
-/// <summary>What the machine gave when it was asked.</summary>
+/// <summary>A measurement of the machine's processor and disk speed, which is used to detect noise.</summary>
 /// <param name="When">Before or after what.</param>
 /// <param name="Spin">Turns of an empty loop a second, of all processors at once.</param>
 /// <param name="SyncMilliseconds">The median time of a write of 4 KiB with <c>fsync</c>.</param>
@@ -11,7 +11,7 @@ internal sealed record MachineProbe(string When, double Spin, double SyncMillise
     private const int Syncs = 40;
     private static readonly TimeSpan _spinning = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>Asks it: half a second or so.</summary>
+    /// <summary>Probes the machine, which takes about half a second.</summary>
     /// <param name="when">Before or after what.</param>
     /// <param name="folder">Where the servers' data are.</param>
     public static MachineProbe Take(string when, string folder)
@@ -52,7 +52,7 @@ internal sealed record MachineProbe(string When, double Spin, double SyncMillise
             turns += 1_000;
         }
 
-        // Never so, and the compiler does not know it: the loop stays.
+        // The state is never 0, but the compiler can't know that, so it keeps the loop.
         return state == 0 ? 0 : turns;
     }
 
@@ -76,15 +76,17 @@ internal sealed record MachineProbe(string When, double Spin, double SyncMillise
     }
 }
 
-/// <summary>Whether the machine was the same all the time.</summary>
+/// <summary>
+/// The best probe results of a run. Comparing other probes with them shows whether the machine was steady.
+/// </summary>
 /// <param name="Spin">The most turns a second of any probe of the run.</param>
 /// <param name="SyncMilliseconds">The shortest sync of any probe of the run.</param>
 internal sealed record MachineBest(double Spin, double SyncMilliseconds)
 {
-    /// <summary>Less than this share of the best says that somebody else was computing.</summary>
+    /// <summary>Less than this share of the best means that another process was using the processors.</summary>
     public const double LeastSpin = 0.85;
 
-    /// <summary>More than so many times the best says that somebody else was writing.</summary>
+    /// <summary>More than this multiple of the best means that another process was writing to the disk.</summary>
     public const double MostSync = 2;
 
     /// <summary>Others may use so many processors under load before it counts.</summary>
@@ -115,9 +117,10 @@ internal sealed record MachineBest(double Spin, double SyncMilliseconds)
 
             if (probe.SyncMilliseconds > MostSync * SyncMilliseconds)
             {
+                var slowdown = probe.SyncMilliseconds / SyncMilliseconds;
                 complaints.Add(
                     FormattableString.Invariant(
-                        $"{probe.When}: a sync took {probe.SyncMilliseconds:0.00} ms, {probe.SyncMilliseconds / SyncMilliseconds:0.0} times its best"
+                        $"{probe.When}: a sync took {probe.SyncMilliseconds:0.00} ms, {slowdown:0.0} times its best"
                     )
                 );
             }

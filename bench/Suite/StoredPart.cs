@@ -8,7 +8,8 @@ using RaftCluster.Bench.Wire;
 namespace RaftCluster.Bench.Suite;
 
 /// <summary>
-/// Three nodes of each product with many rows: their memory, their restart, and a fourth node that joins.
+/// The part of the suite that measures three nodes with many rows: their memory, their restart, and a fourth node
+/// joining.
 /// </summary>
 internal sealed class StoredPart(SuiteContext context, IReadOnlyList<StoredRow> wanted)
 {
@@ -135,7 +136,7 @@ internal sealed class StoredPart(SuiteContext context, IReadOnlyList<StoredRow> 
         }
     }
 
-    /// <summary>Writes one more row behind all others: who has it has them all.</summary>
+    /// <summary>Writes a marker row after all others. A node that has it has all rows.</summary>
     private async Task<byte[]> MarkAsync(IFailoverServers product, CancellationToken stop)
     {
         var number = ++_markers;
@@ -150,7 +151,7 @@ internal sealed class StoredPart(SuiteContext context, IReadOnlyList<StoredRow> 
     /// <summary>Reads the memory: of each node as a repeat of its own, or the median of them.</summary>
     private async Task RememberAsync(IFailoverServers product, string name, int? repeat, CancellationToken stop)
     {
-        // Nobody says when a garbage collector or a compaction is done.
+        // Nothing signals when a garbage collection or a compaction is done.
         await Task.Delay(context.Options.Settle, stop);
         List<double> sizes = [.. product.ProcessIds.Select(id => Memory.Resident(id) / (double)(1 << 20))];
         if (repeat is { } number)

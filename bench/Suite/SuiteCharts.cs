@@ -14,8 +14,7 @@ internal static class SuiteCharts
     private const double Step = 26;
 
     /// <summary>
-    /// How many times better than etcd each row is, on a scale where twice as good is as far to the right as half as
-    /// good is to the left, with a mark where it is wanted.
+    /// Draws how many times better than etcd each row is, on a logarithmic scale, with a mark at the target.
     /// </summary>
     public static XElement Ratios(IReadOnlyList<Judgement> judgements)
     {

@@ -5,9 +5,11 @@ using RaftCluster.Bench.Wire;
 
 namespace RaftCluster.Bench.Suite;
 
-/// <summary>What the parts of a run share: its options, what was measured so far, and the order of things.</summary>
+/// <summary>
+/// The state that the parts of a suite run share: its options, the samples so far, and the order of the products.
+/// </summary>
 /// <param name="options">What is measured.</param>
-/// <param name="judged">Is told of each row, when it has been measured.</param>
+/// <param name="judged">Receives each row, when it has been measured.</param>
 internal sealed class SuiteContext(SuiteOptions options, Action<SuiteContext> judged)
 {
     private readonly long _begun = Stopwatch.GetTimestamp();
@@ -19,10 +21,10 @@ internal sealed class SuiteContext(SuiteOptions options, Action<SuiteContext> ju
     /// <summary>What was measured.</summary>
     public List<Sample> Samples { get; } = [];
 
-    /// <summary>What the machine gave in between.</summary>
+    /// <summary>The probes of the machine between the measurements.</summary>
     public List<MachineProbe> Probes { get; } = [];
 
-    /// <summary>What the load generator does by itself.</summary>
+    /// <summary>The load generator's ceilings.</summary>
     public List<Ceiling> Ceilings { get; } = [];
 
     /// <summary>The rows that have been measured, judged by what is known of the machine by now.</summary>
@@ -62,7 +64,7 @@ internal sealed class SuiteContext(SuiteOptions options, Action<SuiteContext> ju
     }
 
     /// <summary>
-    /// The products, in turn: the other way round each time, for what comes second may find a warmer or fuller machine.
+    /// Orders the products, alternating each time, because the second may find a warmer or fuller machine.
     /// </summary>
     public static IEnumerable<T> InTurn<T>(IEnumerable<T> products, int repeat) =>
         repeat % 2 == 1 ? products : products.Reverse();
@@ -94,7 +96,7 @@ internal sealed class SuiteContext(SuiteOptions options, Action<SuiteContext> ju
         }
     }
 
-    /// <summary>Notes a sample, and says so.</summary>
+    /// <summary>Records and prints a sample.</summary>
     public void Add(SuiteRow row, Sample sample, int repeats)
     {
         Samples.Add(sample);
@@ -108,14 +110,14 @@ internal sealed class SuiteContext(SuiteOptions options, Action<SuiteContext> ju
         );
     }
 
-    /// <summary>Says what is going on.</summary>
+    /// <summary>Prints a progress message.</summary>
     public void Say(SuiteRow row, string what)
     {
         var at = options.Rows.ToList().IndexOf(row) + 1;
         Say($"[{at}/{options.Rows.Count}] {row.Name} {what}");
     }
 
-    /// <summary>Says what is going on.</summary>
+    /// <summary>Prints a progress message.</summary>
     public void Say(string what) => Console.Error.WriteLine($"{Stopwatch.GetElapsedTime(_begun):mm\\:ss} {what}");
 
     private MachineProbe Probe(string when)
@@ -125,9 +127,11 @@ internal sealed class SuiteContext(SuiteOptions options, Action<SuiteContext> ju
     }
 }
 
-/// <summary>The load generator against a server that answers at once and stores nothing.</summary>
-/// <param name="Protocol">What was spoken.</param>
-/// <param name="Clients">How many requests were under way.</param>
+/// <summary>
+/// The load generator's ceiling: its results against a server that responds at once and stores nothing.
+/// </summary>
+/// <param name="Protocol">The protocol.</param>
+/// <param name="Clients">How many requests were in flight.</param>
 /// <param name="Rate">Requests a second.</param>
 /// <param name="P50">Milliseconds.</param>
 /// <param name="P99">Milliseconds.</param>

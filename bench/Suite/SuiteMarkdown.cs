@@ -4,11 +4,11 @@ using RaftCluster.Bench.Report;
 
 namespace RaftCluster.Bench.Suite;
 
-/// <summary>A run as people read it.</summary>
+/// <summary>Formats a suite run as a Markdown page.</summary>
 internal static class SuiteMarkdown
 {
     /// <summary>
-    /// From this share of the generator's ceiling on, a rate says as much of the generator as of the product.
+    /// Above this share of the generator's ceiling, a rate reflects the generator as much as the product.
     /// </summary>
     private const double NearCeiling = 0.7;
 
@@ -43,7 +43,7 @@ internal static class SuiteMarkdown
             _ => "no etcd to compare with",
         };
 
-    /// <summary>A figure with as many digits as it deserves.</summary>
+    /// <summary>Formats a value with a suitable number of digits.</summary>
     public static string Figure(double value) =>
         value.ToString(
             Math.Abs(value) >= 100 ? "N0"
@@ -58,15 +58,17 @@ internal static class SuiteMarkdown
         text.AppendLine();
         text.AppendLine(
             CultureInfo.InvariantCulture,
-            $"Made by `bench suite` on {report.At:yyyy-MM-dd HH:mm} UTC: {report.Processors} processors, {report.System}. Both products and the load share"
+            $"Made by `bench suite` on {report.At:yyyy-MM-dd HH:mm} UTC: {report.Processors} processors, "
+                + $"{report.System}. Both products and the load share"
+        );
+        text.AppendLine(
+            "this machine and its disk, as their defaults make them, three nodes each unless said otherwise; "
+                + "keys of 32 bytes, values of 256;"
         );
         text.AppendLine(
             CultureInfo.InvariantCulture,
-            $"this machine and its disk, as their defaults make them, three nodes each unless said otherwise; keys of 32 bytes, values of 256;"
-        );
-        text.AppendLine(
-            CultureInfo.InvariantCulture,
-            $"rounds of {report.Seconds:0.#} s, one product after the other, the order turned round each time. Figures are medians of the repeats."
+            $"rounds of {report.Seconds:0.#} s, one product after the other, the order turned round each time. "
+                + $"Figures are medians of the repeats."
         );
         text.AppendLine(
             report.IsPackaged
@@ -75,7 +77,8 @@ internal static class SuiteMarkdown
         );
         text.AppendLine(
             CultureInfo.InvariantCulture,
-            $"Requests pick their rows at random from {report.Stored:N0}.{(report.EtcdVersion is { } version ? $" etcd is version {version}." : "")}"
+            $"Requests pick their rows at random from "
+                + $"{report.Stored:N0}.{(report.EtcdVersion is { } version ? $" etcd is version {version}." : "")}"
         );
         var repeats = judgements.Select(judgement => judgement.Ours.Count).DefaultIfEmpty().Min();
         if (repeats < Condition.EnoughRepeats)
@@ -83,7 +86,8 @@ internal static class SuiteMarkdown
             text.AppendLine();
             text.AppendLine(
                 CultureInfo.InvariantCulture,
-                $"**A glance, not a measurement**: some rows were measured {repeats} time{(repeats == 1 ? "" : "s")} only, and so few repeats agree by chance."
+                $"**A glance, not a measurement**: some rows were measured {repeats} time{(repeats == 1 ? "" : "s")} "
+                    + $"only, and so few repeats agree by chance."
             );
         }
 
@@ -99,7 +103,9 @@ internal static class SuiteMarkdown
             var row = judgement.Row;
             text.AppendLine(
                 CultureInfo.InvariantCulture,
-                $"| {row.Title} | {row.Beside} | {Median(judgement.Ours)} {row.Unit} | {Median(judgement.Etcd)} | {(judgement.Ratio is { } ratio ? Figure(ratio) : "–")} | {Range(judgement)} | {row.Target} | {Words(judgement.Verdict)} |"
+                $"| {row.Title} | {row.Beside} | {Median(judgement.Ours)} {row.Unit} | {Median(judgement.Etcd)} "
+                    + $"| {(judgement.Ratio is { } ratio ? Figure(ratio) : "–")} | {Range(judgement)} | {row.Target} "
+                    + $"| {Words(judgement.Verdict)} |"
             );
         }
 
@@ -127,7 +133,8 @@ internal static class SuiteMarkdown
                     .Select(condition =>
                         string.Create(
                             CultureInfo.InvariantCulture,
-                            $"{condition.What} {Figure(condition.Ratio)} of etcd's, {(condition.IsLeast ? "at least" : "at most")} {condition.Bound:0.##} wanted"
+                            $"{condition.What} {Figure(condition.Ratio)} of etcd's, "
+                                + $"{(condition.IsLeast ? "at least" : "at most")} {condition.Bound:0.##} wanted"
                         )
                     );
                 text.AppendLine(
@@ -149,7 +156,8 @@ internal static class SuiteMarkdown
         {
             text.AppendLine(
                 CultureInfo.InvariantCulture,
-                $"{product.Product} had {samples.Sum(sample => sample.Errors):N0} errors in {product.Row}, the last: {samples[^1].LastError}"
+                $"{product.Product} had {samples.Sum(sample => sample.Errors):N0} errors in {product.Row}, the last: "
+                    + $"{samples[^1].LastError}"
             );
             text.AppendLine();
         }
@@ -175,7 +183,11 @@ internal static class SuiteMarkdown
                     : "";
             text.AppendLine(
                 CultureInfo.InvariantCulture,
-                $"| {samples[0].Row} | {samples[0].Product} | {Median(samples)} | {Figure(samples.Min(sample => sample.Value))} | {Figure(samples.Max(sample => sample.Value))} | {samples.Count} | {Of(sample => sample.P50)} | {Of(sample => sample.P99)} | {Of(sample => sample.ServerMicroseconds)} | {Of(sample => sample.Rate)} |"
+                $"| {samples[0].Row} | {samples[0].Product} | {Median(samples)} "
+                    + $"| {Figure(samples.Min(sample => sample.Value))} "
+                    + $"| {Figure(samples.Max(sample => sample.Value))} | {samples.Count} | {Of(sample => sample.P50)} "
+                    + $"| {Of(sample => sample.P99)} | {Of(sample => sample.ServerMicroseconds)} "
+                    + $"| {Of(sample => sample.Rate)} |"
             );
         }
 
@@ -201,7 +213,8 @@ internal static class SuiteMarkdown
         {
             text.AppendLine(
                 CultureInfo.InvariantCulture,
-                $"| {ceiling.Protocol} | {ceiling.Clients} | {ceiling.Rate:N0} | {Figure(ceiling.P50)} | {Figure(ceiling.P99)} |"
+                $"| {ceiling.Protocol} | {ceiling.Clients} | {ceiling.Rate:N0} | {Figure(ceiling.P50)} "
+                    + $"| {Figure(ceiling.P99)} |"
             );
         }
 
@@ -220,7 +233,8 @@ internal static class SuiteMarkdown
             {
                 text.AppendLine(
                     CultureInfo.InvariantCulture,
-                    $"{judgement.Row.Title}: {rate / ceiling.Rate:0%} of the ceiling, so that the generator holds this product's figure down."
+                    $"{judgement.Row.Title}: {rate / ceiling.Rate:0%} of the ceiling, "
+                        + $"so that the generator holds this product's figure down."
                 );
                 text.AppendLine();
             }
@@ -237,7 +251,8 @@ internal static class SuiteMarkdown
                 ? "Quiet: before and after every row its processors and its disk gave what they give at their best."
                 : string.Create(
                     CultureInfo.InvariantCulture,
-                    $"Not quiet, in {complaining.Count} of {judgements.Count} rows. A verdict stands there only where every repeat says the same:"
+                    $"Not quiet, in {complaining.Count} of {judgements.Count} rows. "
+                        + $"A verdict stands there only where every repeat says the same:"
                 )
         );
         text.AppendLine();
@@ -263,14 +278,18 @@ internal static class SuiteMarkdown
         {
             text.AppendLine(
                 CultureInfo.InvariantCulture,
-                $"The repeats of {judgement.Row.Name} lie up to {Math.Max(Judgement.Spread(judgement.Ours), Judgement.Spread(judgement.Etcd)):0%} apart."
+                $"The repeats of {judgement.Row.Name} lie up to "
+                    + $"{Math.Max(Judgement.Spread(judgement.Ours), Judgement.Spread(judgement.Etcd)):0%} apart."
             );
             text.AppendLine();
         }
 
         text.AppendLine(
             CultureInfo.InvariantCulture,
-            $"Probes: {report.Probes.Min(probe => probe.Spin) / 1e9:0.00} to {report.Probes.Max(probe => probe.Spin) / 1e9:0.00} billion turns of a loop a second on all processors; {report.Probes.Min(probe => probe.SyncMilliseconds):0.00} to {report.Probes.Max(probe => probe.SyncMilliseconds):0.00} ms for a sync of 4 KiB."
+            $"Probes: {report.Probes.Min(probe => probe.Spin) / 1e9:0.00} to "
+                + $"{report.Probes.Max(probe => probe.Spin) / 1e9:0.00} billion turns of a loop a second on all "
+                + $"processors; {report.Probes.Min(probe => probe.SyncMilliseconds):0.00} to "
+                + $"{report.Probes.Max(probe => probe.SyncMilliseconds):0.00} ms for a sync of 4 KiB."
         );
     }
 
@@ -285,7 +304,8 @@ internal static class SuiteMarkdown
         {
             text.AppendLine(
                 CultureInfo.InvariantCulture,
-                $"| {change.Name} | {(change.IsRatio ? "ratio to etcd" : "this product")} | {Figure(change.Before)} | {Figure(change.Now)} | {change.Gain:0.00} | {(change.IsWorse ? "**worse**" : "")} |"
+                $"| {change.Name} | {(change.IsRatio ? "ratio to etcd" : "this product")} | {Figure(change.Before)} "
+                    + $"| {Figure(change.Now)} | {change.Gain:0.00} | {(change.IsWorse ? "**worse**" : "")} |"
             );
         }
     }

@@ -1,6 +1,6 @@
 namespace RaftCluster.Bench.Suite;
 
-/// <summary>What of the table is measured, and how.</summary>
+/// <summary>The options of <c>bench suite</c>.</summary>
 internal sealed record SuiteOptions
 {
     /// <summary>Which rows.</summary>

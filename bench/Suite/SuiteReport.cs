@@ -3,9 +3,7 @@ using System.Text.Json.Serialization;
 
 namespace RaftCluster.Bench.Suite;
 
-/// <summary>
-/// A run as programs read it: every sample, every probe, every verdict. The file is <c>suite.json</c>.
-/// </summary>
+/// <summary>The machine-readable results of a suite run, <c>suite.json</c>: every sample, probe and verdict.</summary>
 /// <param name="At">When the run began.</param>
 /// <param name="Processors">How many the machine has.</param>
 /// <param name="System">Its operating system.</param>
@@ -13,8 +11,8 @@ namespace RaftCluster.Bench.Suite;
 /// <param name="Stored">How many rows were stored under load, and for memory, restart and catch-up.</param>
 /// <param name="Rows">What came out for each row.</param>
 /// <param name="Samples">What was measured.</param>
-/// <param name="Ceilings">What the load generator does by itself.</param>
-/// <param name="Probes">What the machine gave in between.</param>
+/// <param name="Ceilings">The load generator's ceilings.</param>
+/// <param name="Probes">The probes of the machine between the measurements.</param>
 internal sealed record SuiteReport(
     DateTimeOffset At,
     int Processors,
@@ -27,10 +25,7 @@ internal sealed record SuiteReport(
     IReadOnlyList<MachineProbe> Probes
 )
 {
-    /// <summary>
-    /// Whether the node was a program of machine code alone, as packages have it, and not an assembly that the runtime
-    /// runs.
-    /// </summary>
+    /// <summary>Whether the node was a native executable, as in the packages, rather than a .NET assembly.</summary>
     public bool IsPackaged { get; init; }
 
     /// <summary>The version of etcd; null when there was none.</summary>
@@ -56,16 +51,16 @@ internal sealed record SuiteReport(
         File.WriteAllText(path, JsonSerializer.Serialize(this, SuiteReportContext.Default.SuiteReport) + "\n");
 }
 
-/// <summary>What came out for a row.</summary>
+/// <summary>The result for one row of the results table.</summary>
 /// <param name="Name">Its name.</param>
 /// <param name="Unit">The unit of its figures.</param>
 /// <param name="HigherIsBetter">Whether more is better.</param>
 /// <param name="Ours">This product's median; null when it was not measured.</param>
 /// <param name="Etcd">etcd's median; null when it was not measured.</param>
-/// <param name="Ratio">This product's over etcd's: the target's figure.</param>
-/// <param name="Target">What is wanted, in words.</param>
-/// <param name="Verdict">What follows.</param>
-/// <param name="Spread">How far this product's repeats lie apart, as a share of the median.</param>
+/// <param name="Ratio">This product's value divided by etcd's, which the target refers to.</param>
+/// <param name="Target">The target, in words.</param>
+/// <param name="Verdict">The verdict.</param>
+/// <param name="Spread">How far this product's repeats differ, as a share of the median.</param>
 /// <param name="Complaints">What was wrong with the machine.</param>
 internal sealed record RowReport(
     string Name,
@@ -80,7 +75,7 @@ internal sealed record RowReport(
     IReadOnlyList<string> Complaints
 )
 {
-    /// <summary>Of a judgement.</summary>
+    /// <summary>Creates the report from a row's verdict.</summary>
     public static RowReport Of(Judgement judgement) =>
         new(
             judgement.Row.Name,

@@ -4,7 +4,7 @@ using RaftCluster.Bench.Wire;
 
 namespace RaftCluster.Bench.Suite;
 
-/// <summary>What a row's figure is of etcd's.</summary>
+/// <summary>How a row's value is compared with etcd's.</summary>
 internal enum Better
 {
     /// <summary>A rate: this product's median must be at least so many times etcd's.</summary>
@@ -18,13 +18,14 @@ internal enum Better
 }
 
 /// <summary>
-/// One line of the table: something measured of this product and of etcd, and what is wanted of the two.
+/// One row of the results table: a quantity that is measured for this product and for etcd, and the target for their
+/// ratio.
 /// </summary>
-/// <param name="Name">How it is called on the command line.</param>
+/// <param name="Name">Its name on the command line.</param>
 /// <param name="Title">What is measured.</param>
-/// <param name="Beside">What of etcd stands beside it.</param>
+/// <param name="Beside">The etcd measurement that it is compared with.</param>
 /// <param name="Unit">The figure's unit.</param>
-/// <param name="Better">What is wanted.</param>
+/// <param name="Better">How it is compared.</param>
 /// <param name="Factor">The target ratio, this product's figure over etcd's.</param>
 internal abstract record SuiteRow(string Name, string Title, string Beside, string Unit, Better Better, double Factor)
 {
@@ -82,7 +83,7 @@ internal abstract record SuiteRow(string Name, string Title, string Beside, stri
         All.FirstOrDefault(row => row.Name == name)
         ?? throw new FormatException($"no row is called '{name}': {string.Join(", ", All.Select(row => row.Name))}");
 
-    /// <summary>Its name: what help shows of it.</summary>
+    /// <summary>Returns its name, which the help displays.</summary>
     public sealed override string ToString() => Name;
 
     /// <summary>The target, in words.</summary>
@@ -100,19 +101,21 @@ internal abstract record SuiteRow(string Name, string Title, string Beside, stri
 internal abstract record RoundRow(string Name, string Title, string Unit, Better Better, double Factor)
     : SuiteRow(Name, Title, "gRPC", Unit, Better, Factor)
 {
-    /// <summary>The node that is asked.</summary>
+    /// <summary>The node that gets the requests.</summary>
     public Via Via { get; init; }
 }
 
-/// <summary>The time from a write until its watcher has the event.</summary>
+/// <summary>A row that measures the time from a write until its watcher receives the event.</summary>
 internal sealed record WatchRow(string Name, string Title) : RoundRow(Name, Title, "ms", Better.Lower, 1);
 
-/// <summary>Requests under way all the time, each client sending its next one when its last is answered.</summary>
-/// <param name="Name">How it is called on the command line.</param>
+/// <summary>
+/// A row that is measured under closed-loop load: each client sends its next request when it gets a response.
+/// </summary>
+/// <param name="Name">Its name on the command line.</param>
 /// <param name="Title">What is measured.</param>
 /// <param name="Work">What each request does.</param>
-/// <param name="Clients">How many are under way.</param>
-/// <param name="Factor">How many times etcd's rate is wanted.</param>
+/// <param name="Clients">How many are in flight.</param>
+/// <param name="Factor">The target, as a multiple of etcd's rate.</param>
 internal sealed record LoadRow(string Name, string Title, Work Work, int Clients, double Factor)
     : RoundRow(Name, Title, "requests/s", Better.Higher, Factor)
 {
@@ -124,8 +127,8 @@ internal sealed record LoadRow(string Name, string Title, Work Work, int Clients
     }
 
     /// <summary>
-    /// The most connections that the clients share, where they share any: one, as those of a program do that has one
-    /// client object.
+    /// The maximum number of connections that the clients share, if they share any. Batched puts use one, like a
+    /// program with one client object.
     /// </summary>
     public int Connections => Work == Work.PutGathered ? 1 : ClientLoad.UsualConnections;
 
@@ -143,19 +146,19 @@ internal sealed record LoadRow(string Name, string Title, Work Work, int Clients
     public override string Target => base.Target + (WithMedian ? ", p50 lower" : "") + ", p99 not worse";
 }
 
-/// <summary>A cluster with many rows of 256 bytes.</summary>
-/// <param name="Name">How it is called on the command line.</param>
+/// <summary>A row that is measured on a cluster with many stored rows of 256 bytes.</summary>
+/// <param name="Name">Its name on the command line.</param>
 /// <param name="Title">What is measured.</param>
 /// <param name="Unit">The figure's unit.</param>
-/// <param name="Factor">What share of etcd's is wanted.</param>
+/// <param name="Factor">The target, as a share of etcd's value.</param>
 internal sealed record StoredRow(string Name, string Title, string Unit, double Factor)
     : SuiteRow(Name, Title, "etcd", Unit, Better.Lower, Factor);
 
-/// <summary>A leader that goes.</summary>
-/// <param name="Name">How it is called on the command line.</param>
+/// <summary>A row that measures the write gap when the leader is lost.</summary>
+/// <param name="Name">Its name on the command line.</param>
 /// <param name="Title">What is measured.</param>
-/// <param name="Loss">How it goes.</param>
-/// <param name="Factor">What share of etcd's is wanted.</param>
+/// <param name="Loss">How the leader is lost.</param>
+/// <param name="Factor">The target, as a share of etcd's value.</param>
 internal sealed record GapRow(string Name, string Title, Loss Loss, double Factor)
     : SuiteRow(Name, Title, "etcd", "ms", Better.Lower, Factor)
 {
@@ -166,8 +169,8 @@ internal sealed record GapRow(string Name, string Title, Loss Loss, double Facto
     public override string Target => base.Target + (WithWorst ? ", median and worst" : "");
 }
 
-/// <summary>Processes that start with empty folders.</summary>
-/// <param name="Name">How it is called on the command line.</param>
+/// <summary>A row that measures the start of processes with empty folders.</summary>
+/// <param name="Name">Its name on the command line.</param>
 /// <param name="Title">What is measured.</param>
 /// <param name="Nodes">How many.</param>
 internal sealed record StartRow(string Name, string Title, int Nodes)

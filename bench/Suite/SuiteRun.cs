@@ -4,8 +4,8 @@ using RaftCluster.Bench.Servers;
 namespace RaftCluster.Bench.Suite;
 
 /// <summary>
-/// The table: part after part, judged, and written down after each row, so that what was measured outlives what fails
-/// later.
+/// Runs the suite part by part. It evaluates and saves the results after each row, so that a later failure does not
+/// lose them.
 /// </summary>
 /// <param name="options">What is measured.</param>
 internal sealed class SuiteRun(SuiteOptions options)

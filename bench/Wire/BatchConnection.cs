@@ -6,8 +6,8 @@ using RaftCluster.Bench.Load;
 namespace RaftCluster.Bench.Wire;
 
 /// <summary>
-/// A connection to this product that several clients share: what they put while a batch is under way is the next one,
-/// in one <c>POST /v1/batch</c>. Each put is judged by its own answer.
+/// A connection to this product that several clients share. Puts that arrive while a batch is in flight form the next
+/// <c>POST /v1/batch</c>. Each put is checked by its own response.
 /// </summary>
 /// <param name="node">The server.</param>
 /// <param name="rows">The rows.</param>
@@ -60,7 +60,8 @@ internal sealed class BatchConnection(IPEndPoint node, Rows rows, int slots) : I
             Encoding.ASCII.GetBytes(
                 string.Create(
                     CultureInfo.InvariantCulture,
-                    $"POST /v1/batch HTTP/1.1\r\nHost: {node}\r\nContent-Type: application/json\r\nContent-Length: {length}\r\n\r\n"
+                    $"POST /v1/batch HTTP/1.1\r\nHost: {node}\r\nContent-Type: application/json\r\n"
+                        + $"Content-Length: {length}\r\n\r\n"
                 )
             )
         );
@@ -82,7 +83,8 @@ internal sealed class BatchConnection(IPEndPoint node, Rows rows, int slots) : I
         );
         foreach (var (slot, _) in _waiting)
         {
-            // Each item's answer begins with its status; those of a request that was refused whole share that one.
+            // Each item's response starts with its status. If the entire request was rejected, all items share that
+            // status.
             var next = status == 200 ? body.IndexOf("\"status\":"u8) : -1;
             body = next < 0 ? body : body[(next + 9)..];
             var own =

@@ -3,26 +3,26 @@ using RaftCluster.Bench.Load;
 
 namespace RaftCluster.Bench.Wire;
 
-/// <summary>So many clients of one node, dealt to connections as the protocol has it.</summary>
-/// <param name="Dialect">What is spoken.</param>
+/// <summary>
+/// The load of a number of clients on one node. The clients are distributed over connections as the protocol allows.
+/// </summary>
+/// <param name="Dialect">The protocol.</param>
 /// <param name="Rows">The rows.</param>
-/// <param name="Connections">
-/// The most connections that clients share: over gRPC and HTTP/2, and of this product where they gather their puts.
-/// Over HTTP/1.1 otherwise each client has its own, which carries one request at a time.
-/// </param>
+/// <param name="Connections">The maximum number of shared connections, for gRPC, HTTP/2 and batched puts. Otherwise
+/// each HTTP/1.1 client has its own connection, with one request at a time.</param>
 internal sealed record ClientLoad(IDialect Dialect, Rows Rows, int Connections = ClientLoad.UsualConnections)
 {
     /// <summary>
-    /// As many as serve etcd best on a small machine; its own benchmark deals its clients to connections too.
+    /// The number that suits etcd best on a small machine. Its own benchmark also shares connections among clients.
     /// </summary>
     public const int UsualConnections = 8;
 
     /// <summary>Puts the load on a node for a while.</summary>
     /// <param name="node">The node.</param>
     /// <param name="work">What each request does.</param>
-    /// <param name="clients">How many requests are under way.</param>
+    /// <param name="clients">How many requests are in flight.</param>
     /// <param name="duration">How long.</param>
-    /// <param name="stop">Ends it earlier.</param>
+    /// <param name="stop">Cancels it.</param>
     public RoundResult Run(IPEndPoint node, Work work, int clients, TimeSpan duration, CancellationToken stop)
     {
         var (connections, connect) = Deal(node, work, clients);
@@ -39,7 +39,7 @@ internal sealed record ClientLoad(IDialect Dialect, Rows Rows, int Connections =
     /// <summary>Writes the rows of a range once.</summary>
     /// <param name="node">The node.</param>
     /// <param name="work">How they are written.</param>
-    /// <param name="clients">How many requests are under way.</param>
+    /// <param name="clients">How many requests are in flight.</param>
     /// <param name="first">The first one; with transactions, the first of each transaction's rows.</param>
     /// <param name="last">The first that is not written.</param>
     /// <param name="step">How many rows a request writes.</param>

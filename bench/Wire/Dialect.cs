@@ -2,7 +2,7 @@ using RaftCluster.Bench.Load;
 
 namespace RaftCluster.Bench.Wire;
 
-/// <summary>Opens connections that do one work at one node, in a product's own protocol.</summary>
+/// <summary>Opens connections that send one workload to one node, in a product's protocol.</summary>
 internal interface IDialect
 {
     /// <summary>The protocol's name in the report.</summary>

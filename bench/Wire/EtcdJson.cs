@@ -4,7 +4,7 @@ using RaftCluster.Bench.Load;
 
 namespace RaftCluster.Bench.Wire;
 
-/// <summary>etcd's JSON gateway: what somebody without a gRPC client uses, over HTTP/1.1 keep-alive.</summary>
+/// <summary>etcd's JSON gateway over HTTP/1.1 keep-alive, which programs without a gRPC client use.</summary>
 internal sealed class EtcdJson : IDialect
 {
     /// <inheritdoc/>
@@ -59,7 +59,8 @@ internal sealed class EtcdJson : IDialect
         new Template(rows, base64: true)
             .Add(
                 Encoding.ASCII.GetBytes(
-                    $"POST {path} HTTP/1.1\r\nHost: {node}\r\nContent-Type: application/json\r\nContent-Length: {body.Length}\r\n\r\n"
+                    $"POST {path} HTTP/1.1\r\nHost: {node}\r\nContent-Type: application/json\r\n"
+                        + $"Content-Length: {body.Length}\r\n\r\n"
                 )
             )
             .Add(body);

@@ -5,10 +5,10 @@ using RaftCluster.Bench.Load;
 
 namespace RaftCluster.Bench.Wire;
 
-/// <summary>A unary gRPC call. It succeeded just when its message came, because an error comes without one.</summary>
+/// <summary>A unary gRPC call. It succeeded if and only if a message arrived, because an error has none.</summary>
 /// <param name="Path">The method.</param>
 /// <param name="Message">Its argument.</param>
-/// <param name="Accepts">Whether an answer's message is the right one.</param>
+/// <param name="Accepts">Whether a response's message is the right one.</param>
 internal sealed record GrpcRequest(byte[] Path, Template Message, AcceptsMessage Accepts)
 {
     /// <summary>The length of what stands before a message.</summary>

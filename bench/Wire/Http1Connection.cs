@@ -6,8 +6,8 @@ using RaftCluster.Bench.Load;
 namespace RaftCluster.Bench.Wire;
 
 /// <summary>
-/// The least of HTTP/1.1 that a benchmark needs: one request at a time on a kept-alive connection, answers with a
-/// length or in chunks, nothing kept of them but their status and size.
+/// A minimal HTTP/1.1 client for benchmarks. It sends one request at a time on a keep-alive connection, reads responses
+/// with a length or in chunks, and keeps only their status and size.
 /// </summary>
 internal sealed class Http1Connection : IConnection
 {
@@ -68,10 +68,10 @@ internal sealed class Http1Connection : IConnection
         }
     }
 
-    /// <summary>Sends a request and waits for its answer, which must have a length and fit the buffer.</summary>
+    /// <summary>Sends a request and waits for its response, which must have a length and fit the buffer.</summary>
     /// <param name="request">All of it.</param>
-    /// <param name="body">The answer's body; valid until the next call.</param>
-    /// <returns>The answer's status.</returns>
+    /// <param name="body">The response's body; valid until the next call.</param>
+    /// <returns>The response's status.</returns>
     public int Exchange(ReadOnlySpan<byte> request, out ReadOnlySpan<byte> body)
     {
         while (!request.IsEmpty)
@@ -149,7 +149,7 @@ internal sealed class Http1Connection : IConnection
         return default;
     }
 
-    /// <summary>The answer's head with its empty line; stays in the buffer.</summary>
+    /// <summary>The response's head with its empty line; stays in the buffer.</summary>
     private ReadOnlySpan<byte> Head()
     {
         while (true)
@@ -226,5 +226,5 @@ internal sealed class Http1Connection : IConnection
 
 /// <summary>A request.</summary>
 /// <param name="Bytes">All of it.</param>
-/// <param name="Accepts">Whether an answer of a status and a body length is the right one.</param>
+/// <param name="Accepts">Whether a response of a status and a body length is the right one.</param>
 internal sealed record Http1Request(Template Bytes, Func<int, long, bool> Accepts);

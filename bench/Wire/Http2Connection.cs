@@ -4,12 +4,12 @@ using RaftCluster.Bench.Load;
 namespace RaftCluster.Bench.Wire;
 
 /// <summary>
-/// The least of HTTP/2 that a benchmark needs: requests of a kind or two, some at a time, on one connection. It judges
-/// an answer by its body, and does not decode the server's headers.
+/// A minimal HTTP/2 client for benchmarks. It sends one or two kinds of requests concurrently on one connection. It
+/// checks a response by its body, and does not decode the server's headers.
 /// </summary>
 /// <param name="node">The server.</param>
 /// <param name="usual">The request.</param>
-/// <param name="slots">How many requests may be under way.</param>
+/// <param name="slots">How many requests may be in flight.</param>
 /// <param name="tenth">The request of each tenth time; null for the same.</param>
 internal sealed class Http2Connection(IPEndPoint node, Http2Request usual, int slots, Http2Request? tenth = null)
     : IConnection
@@ -117,7 +117,7 @@ internal sealed class Http2Connection(IPEndPoint node, Http2Request usual, int s
     }
 }
 
-/// <summary>Judges a message.</summary>
+/// <summary>Checks a message.</summary>
 internal delegate bool AcceptsMessage(ReadOnlySpan<byte> message);
 
 /// <summary>A request.</summary>
@@ -126,5 +126,5 @@ internal delegate bool AcceptsMessage(ReadOnlySpan<byte> message);
 /// </param>
 /// <param name="Headers">Its headers later.</param>
 /// <param name="Body">Its body; at most 60,000 bytes.</param>
-/// <param name="Accepts">Whether an answer's body is the right one.</param>
+/// <param name="Accepts">Whether a response's body is the right one.</param>
 internal sealed record Http2Request(Template FirstHeaders, Template Headers, Template Body, AcceptsMessage Accepts);

@@ -4,8 +4,8 @@ using System.Net.Sockets;
 namespace RaftCluster.Bench.Wire;
 
 /// <summary>
-/// HTTP/2's frames (RFC 9113) on a socket, seen from a client that sends little and takes all: settings and pings are
-/// answered, windows kept, everything else is handed up.
+/// HTTP/2 framing (RFC 9113) for a client that sends little and accepts everything. It acknowledges settings and pings,
+/// maintains the windows, and passes all other frames to the caller.
 /// </summary>
 internal sealed class Http2Frames : IDisposable
 {
@@ -29,7 +29,7 @@ internal sealed class Http2Frames : IDisposable
     private const int DefaultWindow = 65_535;
     private const int OwnWindow = int.MaxValue;
 
-    /// <summary>Given back to the server in steps of this size, so that a window update is rare.</summary>
+    /// <summary>The window is returned to the server in steps of this size, so that window updates are rare.</summary>
     private const int Refill = 1 << 24;
 
     private readonly Socket _socket;
@@ -55,8 +55,8 @@ internal sealed class Http2Frames : IDisposable
     }
 
     /// <summary>
-    /// How much the server takes on this connection now. Each request's data is far below a stream's least window, so
-    /// only the connection's own counts.
+    /// The connection's current send window. Each request's data is far below a stream's minimum window, so only this
+    /// one matters.
     /// </summary>
     public long SendWindow { get; private set; } = DefaultWindow;
 

@@ -5,7 +5,7 @@ using RaftCluster.Bench.Load;
 
 namespace RaftCluster.Bench.Wire;
 
-/// <summary>This product's own interface: one row, or one transaction, a request over HTTP/1.1 keep-alive.</summary>
+/// <summary>This product's HTTP/1.1 API with keep-alive, with one row or one transaction per request.</summary>
 internal sealed class RaftHttp : IDialect
 {
     private readonly ConcurrentDictionary<IPEndPoint, string> _sessions = [];
@@ -27,7 +27,8 @@ internal sealed class RaftHttp : IDialect
                 Get(
                     node,
                     rows,
-                    $"Raft-Consistency: session\r\nRaft-Session: {_sessions.GetOrAdd(node, node => Session(node, rows))}\r\n"
+                    $"Raft-Consistency: session\r\n"
+                        + $"Raft-Session: {_sessions.GetOrAdd(node, node => Session(node, rows))}\r\n"
                 )
             ),
             Work.PutTable => new Http1Connection(node, PutObject(node, rows, Define(node, "written", "{}"), "")),
@@ -128,14 +129,15 @@ internal sealed class RaftHttp : IDialect
     {
         var body = TransactionBody(rows);
         var head =
-            $"POST /v1/txn HTTP/1.1\r\nHost: {node}\r\nContent-Type: application/json\r\nContent-Length: {body.Length}\r\n\r\n";
+            $"POST /v1/txn HTTP/1.1\r\nHost: {node}\r\nContent-Type: application/json\r\n"
+            + $"Content-Length: {body.Length}\r\n\r\n";
         return new Http1Request(
             new Template(rows).Add(Encoding.ASCII.GetBytes(head)).Add(body),
             static (status, _) => status == 200
         );
     }
 
-    /// <summary>What a client has seen that has seen the rows as they are now.</summary>
+    /// <summary>The session token of a client that has seen the current rows.</summary>
     public static string Session(IPEndPoint node, Rows rows)
     {
         using var http = new HttpClient();

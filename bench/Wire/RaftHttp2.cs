@@ -47,7 +47,7 @@ internal sealed class RaftHttp2 : IDialect
     private static Http2Request Get(IPEndPoint node, Rows rows, params (string, string)[] headers) =>
         Request(node, rows, "GET", PathOfRow(rows), new Template(rows), body => body.Length == rows.ValueSize, headers);
 
-    /// <summary>Every refusal names an outcome.</summary>
+    /// <summary>Every rejection names an outcome.</summary>
     private static bool IsWritten(ReadOnlySpan<byte> body) =>
         body.IndexOf("\"revision\""u8) >= 0 && body.IndexOf("\"outcome\""u8) < 0;
 

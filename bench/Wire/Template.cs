@@ -4,8 +4,8 @@ using RaftCluster.Bench.Load;
 namespace RaftCluster.Bench.Wire;
 
 /// <summary>
-/// A request whose bytes are the same for every row but for its keys and values, which are written into it in
-/// place: composing one costs no memory. For one thread.
+/// A request whose bytes are the same for every row except for its keys and values. These are written in place, so
+/// composing a request allocates nothing. It is not thread-safe.
 /// </summary>
 /// <param name="rows">The rows.</param>
 /// <param name="base64">Whether keys and values stand in base64.</param>
@@ -30,7 +30,7 @@ internal sealed class Template(Rows rows, bool base64 = false)
     }
 
     /// <summary>
-    /// Adds a place for a key: the first one for the row that is asked for, the next for the one after it, and so on.
+    /// Adds a slot for a key. The first slot gets the requested row's key, the next one the following row's, and so on.
     /// </summary>
     public Template AddKey()
     {

@@ -5,8 +5,9 @@ using static RaftCluster.Chaos.Archive.ArchiveHistory;
 namespace RaftCluster.Chaos.Archive;
 
 /// <summary>
-/// Compares a restored cluster with the history. The feed decides what a moment contains, also for writes that were in
-/// flight then. <see cref="CheckFeed"/> ties the feed to the responses that the clients got.
+/// Checks a restored cluster against the history. The feed determines what the state at a given time contains,
+/// including writes that were in flight then. <see cref="CheckFeed"/> checks the feed against the responses that the
+/// clients got.
 /// </summary>
 internal sealed class ArchiveCheck(ArchiveHistory history, DateTimeOffset moment)
 {
@@ -55,7 +56,7 @@ internal sealed class ArchiveCheck(ArchiveHistory history, DateTimeOffset moment
         }
     }
 
-    /// <summary>Lists the promises that a restore to the moment has broken.</summary>
+    /// <summary>Lists the violations of a restore to the given time.</summary>
     public IEnumerable<Violation> Check(RestoredState restored) =>
         [.. CheckRows(restored), .. CheckLeaderlessRows(restored), .. CheckSubscription(restored)];
 

@@ -3,7 +3,9 @@ using RaftCluster.Chaos.Runs;
 
 namespace RaftCluster.Chaos.Archive;
 
-/// <summary><c>chaos archive</c>.</summary>
+/// <summary>
+/// The command <c>chaos archive</c>, which tests point-in-time restores from an archive that was written under faults.
+/// </summary>
 internal static class ArchiveCommand
 {
     public static Command Create() =>

@@ -3,7 +3,9 @@ using RaftCluster.Chaos.Sites;
 
 namespace RaftCluster.Chaos.Archive;
 
-/// <summary>What happened before the disks were wiped. All times are those of this machine's clock.</summary>
+/// <summary>
+/// The history of an archive run up to the moment the disks were wiped. All times are from this machine's clock.
+/// </summary>
 internal sealed class ArchiveHistory
 {
     /// <summary>The tables that the clients write: an ordinary one, a shared one, and one without a leader.</summary>
@@ -37,7 +39,7 @@ internal sealed record ArchiveWrite(
 /// <summary>One change of the feed.</summary>
 internal sealed record ArchiveChange(long Revision, DateTimeOffset At, string Table, string Key, bool IsDelete);
 
-/// <summary>What a restored cluster has.</summary>
+/// <summary>The state that was read from a restored cluster.</summary>
 /// <param name="Rows">The column <c>v</c> of each row. Clients write the row's key into it.</param>
 /// <param name="SubscriptionState">The subscription's state before it was resumed.</param>
 /// <param name="Events">The events that the subscription then delivered.</param>

@@ -61,7 +61,7 @@ internal sealed class ArchiveLoad(Site cluster, Site partner, ArchiveHistory his
         );
     }
 
-    /// <summary>Takes a batch of events, reports each, and settles them.</summary>
+    /// <summary>Claims a batch of events, reports each, and settles them.</summary>
     /// <returns>How many events there were.</returns>
     public static async Task<int> WorkAsync(Site site, int max, Func<(string Key, long Revision), bool> report)
     {

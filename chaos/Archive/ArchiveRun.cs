@@ -33,8 +33,8 @@ internal sealed class ArchiveRun(IAnsiConsole console, RunOptions options, Cance
 
     private string Recipients => Path.Combine(options.Folder, "recipients");
 
-    /// <summary>Runs it, and lists the promises that were broken.</summary>
-    /// <exception cref="HarnessException">The run could not be judged.</exception>
+    /// <summary>Runs it, and lists the violations.</summary>
+    /// <exception cref="HarnessException">The run could not be checked.</exception>
     public async Task<IReadOnlyList<Violation>> RunAsync(IReadOnlyList<Fault> faults)
     {
         await File.WriteAllTextAsync(Identity, PrivateKey, stop);
@@ -63,7 +63,7 @@ internal sealed class ArchiveRun(IAnsiConsole console, RunOptions options, Cance
             Directory.Delete(data, recursive: true);
         }
 
-        // Half of the moments are the time of a change, where an error of one revision shows for certain.
+        // Half of the restore times are the exact time of a change, where an error of one revision is certain to show.
         var times = _history.Feed.Select(static change => change.At).Where(at => at >= start).ToArray();
         var moments = Enumerable
             .Range(0, Moments)
@@ -169,7 +169,7 @@ internal sealed class ArchiveRun(IAnsiConsole console, RunOptions options, Cance
     }
 
     /// <summary>Runs the clients under faults, and completes the history.</summary>
-    /// <returns>The first moment that the archive must have, and the promises that were broken so far.</returns>
+    /// <returns>The first moment that the archive must have, and the violations so far.</returns>
     private async Task<(DateTimeOffset Start, List<Violation> Broken)> WriteAsync(
         Site cluster,
         BucketServer bucket,

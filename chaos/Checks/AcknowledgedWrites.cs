@@ -2,14 +2,17 @@ using RaftCluster.Chaos.History;
 
 namespace RaftCluster.Chaos.Checks;
 
-/// <summary>The writes of single rows that were acknowledged, each with its revision.</summary>
+/// <summary>
+/// An index of the acknowledged single-row writes, by key and revision. Checks use it to find what a row must contain
+/// at a given revision.
+/// </summary>
 internal sealed class AcknowledgedWrites
 {
     private readonly Dictionary<string, List<Operation>> _byKey;
     private readonly HashSet<string> _perhapsDeleted;
     private readonly Dictionary<string, List<string>> _byPrefix = [];
 
-    /// <summary>Finds them.</summary>
+    /// <summary>Builds the index from a history's operations.</summary>
     public AcknowledgedWrites(IReadOnlyCollection<Operation> operations)
     {
         _byKey = operations
@@ -34,7 +37,7 @@ internal sealed class AcknowledgedWrites
                 or OperationKind.FencedWrite
                 or OperationKind.LeasedWrite;
 
-    /// <summary>Whether an operation makes a revision of its own when it is done.</summary>
+    /// <summary>Whether an operation creates a new revision when it succeeds.</summary>
     public static bool MakesARevision(Operation operation) =>
         IsWriteOfOneRow(operation)
         || operation.Kind is OperationKind.Transfer or OperationKind.Insert or OperationKind.Patch;
@@ -45,7 +48,7 @@ internal sealed class AcknowledgedWrites
             ? writes[count - 1]
             : null;
 
-    /// <summary>The write that made a revision of a row; null for none that is known.</summary>
+    /// <summary>The write that created a revision of a row; null if it is not known.</summary>
     public Operation? At(string key, long revision) =>
         _byKey.TryGetValue(key, out var writes)
         && UpTo(writes, revision - 1) is var before
@@ -54,7 +57,7 @@ internal sealed class AcknowledgedWrites
             ? writes[before]
             : null;
 
-    /// <summary>How many writes, in the order of revisions, have one that is not above this.</summary>
+    /// <summary>The number of writes, sorted by revision, whose revision is at most the given one.</summary>
     private static int UpTo(List<Operation> writes, long revision)
     {
         var (from, to) = (0, writes.Count);
@@ -67,10 +70,12 @@ internal sealed class AcknowledgedWrites
         return from;
     }
 
-    /// <summary>Whether a deletion of a row is of unknown outcome: it may be gone at any time.</summary>
+    /// <summary>
+    /// Whether a deletion of the row has an unknown outcome, so that the row may disappear at any time.
+    /// </summary>
     public bool IsPerhapsDeleted(string key) => _perhapsDeleted.Contains(key);
 
-    /// <summary>The keys that begin so. Each prefix is listed again and again, and looked for once.</summary>
+    /// <summary>The keys with a prefix. The result is cached, because each prefix is listed many times.</summary>
     public IReadOnlyList<string> Under(string prefix) =>
         _byPrefix.TryGetValue(prefix, out var keys)
             ? keys

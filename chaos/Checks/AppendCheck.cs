@@ -3,18 +3,19 @@ using RaftCluster.Chaos.History;
 namespace RaftCluster.Chaos.Checks;
 
 /// <summary>
-/// Lists that grow at their end: every reading begins as every later one does, and holds what was acknowledged before.
+/// Checks append-only lists. Every read must be a prefix of every later read, and must contain all elements that were
+/// acknowledged before it.
 /// </summary>
 internal static class AppendCheck
 {
-    /// <summary>What stands between elements.</summary>
+    /// <summary>The separator between elements.</summary>
     public const char Between = ',';
 
     /// <summary>The elements of a list.</summary>
     /// <param name="text">The row; null for none.</param>
     public static string[] Elements(string? text) => text is null ? [] : text.Split(Between);
 
-    /// <summary>Judges every list.</summary>
+    /// <summary>Checks every list.</summary>
     /// <param name="operations">Appends, whose value is the whole new list, and reads.</param>
     public static IEnumerable<Violation> Judge(IEnumerable<Operation> operations) =>
         operations.GroupBy(operation => operation.Key).SelectMany(JudgeOne);
@@ -68,7 +69,7 @@ internal static class AppendCheck
                 );
             }
 
-            // By revision, and, for a reading as fresh as can be, by time.
+            // Compare by revision and, for a linearizable read, also by time.
             var lost = done.Find(append =>
                 !held.Contains(Added(append))
                 && (

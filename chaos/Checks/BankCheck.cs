@@ -3,10 +3,10 @@ using RaftCluster.Chaos.History;
 
 namespace RaftCluster.Chaos.Checks;
 
-/// <summary>Transfers between accounts leave the total as it was, in every picture, on every node.</summary>
+/// <summary>Checks that transfers between accounts preserve the total, in every snapshot and on every node.</summary>
 internal static class BankCheck
 {
-    /// <summary>Judges all pictures of the accounts.</summary>
+    /// <summary>Checks all snapshots of the accounts.</summary>
     /// <param name="operations">The writes that opened the accounts, and lists of all of them.</param>
     public static IEnumerable<Violation> Judge(IReadOnlyCollection<Operation> operations)
     {

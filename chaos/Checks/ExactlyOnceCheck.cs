@@ -4,12 +4,12 @@ using RaftCluster.Chaos.History;
 namespace RaftCluster.Chaos.Checks;
 
 /// <summary>
-/// Additions of one, each sent again under its name until it is answered: each is done once, or not at all and never
-/// acknowledged.
+/// Checks counters whose increments are retried under an idempotency key until they get a response. Each increment is
+/// applied once, or is neither applied nor acknowledged.
 /// </summary>
 internal static class ExactlyOnceCheck
 {
-    /// <summary>Judges every counter.</summary>
+    /// <summary>Checks every counter.</summary>
     /// <param name="operations">Additions, and reads of the same rows.</param>
     public static IEnumerable<Violation> Judge(IEnumerable<Operation> operations) =>
         operations.GroupBy(operation => operation.Key).SelectMany(JudgeOne);

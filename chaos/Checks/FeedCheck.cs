@@ -3,13 +3,14 @@ using RaftCluster.Chaos.History;
 namespace RaftCluster.Chaos.Checks;
 
 /// <summary>
-/// The change feed is the history: every revision once, in order, the same from every node, and as writers were told.
+/// Checks that the change feed matches the history: it has every revision once and in order, is the same on every node,
+/// and agrees with the responses to the writers.
 /// </summary>
 internal static class FeedCheck
 {
-    /// <summary>Judges what the consumers got.</summary>
-    /// <param name="feed">In the order in which they got it.</param>
-    /// <param name="operations">What writers were told.</param>
+    /// <summary>Checks what the consumers got.</summary>
+    /// <param name="feed">The events, in the order in which they were received.</param>
+    /// <param name="operations">The writes and their outcomes.</param>
     public static IEnumerable<Violation> Judge(
         IReadOnlyCollection<FeedRecord> feed,
         IReadOnlyCollection<Operation> operations
@@ -92,7 +93,7 @@ internal static class FeedCheck
         IEnumerable<Operation> operations
     )
     {
-        // Only where no two writes have the same value can it be told whose a change is.
+        // A change can be attributed to a write only in workloads whose values are unique.
         var refused = operations
             .Where(write =>
                 write

@@ -3,22 +3,22 @@ using RaftCluster.Chaos.History;
 
 namespace RaftCluster.Chaos.Checks;
 
-/// <summary>A figure beside the one that a long run is to reach.</summary>
+/// <summary>One statistic of a run, with the target for a long run.</summary>
 /// <param name="Name">What was measured or counted.</param>
-/// <param name="Reached">What came of it.</param>
-/// <param name="Target">What thirty minutes on two cores are to reach.</param>
-/// <param name="IsReached">Whether it does; null when there was nothing to measure.</param>
+/// <param name="Reached">The measured value.</param>
+/// <param name="Target">The target for thirty minutes on two cores.</param>
+/// <param name="IsReached">Whether the target was reached; null when there was nothing to measure.</param>
 internal sealed record Figure(string Name, string Reached, string Target, bool? IsReached);
 
 /// <summary>
-/// What a run comes to in figures. They are no promises: a short run is as good as a long one in what it looked at, and
-/// a slow machine as good as a fast one. So none of them changes the verdict.
+/// Computes the statistics of a run. They never change the verdict, because they are targets rather than guarantees:
+/// the checks are equally valid for a short run or a slow machine.
 /// </summary>
 internal static class Figures
 {
     private const double LeastOverlap = 0.25;
 
-    /// <summary>While these are in force, there is no majority that could serve.</summary>
+    /// <summary>While one of these faults is active, no majority can serve requests.</summary>
     private static readonly HashSet<string> _withoutMajority =
     [
         "kill-majority",
@@ -30,7 +30,7 @@ internal static class Figures
         "late-request",
     ];
 
-    /// <summary>While these are in force, the nodes they meet count for no majority.</summary>
+    /// <summary>While one of these faults is active, the affected nodes do not count towards a majority.</summary>
     private static readonly HashSet<string> _takesNodes =
     [
         "old-copy",
@@ -63,17 +63,16 @@ internal static class Figures
     ];
 
     /// <summary>
-    /// Who lacks what others had applied so long before, in microseconds, is behind: it may have to be sent the rows
-    /// first.
+    /// A node lags if it lacks what others had applied this many microseconds earlier. It may need a snapshot first.
     /// </summary>
     private const long Behind = 2_000_000;
 
     private static readonly string[] _crashes = ["kill-leader", "power-one"];
     private static readonly string[] _oneWay = ["deaf-leader", "mute-leader"];
 
-    /// <summary>Counts and measures.</summary>
+    /// <summary>Computes the statistics.</summary>
     /// <param name="history">The history.</param>
-    /// <param name="judged">What it comes to.</param>
+    /// <param name="judged">The result of its checks.</param>
     /// <param name="gaps">The gaps around its faults.</param>
     public static IReadOnlyList<Figure> Of(RunHistory history, Judgement judged, IReadOnlyList<Gap> gaps)
     {
@@ -117,8 +116,8 @@ internal static class Figures
     }
 
     /// <summary>
-    /// Whether a crash leaves a majority: not where another node of three was taken by a fault in force at the same
-    /// time, or was behind.
+    /// Whether a majority survives a crash. It does not if another node of three was lagging, or was affected by a
+    /// concurrent fault.
     /// </summary>
     private static bool HasMajority(RunHistory history, FaultRecord crash)
     {
@@ -133,7 +132,9 @@ internal static class Figures
             && (history.Run is not { } run || taken * 2 < run.Nodes.Count);
     }
 
-    /// <summary>The nodes that were there and had not applied by then what some node had a while before.</summary>
+    /// <summary>
+    /// The running nodes that had not applied, at that time, what some node had applied a while earlier.
+    /// </summary>
     private static IEnumerable<string> BehindAt(RunHistory history, long moment)
     {
         var before = history.Views.Where(view => view.End <= moment).ToList();
@@ -162,7 +163,7 @@ internal static class Figures
             violation.Promise is Promise.NothingAcknowledgedIsLost or Promise.CommittedMeansOnAMajorityOfDisks
         );
 
-    /// <summary>Wrong answers of the node whose bits turned, after the first time.</summary>
+    /// <summary>Counts the wrong responses of the node with bit rot, after its first corruption.</summary>
     private static int Served(RunHistory history, Judgement judged) =>
         history.Faults.Where(fault => fault.BitsTurned > 0).MinBy(fault => fault.Begin) is { } first
             ? judged.Violations.Count(violation =>

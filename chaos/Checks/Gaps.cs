@@ -2,23 +2,27 @@ using RaftCluster.Chaos.History;
 
 namespace RaftCluster.Chaos.Checks;
 
-/// <summary>How long nobody got through, at the longest, while a fault was in force.</summary>
+/// <summary>The longest time without a successful request while a fault was active.</summary>
 /// <param name="Fault">The fault.</param>
 /// <param name="Write">Between two successful writes, in microseconds.</param>
-/// <param name="Read">Between two successful reads that ask for the newest.</param>
-/// <param name="FromHealth">
-/// Whether writes got through until the fault began: otherwise the gap is an earlier fault's too.
-/// </param>
+/// <param name="Read">Between two successful linearizable reads.</param>
+/// <param name="FromHealth">Whether writes succeeded until the fault started. Otherwise an earlier fault contributed to
+/// the gap.</param>
 internal sealed record Gap(FaultRecord Fault, long Write, long Read, bool FromHealth);
 
-/// <summary>How long writes and reads were not served.</summary>
+/// <summary>
+/// Measures how long writes and reads were unavailable, and checks that the cluster recovers in time.
+/// </summary>
 internal static class Gaps
 {
-    /// <summary>The longest that a cluster may need once nothing stands in its way, in microseconds.</summary>
+    /// <summary>
+    /// The maximum time that a cluster may take to recover once all faults are healed, in microseconds.
+    /// </summary>
     public const long Bound = 15_000_000;
 
     /// <summary>
-    /// So long without a write, when a fault begins, is trouble already: the election timeout, in microseconds.
+    /// A cluster is already unhealthy at the start of a fault if it had no write for this long: the election timeout,
+    /// in microseconds.
     /// </summary>
     private const long Silence = 1_000_000;
 
@@ -39,7 +43,7 @@ internal static class Gaps
         ];
     }
 
-    /// <summary>Whether the last write before a moment is not long past.</summary>
+    /// <summary>Whether a write succeeded shortly before the given time.</summary>
     private static bool IsServedAt(long[] ends, long moment)
     {
         var at = Array.BinarySearch(ends, moment);
@@ -47,7 +51,7 @@ internal static class Gaps
         return last >= 0 && moment - ends[last] < Silence;
     }
 
-    /// <summary>Once the last fault is healed, both go on within a bound.</summary>
+    /// <summary>Checks that writes and reads resume within a bound after the last fault is healed.</summary>
     public static IEnumerable<Violation> Judge(RunHistory history)
     {
         (string Name, long[] Ends)[] both = [("write", Ends(history, IsWrite)), ("read", Ends(history, IsFreshRead))];
@@ -66,7 +70,7 @@ internal static class Gaps
             );
     }
 
-    /// <summary>The longest time without an end that has something in common with a span.</summary>
+    /// <summary>The longest interval without a completed operation that overlaps a time span.</summary>
     private static long Longest(long[] ends, long from, long to)
     {
         var at = Array.BinarySearch(ends, from);

@@ -5,10 +5,10 @@ using RaftCluster.Chaos.Subscriptions;
 
 namespace RaftCluster.Chaos.Checks;
 
-/// <summary>What a history comes to.</summary>
-/// <param name="Violations">Promises that were broken.</param>
-/// <param name="Unjudged">What could not be judged; each makes the verdict unknown.</param>
-/// <param name="Checks">What was looked at, and how much of it there was.</param>
+/// <summary>The result of running all checks on a history.</summary>
+/// <param name="Violations">The violations.</param>
+/// <param name="Unjudged">What could not be checked. Each entry makes the verdict unknown.</param>
+/// <param name="Checks">The checks that ran, and how much each one examined.</param>
 internal sealed record Judgement(
     IReadOnlyList<Violation> Violations,
     IReadOnlyList<string> Unjudged,
@@ -27,7 +27,7 @@ internal sealed record Judgement(
         : Unjudged.Count > 0 ? Verdicts.Unknown
         : Verdicts.Ok;
 
-    /// <summary>Holds a history to every promise.</summary>
+    /// <summary>Checks a history against every guarantee.</summary>
     public static Judgement Of(RunHistory history)
     {
         var unjudged = new List<string>(history.End?.Unjudged ?? []);
@@ -46,7 +46,8 @@ internal sealed record Judgement(
                 .Operations.GroupBy(operation => operation.Workload)
                 .Where(workload => !workload.Any(operation => operation is { Outcome: Outcome.Ok, Consistency: null }))
                 .Select(workload =>
-                    $"of workload '{workload.Key}', nothing that changes anything succeeded, so its check had nothing to look at"
+                    $"of workload '{workload.Key}', nothing that changes anything succeeded, "
+                    + $"so its check had nothing to look at"
                 )
         );
 

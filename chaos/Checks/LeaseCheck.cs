@@ -2,13 +2,12 @@ using RaftCluster.Chaos.History;
 
 namespace RaftCluster.Chaos.Checks;
 
-/// <summary>A row on a lease is there at least as long after a keep-alive as the lease lasts.</summary>
+/// <summary>Checks that a row on a lease exists for at least the lease's TTL after each keep-alive.</summary>
 internal static class LeaseCheck
 {
-    /// <summary>Judges every leased row.</summary>
-    /// <param name="operations">
-    /// Leased writes and keep-alives, each with the row as its key, and reads as fresh as can be.
-    /// </param>
+    /// <summary>Checks every leased row.</summary>
+    /// <param name="operations">Leased writes and keep-alives, each with the row as its key, and linearizable
+    /// reads.</param>
     public static IEnumerable<Violation> Judge(IEnumerable<Operation> operations)
     {
         foreach (
@@ -21,8 +20,8 @@ internal static class LeaseCheck
                 .ToList();
             foreach (var read in row.Where(operation => operation is { Kind: OperationKind.Read, Result: null }))
             {
-                // The time counts from some moment after the sign was sent; the row was seen gone at some moment before
-                // the answer.
+                // The TTL starts at some time after the keep-alive was sent. The row was found missing at some time
+                // before the read's response.
                 var early = signs.Find(sign =>
                     sign.End <= read.Begin && read.End < sign.Begin + (sign.TtlMs!.Value * 1_000)
                 );

@@ -3,12 +3,12 @@ using RaftCluster.Chaos.History;
 namespace RaftCluster.Chaos.Checks;
 
 /// <summary>
-/// Rows that are written once: those that were acknowledged are there, those that were refused are not, and no others.
+/// Checks rows that are written only once: the acknowledged ones exist, and rejected or never written ones do not.
 /// </summary>
 internal static class LedgerCheck
 {
     /// <summary>
-    /// Judges every list of the ledger. What was acknowledged up to its revision is judged by
+    /// Checks every list of the ledger. What was acknowledged up to its revision is checked by
     /// <see cref="PictureCheck"/>, too.
     /// </summary>
     /// <param name="operations">The writes, and lists of all rows.</param>

@@ -4,12 +4,12 @@ using RaftCluster.Chaos.History;
 namespace RaftCluster.Chaos.Checks;
 
 /// <summary>
-/// A counter that is written under the fence of a lock: fences never fall, nobody's step is lost, a fence is one
-/// owner's.
+/// Checks a counter that is written under a lock's fence: fences never decrease, no increment is lost, and each fence
+/// belongs to one owner.
 /// </summary>
 internal static class LockCheck
 {
-    /// <summary>Judges every lock and every counter.</summary>
+    /// <summary>Checks every lock and every counter.</summary>
     /// <param name="operations">
     /// Acquisitions, whose value is the owner, and fenced writes, whose value is the counter.
     /// </param>

@@ -2,16 +2,19 @@ using RaftCluster.Chaos.History;
 
 namespace RaftCluster.Chaos.Checks;
 
-/// <summary>Holds the logs on the disks to each other and to what clients were told.</summary>
+/// <summary>Checks the nodes' logs on disk against each other and against the acknowledged writes.</summary>
 internal static class LogCheck
 {
-    /// <summary>Damage of any log.</summary>
+    /// <summary>Checks that no log is damaged.</summary>
     public static IEnumerable<Violation> Sound(IReadOnlyDictionary<string, LogCopy> copies) =>
         from copy in copies
         from damage in copy.Value.Damage
         select new Violation(Promise.NodesRecover, $"the log of {copy.Key}", "no damage", damage);
 
-    /// <summary>Logs agree: everywhere up to what is applied, and behind it where an index has the same term.</summary>
+    /// <summary>
+    /// Checks that the logs match: everywhere up to the applied index, and after it wherever an index has the same
+    /// term.
+    /// </summary>
     /// <param name="copies">The logs, by node.</param>
     /// <param name="applied">The last index that every node applied.</param>
     public static IEnumerable<Violation> Equal(IReadOnlyDictionary<string, LogCopy> copies, long applied)
@@ -58,10 +61,10 @@ internal static class LogCheck
     }
 
     /// <summary>
-    /// What was acknowledged is on a majority of disks. A log that was cut is taken to have had what is before its
-    /// first entry: whether the rows have it is judged when they are read.
+    /// Checks that every acknowledged write is on a majority of disks. A truncated log is assumed to have contained
+    /// everything before its first entry; reading the rows verifies that separately.
     /// </summary>
-    /// <param name="operations">The writes; only those whose key no other write has can be told apart here.</param>
+    /// <param name="operations">The writes. Only those with a unique key can be identified in a log.</param>
     /// <param name="copies">The logs of all nodes, read while none runs.</param>
     public static IEnumerable<Violation> OnAMajority(
         IEnumerable<WriteOperation> operations,

@@ -1,9 +1,9 @@
 namespace RaftCluster.Chaos.Checks;
 
-/// <summary>An entry as a node's disk has it.</summary>
+/// <summary>A log entry as it is stored on a node's disk.</summary>
 /// <param name="Term">Its term.</param>
 /// <param name="Kind">Its kind.</param>
-/// <param name="PayloadHash">A hash of what it says.</param>
+/// <param name="PayloadHash">A hash of its payload.</param>
 /// <param name="Keys">The keys that it writes.</param>
 internal sealed record LoggedEntry(long Term, string Kind, string PayloadHash, IReadOnlyList<string> Keys);
 
@@ -19,15 +19,15 @@ internal sealed class LogCopy
     public long Last { get; private set; }
 
     /// <summary>
-    /// The index before the first one: what is at and before it was cut, for the rows on the disk have it; 0 when
-    /// nothing was.
+    /// The index before the first entry; 0 if the log was never truncated. The entries up to it were dropped because
+    /// the rows on disk contain them.
     /// </summary>
     public long Floor { get; private set; }
 
     /// <summary>What is wrong with it.</summary>
     public List<string> Damage { get; } = [];
 
-    /// <summary>Takes the beginning of a segment: of the first one, it says where the log begins.</summary>
+    /// <summary>Records the start of a segment. The first segment determines where the log starts.</summary>
     public void Begin(long baseIndex)
     {
         if (Last == 0)
@@ -36,7 +36,7 @@ internal sealed class LogCopy
         }
     }
 
-    /// <summary>Takes a record: it replaces what stood at and after its index.</summary>
+    /// <summary>Adds a record, which replaces the entries at and after its index.</summary>
     public void Write(long index, LoggedEntry entry)
     {
         for (; Last >= index; Last--)

@@ -3,12 +3,12 @@ using RaftCluster.Chaos.History;
 namespace RaftCluster.Chaos.Checks;
 
 /// <summary>
-/// Every answer to a read is a picture at a revision, however old: it must show each row as the last acknowledged write
-/// up to that revision left it, or a later one of unknown outcome.
+/// Checks that every read returns a consistent snapshot at its revision, however stale. Each row must be as the last
+/// acknowledged write up to that revision left it, or as a later write with an unknown outcome did.
 /// </summary>
 internal static class PictureCheck
 {
-    /// <summary>Judges all reads and lists.</summary>
+    /// <summary>Checks all reads and lists.</summary>
     public static IEnumerable<Violation> Judge(IReadOnlyCollection<Operation> operations)
     {
         var writes = new AcknowledgedWrites([

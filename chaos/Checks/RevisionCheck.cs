@@ -2,10 +2,10 @@ using RaftCluster.Chaos.History;
 
 namespace RaftCluster.Chaos.Checks;
 
-/// <summary>Holds the revisions that clients were told to one history.</summary>
+/// <summary>Checks that the revisions that clients received form a single history.</summary>
 internal static class RevisionCheck
 {
-    /// <summary>Judges them.</summary>
+    /// <summary>Checks them.</summary>
     /// <param name="operations">Every write the cluster ever got, all ended.</param>
     /// <param name="view">All its rows, read after that.</param>
     public static IEnumerable<Violation> Judge(IReadOnlyCollection<WriteOperation> operations, Picture view)
@@ -37,7 +37,7 @@ internal static class RevisionCheck
         }
     }
 
-    /// <summary>A write that began after another had ended comes later in history.</summary>
+    /// <summary>A write that started after another had completed has a higher revision.</summary>
     private static IEnumerable<Violation> Backwards(List<(WriteOperation Write, long Revision)> done)
     {
         var ended = new PriorityQueue<long, long>(done.Select(each => (each.Revision, each.Write.Ended)));

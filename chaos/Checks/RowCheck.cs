@@ -2,10 +2,10 @@ using RaftCluster.Chaos.History;
 
 namespace RaftCluster.Chaos.Checks;
 
-/// <summary>Holds the rows of a cluster to what its clients were told.</summary>
+/// <summary>Checks a cluster's rows against the outcomes of its clients' writes.</summary>
 internal static class RowCheck
 {
-    /// <summary>Judges all rows at once.</summary>
+    /// <summary>Checks all rows at once.</summary>
     /// <param name="operations">Every write the cluster ever got, all ended.</param>
     /// <param name="view">All its rows, read after that.</param>
     public static IEnumerable<Violation> Judge(IEnumerable<WriteOperation> operations, Picture view)

@@ -3,12 +3,12 @@ using RaftCluster.Chaos.History;
 namespace RaftCluster.Chaos.Checks;
 
 /// <summary>
-/// The guarantees of a session, from the revisions of its answers: no read is of before what it has seen or written
-/// (monotonic reads, read your writes), and every write comes after that (monotonic writes, writes follow reads).
+/// Checks the session guarantees, using the revisions of the responses. No read is older than what the session has seen
+/// or written (monotonic reads, read your writes), and every write is newer (monotonic writes, writes follow reads).
 /// </summary>
 internal static class SessionCheck
 {
-    /// <summary>Judges every session.</summary>
+    /// <summary>Checks every session.</summary>
     public static IEnumerable<Violation> Judge(IEnumerable<Operation> operations) =>
         operations
             .Where(operation => operation is { Session: not null, Outcome: Outcome.Ok, Revision: not null })

@@ -6,14 +6,14 @@ using RaftCluster.Chaos.Workloads;
 namespace RaftCluster.Chaos.Checks;
 
 /// <summary>
-/// Rows with typed columns: at any revision, each column holds what its one writer was last told, or a value of unknown
-/// outcome; a filter shows the rows that hold to it, and all of them.
+/// Checks rows with typed columns. At any revision, each column has its only writer's last acknowledged value, or a
+/// value whose write has an unknown outcome. A filter returns exactly the rows that match it.
 /// </summary>
 internal static class TableCheck
 {
     private const string New = "0";
 
-    /// <summary>Judges all readings and lists of the table.</summary>
+    /// <summary>Checks all readings and lists of the table.</summary>
     public static IEnumerable<Violation> Judge(IReadOnlyCollection<Operation> operations)
     {
         var rows = operations
@@ -175,7 +175,7 @@ internal static class TableCheck
             }
         }
 
-        /// <summary>Who made the row; null when nobody was told that he did.</summary>
+        /// <summary>The operation that created the row; null if no insert was acknowledged.</summary>
         public Operation? Made { get; }
 
         /// <summary>The last value that was acknowledged up to a revision, and its write.</summary>
@@ -185,7 +185,7 @@ internal static class TableCheck
                 ? last
                 : (New, null);
 
-        /// <summary>The values whose outcome nobody knows.</summary>
+        /// <summary>The values whose writes have an unknown outcome.</summary>
         public List<string> Open(string column) => _open.TryGetValue(column, out var open) ? open : [];
 
         /// <summary>Whether a value is one of those.</summary>

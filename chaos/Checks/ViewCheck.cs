@@ -3,21 +3,22 @@ using RaftCluster.Chaos.History;
 namespace RaftCluster.Chaos.Checks;
 
 /// <summary>
-/// What nodes say of themselves: one leader a term, terms and positions that never go back, one state at an index.
+/// Checks the status that nodes report: each term has at most one leader, terms and positions never decrease, and all
+/// nodes have the same state at the same index.
 /// </summary>
 internal static class ViewCheck
 {
-    /// <summary>Judges all views.</summary>
+    /// <summary>Checks all views.</summary>
     /// <param name="views">In the order in which they came.</param>
-    /// <param name="faults">After a node lost its disk's contents on purpose, its position may go back.</param>
+    /// <param name="faults">The faults. A node's position may decrease after a fault has wiped its disk.</param>
     public static IEnumerable<Violation> Judge(
         IReadOnlyCollection<ViewRecord> views,
         IReadOnlyCollection<FaultRecord> faults
     ) => [.. Leaders(views), .. Terms(views, faults), .. States(views), .. Positions(views, faults)];
 
     /// <summary>
-    /// What leaders say of themselves. Whom a follower follows may be of the term before, whose successor's number it
-    /// knows already.
+    /// Uses only what leaders report about themselves. A follower may still name the previous term's leader when it
+    /// already knows the new term.
     /// </summary>
     private static IEnumerable<Violation> Leaders(IEnumerable<ViewRecord> views)
     {
@@ -58,7 +59,7 @@ internal static class ViewCheck
         );
 
     /// <summary>
-    /// A member that is removed and joins anew, or loses its disk, has no term yet. An old folder has an old one.
+    /// A member that rejoins after its removal, or loses its disk, has no term yet. An old folder has an old term.
     /// </summary>
     private static bool IsMembership(FaultRecord fault) =>
         fault.Fault
@@ -92,7 +93,7 @@ internal static class ViewCheck
     }
 
     /// <summary>
-    /// Among all nodes, what is applied is never less than what any had applied before: a majority remembers it.
+    /// The highest applied index across all nodes never decreases, because a majority has stored those entries.
     /// </summary>
     private static IEnumerable<Violation> Positions(
         IReadOnlyCollection<ViewRecord> views,

@@ -2,13 +2,13 @@ using RaftCluster.Chaos.History;
 
 namespace RaftCluster.Chaos.Checks;
 
-/// <summary>What a broken promise is called.</summary>
+/// <summary>The guarantees that the harness checks.</summary>
 internal enum Promise
 {
     /// <summary>An acknowledged write is there.</summary>
     NothingAcknowledgedIsLost,
 
-    /// <summary>What was refused, or never written, is not there.</summary>
+    /// <summary>A rejected write, or one that was never sent, has no effect.</summary>
     NothingComesFromNowhere,
 
     /// <summary>A revision is given once, and later writes have higher ones.</summary>
@@ -23,45 +23,45 @@ internal enum Promise
     /// <summary>A node that lost its power comes back.</summary>
     NodesRecover,
 
-    /// <summary>Every answer to a write says what became of it.</summary>
+    /// <summary>Every response to a write reports its outcome.</summary>
     AnswersAreHonest,
 
     /// <summary>
-    /// Every key behaves as if each operation happened at one moment between its question and its answer.
+    /// Every key behaves as if each operation took effect at one instant between its request and its response.
     /// </summary>
     Linearizable,
 
-    /// <summary>A session reads its own writes and never goes back, on whatever node.</summary>
+    /// <summary>A session reads its own writes and never sees an older state, on any node.</summary>
     SessionsGoForward,
 
-    /// <summary>A picture at a revision shows exactly what was written up to it.</summary>
+    /// <summary>A snapshot at a revision shows exactly what was written up to it.</summary>
     PicturesAreWhole,
 
     /// <summary>A term has one leader at most.</summary>
     OneLeaderATerm,
 
-    /// <summary>What is sent again under the same name is done once.</summary>
+    /// <summary>A request that is retried under the same idempotency key is applied once.</summary>
     ExactlyOnce,
 
-    /// <summary>A transaction is done as a whole or not at all.</summary>
+    /// <summary>A transaction is applied completely or not at all.</summary>
     TransactionsAreAtomic,
 
     /// <summary>Lists hold what was appended, once, in one order.</summary>
     AppendsAreKept,
 
-    /// <summary>Nobody writes under a lock that another has taken since.</summary>
+    /// <summary>No client writes under a lock that another has acquired since.</summary>
     LocksExclude,
 
-    /// <summary>A lease lasts at least as long as it was asked for, and ends in time.</summary>
+    /// <summary>A lease lasts at least its requested TTL, and expires in time.</summary>
     LeasesLast,
 
-    /// <summary>The change feed is the history, whole, in order, without a gap.</summary>
+    /// <summary>The change feed is the complete history, in order and without gaps.</summary>
     TheFeedIsTheLog,
 
     /// <summary>A subscription delivers every change, in the order of its key, to one worker at a time.</summary>
     SubscriptionsDeliver,
 
-    /// <summary>A node whose disk fails ends.</summary>
+    /// <summary>A node whose disk fails exits.</summary>
     NodesFailStop,
 
     /// <summary>A backup that a node sent to its end can be restored.</summary>
@@ -70,7 +70,7 @@ internal enum Promise
     /// <summary>A node with recipients stores no backup in clear.</summary>
     BackupsAreEncrypted,
 
-    /// <summary>Writes and reads go on in time once a majority can.</summary>
+    /// <summary>Writes and reads resume in time once a majority is available.</summary>
     RecoveryIsBounded,
 
     /// <summary>Sites whose links work have the same rows and conflicts.</summary>
@@ -79,39 +79,41 @@ internal enum Promise
     /// <summary>Links recover, and revisions stop when the writes do.</summary>
     SitesComeToRest,
 
-    /// <summary>An uploaded write is applied whole and once, or its device was told that it is refused.</summary>
+    /// <summary>
+    /// An uploaded write is applied completely and once, or its device was notified of its rejection.
+    /// </summary>
     UploadsCountOnce,
 
     /// <summary>An uploaded write replaces only a value that its device has seen.</summary>
     UploadsOverwriteNothingUnseen,
 
-    /// <summary>Whoever sees a write also finds the writes that it follows from.</summary>
+    /// <summary>A client that sees a write also sees the writes that it causally depends on.</summary>
     CausesComeFirst,
 
-    /// <summary>A version that a writer read and replaced, or removed, stays away.</summary>
+    /// <summary>A version that a writer read and then replaced or removed never reappears.</summary>
     NothingComesBack,
 
-    /// <summary>Sums and maps have the part of each transaction once.</summary>
+    /// <summary>Sums and maps include each transaction's contribution exactly once.</summary>
     MergesAreExact,
 
-    /// <summary>The copies of a table without a leader become complete and equal.</summary>
+    /// <summary>The replicas of a table without a leader become complete and equal.</summary>
     CopiesConverge,
 
-    /// <summary>With w=1 both sides of a partition take writes.</summary>
+    /// <summary>With w=1, both sides of a partition accept writes.</summary>
     BothSidesGoOn,
 
     /// <summary>The pages of a list have each key once, in order.</summary>
     ListsAreInOrder,
 }
 
-/// <summary>A promise that was broken.</summary>
-/// <param name="Promise">Which.</param>
-/// <param name="Subject">A key, a revision, a node: whatever it was broken for.</param>
-/// <param name="Expected">What should have been.</param>
-/// <param name="Found">What was.</param>
+/// <summary>A violation of a guarantee, found by a check.</summary>
+/// <param name="Promise">The guarantee.</param>
+/// <param name="Subject">What it concerns, such as a key, a revision or a node.</param>
+/// <param name="Expected">The expected result.</param>
+/// <param name="Found">The actual result.</param>
 internal sealed record Violation(Promise Promise, string Subject, string Expected, string Found)
 {
-    /// <summary>The operations that show it, as few as they can be; empty when it shows elsewhere.</summary>
+    /// <summary>A minimal set of operations that show it; empty when the evidence is not in the operations.</summary>
     public IReadOnlyList<Operation> Evidence { get; init; } = [];
 
     /// <inheritdoc/>

@@ -3,11 +3,12 @@ using RaftCluster.Chaos.History;
 namespace RaftCluster.Chaos.Checks;
 
 /// <summary>
-/// The revisions of acknowledged writes are one history: each is given once, and a later write has a higher one.
+/// Checks that the revisions of acknowledged writes form a single history: each is assigned once, and a later write has
+/// a higher one.
 /// </summary>
 internal static class WriteOrderCheck
 {
-    /// <summary>Judges all writes that make a revision.</summary>
+    /// <summary>Checks all writes that make a revision.</summary>
     public static IEnumerable<Violation> Judge(IEnumerable<Operation> operations)
     {
         var done = operations

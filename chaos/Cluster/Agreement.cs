@@ -1,18 +1,21 @@
 namespace RaftCluster.Chaos.Cluster;
 
-/// <summary>Whether nodes have come to the same.</summary>
-/// <param name="IsReached">Whether all have applied the same index, and come to the same revision.</param>
-/// <param name="Views">What each said last, in the nodes' order; null when it did not answer.</param>
+/// <summary>The result of waiting for nodes to converge on the same applied index and revision.</summary>
+/// <param name="IsReached">Whether all nodes have the same applied index and revision.</param>
+/// <param name="Views">Each node's last status, in the order of the nodes; null for a node that did not
+/// respond.</param>
 internal sealed record Agreement(bool IsReached, IReadOnlyList<NodeView?> Views)
 {
-    /// <summary>What they agree in; null when they don't, or are of different states at one index.</summary>
+    /// <summary>
+    /// The common status; null if the nodes have not converged, or have different states at the same index.
+    /// </summary>
     public NodeView? Agreed => IsReached && Views.All(view => view!.StateHash == Views[0]!.StateHash) ? Views[0] : null;
 
     /// <summary>Waits until all nodes have applied the same.</summary>
     /// <param name="nodes">The nodes.</param>
     /// <param name="bound">How long they may take.</param>
-    /// <param name="timeLimit">How long one may take to answer.</param>
-    /// <param name="stop">Ends the waiting.</param>
+    /// <param name="timeLimit">How long one may take to respond.</param>
+    /// <param name="stop">Cancels the wait.</param>
     public static async Task<Agreement> AwaitAsync(
         IReadOnlyList<NodeProcess> nodes,
         TimeSpan bound,

@@ -5,22 +5,22 @@ using System.Net.Sockets;
 namespace RaftCluster.Chaos.Cluster;
 
 /// <summary>
-/// Loopback ports for servers that start soon, and again later. All lie below those that Linux gives to connections by
-/// itself (<c>ip_local_port_range</c>, from 32768): a connection that begins meanwhile, or while a server is down,
-/// can't take them. <c>RAFT_TEST_PORTS</c> states another range, as 20000-20999, where several people share a machine.
+/// Allocates loopback ports for servers that start soon and may restart later. The ports are below Linux's ephemeral
+/// range (<c>ip_local_port_range</c>, from 32768), so no outgoing connection can take one before a server starts or
+/// while it is down. On a shared machine, <c>RAFT_TEST_PORTS</c> specifies another range, such as 20000-20999.
 /// </summary>
 internal static class FreePorts
 {
     private static readonly Lock _gate = new();
     private static readonly (int First, int End) _range = Range(Environment.GetEnvironmentVariable("RAFT_TEST_PORTS"));
 
-    /// <summary>Where the search goes on: what was given once is not given again until all others were.</summary>
+    /// <summary>Where the search continues. A port is not reused until all others have been handed out.</summary>
     private static int _next = Random.Shared.Next(_range.First, _range.End);
 
-    /// <summary>So many that nobody uses, all different.</summary>
+    /// <summary>Finds the given number of distinct free ports.</summary>
     public static int[] Find(int count) => [.. Enumerable.Range(0, count).Select(_ => FindRow(1))];
 
-    /// <summary>The first of so many neighbours that nobody uses.</summary>
+    /// <summary>Finds a run of consecutive free ports, and returns the first.</summary>
     public static int FindRow(int count)
     {
         lock (_gate)
@@ -50,8 +50,8 @@ internal static class FreePorts
 
     private static bool IsFree(int port)
     {
-        // The probe does not listen: a process that another thread starts just now has a copy of it for a moment, which
-        // would keep the port.
+        // The probe does not listen: a process that another thread is starting briefly inherits the socket, which would
+        // keep the port in use.
         using var probe = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
         try
         {

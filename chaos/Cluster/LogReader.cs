@@ -17,9 +17,10 @@ internal static class LogReader
     /// <param name="group">The nodes' group.</param>
     /// <param name="nodes">The nodes.</param>
     /// <param name="folder">Where to keep copies of the dumps.</param>
-    /// <param name="when">What tells these copies from others of the same nodes.</param>
+    /// <param name="when">A label that distinguishes these dumps from others of the same nodes.</param>
     /// <returns>The logs by the nodes' names.</returns>
-    /// <exception cref="HarnessException">The program can't read one, which a damaged log is no reason for.</exception>
+    /// <exception cref="HarnessException">The program failed to read a log. Damage in a log does not cause
+    /// this.</exception>
     public static async Task<IReadOnlyDictionary<string, LogCopy>> ReadAllAsync(
         NodeProgram program,
         NodeGroup group,
@@ -47,7 +48,8 @@ internal static class LogReader
     /// <param name="program">The node's program.</param>
     /// <param name="data">The node's data folder.</param>
     /// <param name="keepAt">Where to keep a copy of the dump.</param>
-    /// <exception cref="HarnessException">The program can't read it, which a damaged log is no reason for.</exception>
+    /// <exception cref="HarnessException">The program failed to read the log. Damage in a log does not cause
+    /// this.</exception>
     public static async Task<LogCopy> ReadAsync(NodeProgram program, string data, string keepAt)
     {
         using var process = Process.Start(program.With(["log", "dump", data, "--json"]))!;
@@ -95,7 +97,8 @@ internal static class LogReader
                 break;
             case "damage":
                 copy.Damage.Add(
-                    $"{record.GetProperty("file")} at offset {record.GetProperty("offset")}: {record.GetProperty("what")}"
+                    $"{record.GetProperty("file")} at offset {record.GetProperty("offset")}: "
+                        + $"{record.GetProperty("what")}"
                 );
                 break;
             default:

@@ -1,12 +1,12 @@
 namespace RaftCluster.Chaos.Cluster;
 
-/// <summary>Where a node is.</summary>
+/// <summary>A node's name and addresses.</summary>
 /// <param name="Id">Its name.</param>
 /// <param name="Url">Where its API is.</param>
 /// <param name="Peer">Where it listens for the other nodes.</param>
 internal sealed record MemberAddress(string Id, Uri Url, string Peer)
 {
-    /// <summary>Some nodes, n1, n2, …, on free ports.</summary>
+    /// <summary>Creates addresses on free ports for the nodes n1, n2, ….</summary>
     public static IReadOnlyList<MemberAddress> Make(int count)
     {
         var ports = FreePorts.Find(2 * count);
@@ -22,6 +22,6 @@ internal sealed record MemberAddress(string Id, Uri Url, string Peer)
         ];
     }
 
-    /// <summary>As a list of members has it.</summary>
+    /// <summary>Formats the address as in a list of members.</summary>
     public override string ToString() => $"{Id}={Url.GetLeftPart(UriPartial.Authority)}/{Peer}";
 }

@@ -2,7 +2,7 @@ using RaftCluster.Chaos.Faults;
 
 namespace RaftCluster.Chaos.Cluster;
 
-/// <summary>The nodes of one cluster, each with a disk or a folder of its own.</summary>
+/// <summary>The node processes of one cluster, each with its own disk or folder.</summary>
 internal sealed class NodeGroup : IAsyncDisposable
 {
     /// <summary>A log's segment and the next one take 64 MiB each; images hold only what is written.</summary>
@@ -29,7 +29,7 @@ internal sealed class NodeGroup : IAsyncDisposable
     public IReadOnlyList<LoopVolume> Volumes { get; }
 
     /// <summary>
-    /// A node's data folder: made by the node itself, so that its making is a part of what must survive.
+    /// A node's data folder. The node creates it itself, so that the folder's creation must survive a fault too.
     /// </summary>
     public string DataOf(NodeProcess node) =>
         Volumes.Count == 0 ? Path.Combine(_folder, $"{node.Id}-data") : Path.Combine(VolumeOf(node).Folder, "data");
@@ -37,7 +37,7 @@ internal sealed class NodeGroup : IAsyncDisposable
     /// <summary>A node's disk.</summary>
     public LoopVolume VolumeOf(NodeProcess node) => Volumes[_all.IndexOf(node)];
 
-    /// <summary>Makes the disks and lays out the nodes, which don't run yet.</summary>
+    /// <summary>Creates the disks and configures the nodes, without starting them.</summary>
     /// <param name="program">The program.</param>
     /// <param name="folder">Where everything goes.</param>
     /// <param name="members">The nodes.</param>
@@ -74,10 +74,10 @@ internal sealed class NodeGroup : IAsyncDisposable
                     member.Peer,
                     "--members",
                     string.Join(',', founders),
-                    // Nodes may reach each other by other addresses each, and are one cluster all the same.
+                    // Each node may reach the others by different addresses, and they must still form one cluster.
                     "--cluster-id",
                     "00000000c4a05c4a",
-                    // When this process is gone, however it went, the nodes go too.
+                    // The nodes exit when this process does, however it ends.
                     "--exit-with-parent",
                     .. setup.Options,
                 ];
@@ -106,7 +106,7 @@ internal sealed class NodeGroup : IAsyncDisposable
         }
     }
 
-    /// <summary>Ends the nodes and unmounts the disks. Every one is tried, whatever becomes of the others.</summary>
+    /// <summary>Stops the nodes and unmounts the disks. A failure with one does not skip the others.</summary>
     public async ValueTask DisposeAsync()
     {
         var failures = new List<Exception>();

@@ -8,8 +8,8 @@ namespace RaftCluster.Chaos.Cluster;
 /// <param name="id">Its name.</param>
 /// <param name="http">Where its API is.</param>
 /// <param name="arguments">How it is started.</param>
-/// <param name="environment">What it finds in its environment besides.</param>
-/// <param name="output">The file that keeps what it says, over all its lives.</param>
+/// <param name="environment">Additional environment variables.</param>
+/// <param name="output">The file that collects its output across restarts.</param>
 internal sealed class NodeProcess(
     NodeProgram program,
     string id,
@@ -32,7 +32,7 @@ internal sealed class NodeProcess(
     /// <summary>Where its API is.</summary>
     public Uri Http => http;
 
-    /// <summary>The command by which its program is started, which becomes that program; empty for none.</summary>
+    /// <summary>A wrapper command that execs the node's program; empty for none.</summary>
     public IReadOnlyList<string> Launcher { get; init; } = [];
 
     /// <summary>Whether it runs.</summary>
@@ -52,17 +52,18 @@ internal sealed class NodeProcess(
     /// <summary>How it ended; null while it runs, and before it did.</summary>
     public int? ExitCode => _process is { HasExited: true } ended ? ended.ExitCode : null;
 
-    /// <summary>The last line that it said as its last words.</summary>
+    /// <summary>The last line of its output that starts with <c>raftcluster-node:</c>.</summary>
     public string LastWords => _lastWords;
 
-    /// <summary>It was started.</summary>
+    /// <summary>Raised when the process has started.</summary>
     public event Action<NodeProcess>? Started;
 
-    /// <summary>It has ended, however that came.</summary>
+    /// <summary>Raised when the process has exited, for any reason.</summary>
     public event Action<NodeProcess>? Ended;
 
     /// <summary>Starts it.</summary>
-    /// <param name="launcher">A further command, this once, that becomes its program; nothing for none.</param>
+    /// <param name="launcher">An additional wrapper command that execs the program, for this start only; empty for
+    /// none.</param>
     public void Start(params IReadOnlyList<string> launcher) => StartWith(arguments, launcher);
 
     /// <summary>Starts it on an empty folder, to join the cluster of a node.</summary>
@@ -112,7 +113,7 @@ internal sealed class NodeProcess(
         process.BeginOutputReadLine();
         process.BeginErrorReadLine();
 
-        // Others may be looking at either of them.
+        // Other threads may still be using either process object.
         _lives.Add(process);
         _process = process;
         Started?.Invoke(this);
@@ -121,11 +122,11 @@ internal sealed class NodeProcess(
     /// <summary>Sends SIGKILL and doesn't wait.</summary>
     public void Kill() => _process?.Kill();
 
-    /// <summary>Stops it where it is, or lets it go on.</summary>
-    /// <returns>Whether the system took the signal.</returns>
+    /// <summary>Sends a signal, to pause or resume it.</summary>
+    /// <returns>Whether the signal was sent.</returns>
     public bool Signal(int signal) => IsUp && LinuxCalls.Kill(_process!.Id, signal) == 0;
 
-    /// <summary>Waits until it is gone.</summary>
+    /// <summary>Waits until the process has exited.</summary>
     public async Task GoneAsync()
     {
         if (_process is not null)

@@ -2,22 +2,21 @@ using System.Diagnostics;
 
 namespace RaftCluster.Chaos.Cluster;
 
-/// <summary>The program of a node, as built.</summary>
-/// <param name="Path">Its assembly, which the runtime runs, or a program of its own.</param>
+/// <summary>The built node program that the harness runs.</summary>
+/// <param name="Path">The path of its .NET assembly or native executable.</param>
 internal sealed record NodeProgram(string Path)
 {
-    /// <summary>What its arguments follow on a command line.</summary>
+    /// <summary>The command line that precedes its arguments.</summary>
     public IReadOnlyList<string> Command =>
         IsAssembly ? [Environment.GetEnvironmentVariable("DOTNET_HOST_PATH") ?? "dotnet", Path] : [Path];
 
     /// <summary>Whether the runtime runs it.</summary>
     public bool IsAssembly => Path.EndsWith(".dll", StringComparison.Ordinal);
 
-    /// <summary>The one that was named, or else that of this working copy.</summary>
+    /// <summary>Finds the specified program, or else the one built in this working copy.</summary>
     /// <param name="path">Where the named one is; null for none.</param>
-    /// <param name="configuration">
-    /// The one that this working copy's was built in; null for the one that this program was built in.
-    /// </param>
+    /// <param name="configuration">The build configuration to look for; null for the one that this program was built
+    /// in.</param>
     /// <exception cref="HarnessException">This working copy has none.</exception>
     public static NodeProgram Find(string? path, string? configuration = null)
     {
@@ -46,11 +45,12 @@ internal sealed record NodeProgram(string Path)
         }
 
         throw new HarnessException(
-            $"raftcluster-node.dll is not in this working copy: build it (dotnet build src/Node -c {configuration}), or name it with --program"
+            $"raftcluster-node.dll is not in this working copy: build it (dotnet build src/Node -c {configuration}), "
+                + $"or name it with --program"
         );
     }
 
-    /// <summary>A start of which the output is read.</summary>
+    /// <summary>Creates the start information for a process whose output is captured.</summary>
     public ProcessStartInfo With(IEnumerable<string> arguments) =>
         new(Command[0], [.. Command.Skip(1), .. arguments])
         {

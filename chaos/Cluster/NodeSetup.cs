@@ -9,14 +9,12 @@ internal sealed record NodeSetup
     /// <summary>Further options of every node.</summary>
     public IReadOnlyList<string> Options { get; init; } = [];
 
-    /// <summary>What a node finds in its environment besides; null for nothing.</summary>
+    /// <summary>Returns a node's additional environment variables; null for none.</summary>
     public Func<string, IReadOnlyDictionary<string, string>>? EnvironmentOf { get; init; }
 
-    /// <summary>
-    /// The command by which a node's program is started, before the program's own; null or empty for none.
-    /// </summary>
+    /// <summary>Returns the wrapper command that starts a node's program; null or empty for none.</summary>
     public Func<string, IReadOnlyList<string>>? LauncherOf { get; init; }
 
-    /// <summary>Whether the last node is none of the cluster yet: it joins when it is told to.</summary>
+    /// <summary>Whether the last node is a spare that joins the cluster only on request.</summary>
     public bool HasSpare { get; init; }
 }

@@ -3,17 +3,17 @@ using RaftCluster.Chaos.Workloads;
 
 namespace RaftCluster.Chaos.Cluster;
 
-/// <summary>What a node says of the cluster.</summary>
+/// <summary>The cluster status as one node reports it.</summary>
 /// <param name="Role">Its role.</param>
-/// <param name="Leader">Whom it follows; null when it knows none.</param>
+/// <param name="Leader">The leader that it follows; null when it knows none.</param>
 /// <param name="Term">Its term.</param>
 /// <param name="Applied">The last index it applied.</param>
-/// <param name="Revision">The revision it has come to.</param>
+/// <param name="Revision">Its current revision.</param>
 /// <param name="StateHash">A hash of everything it applied.</param>
 /// <param name="First">The first index of its log.</param>
 /// <param name="Last">The last one.</param>
 /// <param name="Received">How much of a snapshot it has, from 0 to 1; null when it receives none.</param>
-/// <param name="IsRebuilding">Whether it lost what it had and gets it from the others.</param>
+/// <param name="IsRebuilding">Whether it lost its data and is being rebuilt from the other nodes.</param>
 internal sealed record NodeView(
     string Role,
     string? Leader,
@@ -27,17 +27,17 @@ internal sealed record NodeView(
     bool IsRebuilding
 )
 {
-    /// <summary>A patience for nodes that may be paused.</summary>
+    /// <summary>A timeout for nodes that may be paused.</summary>
     public static readonly TimeSpan Short = TimeSpan.FromSeconds(1);
 
-    /// <summary>Asks a node.</summary>
-    /// <returns>Null when it doesn't answer.</returns>
+    /// <summary>Queries a node's status.</summary>
+    /// <returns>Null when it does not respond.</returns>
     public static Task<NodeView?> OfAsync(NodeProcess node) => OfAsync(node, HttpConnection.Hang);
 
-    /// <summary>Asks a node.</summary>
+    /// <summary>Queries a node's status.</summary>
     /// <param name="node">The node.</param>
     /// <param name="timeLimit">How long it may take.</param>
-    /// <returns>Null when it doesn't answer.</returns>
+    /// <returns>Null when it does not respond.</returns>
     public static async Task<NodeView?> OfAsync(NodeProcess node, TimeSpan timeLimit)
     {
         try
@@ -73,11 +73,11 @@ internal sealed record NodeView(
     }
 
     /// <summary>
-    /// How far a snapshot has come that a node receives: from 0 to 1; null when it receives none, or has just been
+    /// The progress of a snapshot that a node is receiving, from 0 to 1; null if it receives none, or has just been
     /// removed.
     /// </summary>
     /// <param name="node">The node's id.</param>
-    /// <param name="root">What it answered.</param>
+    /// <param name="root">Its response.</param>
     internal static double? ReceivedBy(string node, JsonElement root)
     {
         var itself = root.GetProperty("members")

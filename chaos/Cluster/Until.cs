@@ -2,12 +2,12 @@ using System.Diagnostics;
 
 namespace RaftCluster.Chaos.Cluster;
 
-/// <summary>Waits for what must come true.</summary>
+/// <summary>Helpers that poll for a condition until a timeout.</summary>
 internal static class Until
 {
     private static readonly TimeSpan _pace = TimeSpan.FromMilliseconds(25);
 
-    /// <summary>Lets time pass, or less of it when it is told to stop.</summary>
+    /// <summary>Waits for the given time, or until it is cancelled.</summary>
     public static async Task PassedAsync(TimeSpan time, CancellationToken stop)
     {
         try
@@ -16,14 +16,14 @@ internal static class Until
         }
         catch (OperationCanceledException)
         {
-            // Whoever waited looks at it himself.
+            // The caller checks the token itself.
         }
     }
 
-    /// <summary>Asks again and again.</summary>
+    /// <summary>Polls until there is a result.</summary>
     /// <param name="bound">How long.</param>
     /// <param name="question">Null while it is not true.</param>
-    /// <param name="stop">Ends the waiting.</param>
+    /// <param name="stop">Cancels the wait.</param>
     /// <returns>Null when it did not come true.</returns>
     public static async Task<T?> HasAsync<T>(TimeSpan bound, Func<Task<T?>> question, CancellationToken stop)
         where T : class
@@ -46,7 +46,7 @@ internal static class Until
         }
     }
 
-    /// <summary>Asks again and again.</summary>
+    /// <summary>Polls until the condition is true.</summary>
     /// <param name="bound">How long.</param>
     /// <param name="question">False while it is not true.</param>
     /// <returns>Whether it came true.</returns>

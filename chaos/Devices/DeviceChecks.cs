@@ -5,7 +5,7 @@ namespace RaftCluster.Chaos.Devices;
 /// <summary>A row that devices write, as the cluster has it in the end.</summary>
 internal sealed record DeviceRow(string Title, long Sum, IReadOnlySet<string> Marks);
 
-/// <summary>Judges the rows by what the devices were told.</summary>
+/// <summary>Checks the final rows against the outcomes that the devices received for their uploads.</summary>
 internal static class DeviceChecks
 {
     public static IEnumerable<Violation> Of(IReadOnlyList<DeviceWrite> writes, Dictionary<string, DeviceRow> rows)

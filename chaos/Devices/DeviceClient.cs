@@ -5,7 +5,8 @@ using RaftCluster.Chaos.Workloads;
 namespace RaftCluster.Chaos.Devices;
 
 /// <summary>
-/// A device that speaks the protocol of uploads. It is killed before it stores answers, and its file is copied.
+/// A simulated device that uses the upload protocol. Its faults are being killed before it stores a response, and
+/// having its file copied.
 /// </summary>
 internal sealed class DeviceClient(Site cluster, string name, Random chance)
 {
@@ -21,10 +22,10 @@ internal sealed class DeviceClient(Site cluster, string name, Random chance)
 
     public List<DeviceWrite> Writes { get; } = [];
 
-    /// <summary>How often each thing befell it.</summary>
+    /// <summary>How often each event happened to it.</summary>
     public Dictionary<string, int> Events { get; } = [];
 
-    /// <summary>Uploads at least once, and until it is stopped. No upload is left without an answer.</summary>
+    /// <summary>Uploads at least once, and until it is stopped. No upload is left without a response.</summary>
     public async Task RunAsync(CancellationToken stop)
     {
         do
@@ -114,7 +115,7 @@ internal sealed class DeviceClient(Site cluster, string name, Random chance)
         writes.ForEach(write => write.Refusal = refused.GetValueOrDefault(write.Mark));
     }
 
-    /// <summary>Repeats an upload's bytes, at any node, until they have an answer.</summary>
+    /// <summary>Resends the same upload, to any node, until it gets a response.</summary>
     private async Task<HttpAnswer> InsistAsync(string body)
     {
         HttpAnswer? last = null;

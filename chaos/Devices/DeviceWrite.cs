@@ -21,7 +21,9 @@ internal sealed class DeviceWrite(string mark, string[] keys, string? seenTitle)
 
     public string? SeenTitle => seenTitle;
 
-    /// <summary>Why its device holds it for refused; null if its device holds it for applied.</summary>
+    /// <summary>
+    /// The reason for the rejection that its device recorded; null if the device considers it applied.
+    /// </summary>
     public string? Refusal { get; set; }
 
     /// <summary>The number of its upload.</summary>

@@ -4,7 +4,7 @@ using RaftCluster.Chaos.Runs;
 
 namespace RaftCluster.Chaos.Devices;
 
-/// <summary><c>chaos devices</c>.</summary>
+/// <summary>The command <c>chaos devices</c>, which tests uploads from devices under faults.</summary>
 internal static class DevicesCommand
 {
     private static readonly string[] _mutants =

@@ -10,7 +10,8 @@ using Spectre.Console;
 namespace RaftCluster.Chaos.Devices;
 
 /// <summary>
-/// Devices upload while a cluster has faults, and go on after it was restored from an earlier backup.
+/// Runs devices that upload while the cluster has faults, and that continue after it was restored from an earlier
+/// backup.
 /// </summary>
 internal sealed class DevicesRun(IAnsiConsole console, RunOptions options, CancellationToken stop)
 {
@@ -21,8 +22,8 @@ internal sealed class DevicesRun(IAnsiConsole console, RunOptions options, Cance
 
     private readonly Random _chance = new(options.Seed);
 
-    /// <summary>Runs both acts, up to the first that breaks a promise.</summary>
-    /// <exception cref="HarnessException">It could not be judged.</exception>
+    /// <summary>Runs both phases, and stops at the first violation.</summary>
+    /// <exception cref="HarnessException">The run could not be checked.</exception>
     public async Task<List<Violation>> RunAsync(IReadOnlyList<Fault> faults)
     {
         var record = new RunRecord

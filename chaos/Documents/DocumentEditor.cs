@@ -4,11 +4,11 @@ using RaftCluster.Chaos.Checks;
 namespace RaftCluster.Chaos.Documents;
 
 /// <summary>
-/// An editor that behaves as y-websocket does, and checks at each sync that nothing promised is lost.
+/// A simulated editor that behaves like y-websocket, and checks at each sync that no confirmed edit is lost.
 /// </summary>
 /// <param name="client">Its Yjs client.</param>
 /// <param name="chance">Decides what it types.</param>
-/// <param name="violate">Takes a broken promise.</param>
+/// <param name="violate">Receives violations.</param>
 internal sealed class DocumentEditor(long client, Random chance, Action<Violation> violate)
 {
     private static readonly TimeSpan _keystroke = TimeSpan.FromMilliseconds(15);
@@ -26,13 +26,13 @@ internal sealed class DocumentEditor(long client, Random chance, Action<Violatio
     public bool IsFaulty { get; init; }
 
     /// <summary>
-    /// Whether it answers the first sync step 1 only after a pause, so that its message 102 is earlier.
+    /// Whether it responds to the first sync step 1 only after a pause, so that its message 102 is earlier.
     /// </summary>
     public bool IsLate { get; init; }
 
     public IReadOnlyCollection<Edit> State => _state;
 
-    /// <summary>Types a letter, or removes one of anybody's.</summary>
+    /// <summary>Types a letter, or removes a letter that any editor typed.</summary>
     public Edit Type()
     {
         var removal =
@@ -183,7 +183,7 @@ internal sealed class DocumentEditor(long client, Random chance, Action<Violatio
         CancellationTokenSource Limit
     )
     {
-        /// <summary>The vector of a sync step 1 that is not answered yet.</summary>
+        /// <summary>The vector of a sync step 1 that has no response yet.</summary>
         public Dictionary<long, long>? Asked { get; set; }
 
         public bool HasAnswered { get; set; }

@@ -3,12 +3,12 @@ using RaftCluster.Chaos.Runs;
 
 namespace RaftCluster.Chaos.Documents;
 
-/// <summary><c>documents</c>: editors share a document under faults.</summary>
+/// <summary>The command <c>chaos documents</c>, in which editors share a document under faults.</summary>
 internal static class DocumentsCommand
 {
     private static readonly string[] _mutants = ["say-saved-early", "fold-without-comparing", "send-no-removals"];
 
-    /// <summary>Makes it.</summary>
+    /// <summary>Creates it.</summary>
     public static Command Create() =>
         new JudgedCommand(
             "documents",

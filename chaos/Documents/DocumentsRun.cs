@@ -10,7 +10,10 @@ using Spectre.Console;
 
 namespace RaftCluster.Chaos.Documents;
 
-/// <summary>Editors share one document under faults. Then the cluster is restored, and they must heal it.</summary>
+/// <summary>
+/// Runs editors that share one document under faults. Then the cluster is restored, and the editors must bring back the
+/// lost edits.
+/// </summary>
 #pragma warning disable CA1001 // RunAsync disposes of the cluster that it starts.
 internal sealed class DocumentsRun(IAnsiConsole console, RunOptions options, CancellationToken stop)
 #pragma warning restore CA1001
@@ -24,7 +27,7 @@ internal sealed class DocumentsRun(IAnsiConsole console, RunOptions options, Can
     private PromisedEdits _promised = new();
     private long _clients;
 
-    /// <exception cref="HarnessException">It could not be judged.</exception>
+    /// <exception cref="HarnessException">The run could not be checked.</exception>
     public async Task<IReadOnlyList<Violation>> RunAsync(IReadOnlyList<Fault> faults)
     {
         var record = new RunRecord

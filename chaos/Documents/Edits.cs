@@ -5,11 +5,13 @@ namespace RaftCluster.Chaos.Documents;
 /// <summary>One letter that was typed, or its removal.</summary>
 internal readonly record struct Edit(long Client, long Clock, bool IsRemoval)
 {
-    /// <summary>The letter follows from its place, so that a reader can check it.</summary>
+    /// <summary>The letter is derived from its client and clock, so that a reader can check it.</summary>
     public byte Letter => (byte)('a' + ((Client + Clock) % 26));
 }
 
-/// <summary>What editors were promised: the edits that were called saved, or that another editor has seen.</summary>
+/// <summary>
+/// The edits that must not be lost: those that were confirmed as saved, or that another editor has seen.
+/// </summary>
 internal sealed class PromisedEdits
 {
     private readonly ConcurrentDictionary<Edit, long> _edits = new();
@@ -28,7 +30,7 @@ internal sealed class PromisedEdits
         }
     }
 
-    /// <summary>The edits that were promised before a moment, and that an editor lacks.</summary>
+    /// <summary>The edits that were confirmed before a given time, and that an editor lacks.</summary>
     public List<Edit> MissingIn(HashSet<Edit> state, long before) =>
         [.. _edits.Where(edit => edit.Value < before && !state.Contains(edit.Key)).Select(static edit => edit.Key)];
 }

@@ -2,7 +2,9 @@ using System.Text;
 
 namespace RaftCluster.Chaos.Documents;
 
-/// <summary>As much of Yjs's encoding as letters in one text need. Its numbers are .NET's 7-bit integers.</summary>
+/// <summary>
+/// The subset of Yjs's encoding that is needed for letters in one text. Its numbers are .NET's 7-bit integers.
+/// </summary>
 internal static class YjsWire
 {
     public const byte Sync = 0;
@@ -14,10 +16,12 @@ internal static class YjsWire
     private const byte Letters = 4;
     private const byte Gap = 10;
 
-    /// <summary>The rest of an item that the node has cut. It names the clock before it instead of a parent.</summary>
+    /// <summary>
+    /// The remainder of an item that the node has split. It refers to the previous clock instead of a parent.
+    /// </summary>
     private const byte LaterLetters = 0x84;
 
-    /// <summary>What says that an item's parent is the text <c>t</c>.</summary>
+    /// <summary>The bytes that name the text <c>t</c> as an item's parent.</summary>
     private static ReadOnlySpan<byte> Parent => [1, 1, (byte)'t'];
 
     public static byte[] Message(byte[] kind, byte[] body) =>
@@ -28,7 +32,7 @@ internal static class YjsWire
             writer.Write(body);
         });
 
-    /// <summary>Reads the bytes of a message behind its kind and their length.</summary>
+    /// <summary>Reads the bytes of a message that follow its kind and length.</summary>
     public static BinaryReader Body(byte[] message, int kindLength)
     {
         var reader = new BinaryReader(

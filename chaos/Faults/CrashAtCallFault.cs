@@ -6,17 +6,15 @@ using RaftCluster.Chaos.Workloads;
 namespace RaftCluster.Chaos.Faults;
 
 /// <summary>
-/// A node ends right before a call by which it would have brought something to its disk, so that all that came before
-/// is there and nothing of what comes after: between a write and its sync, a file that is written and not named yet,
-/// one vote of two copies.
+/// Kills a node right before a chosen disk call, so that all earlier calls took effect and no later one did. This hits
+/// the gaps between a write and its sync, between writing a file and renaming it, and between the two copies of a vote.
 /// </summary>
 internal sealed class CrashAtCallFault(string name, string what) : Fault(name, what)
 {
     private const int Killed = 128 + 9;
 
     /// <summary>
-    /// Which calls of which files, and before which of them it is at most: of a node that works, and of one that
-    /// starts.
+    /// The crash points: the calls, their files, and the maximum call number for a running node and for a starting one.
     /// </summary>
     private static readonly (DiskCalls Calls, string Part, int Most, int MostOfAStart)[] _points =
     [
@@ -55,7 +53,7 @@ internal sealed class CrashAtCallFault(string name, string what) : Fault(name, w
             var number = chance.Next(isStarting ? point.MostOfAStart : point.Most) + 1;
             if (isStarting)
             {
-                // What a start does to the disk has its moments, too.
+                // The disk calls during startup are crash points too.
                 node.Kill();
                 await node.GoneAsync();
             }
@@ -67,7 +65,8 @@ internal sealed class CrashAtCallFault(string name, string what) : Fault(name, w
             }
             else if (point.Part == Vote && await context.LeaderAsync() is { } leader)
             {
-                // Nobody votes unless somebody asks for it. Who led asks again when it hears of a newer term.
+                // A node votes only when a candidate requests it. The former leader campaigns again when it learns of a
+                // newer term.
                 var heir = node == leader ? context.Nodes.First(other => other != leader) : node;
                 await Order.GiveAsync(
                     leader,
@@ -81,7 +80,7 @@ internal sealed class CrashAtCallFault(string name, string what) : Fault(name, w
             await AwaitAsync(context, node);
             NodeShim.GoOn(context.Folder, node.Id);
 
-            // It may just have come to it.
+            // The node may have reached the call just now.
             var isGone = await Until.IsAsync(_last, () => Task.FromResult(!node.IsUp));
             var met = NodeShim.EndedBefore(context.Folder, node.Id);
             if (!isGone)
@@ -89,7 +88,8 @@ internal sealed class CrashAtCallFault(string name, string what) : Fault(name, w
                 report.Say(
                     string.Create(
                         CultureInfo.InvariantCulture,
-                        $"{node.Id} made fewer than {number} calls of {point.Calls} in {point.Part} within {_bound.TotalSeconds} s"
+                        $"{node.Id} made fewer than {number} calls of {point.Calls} in {point.Part} within "
+                            + $"{_bound.TotalSeconds} s"
                     )
                 );
                 return;
@@ -111,7 +111,8 @@ internal sealed class CrashAtCallFault(string name, string what) : Fault(name, w
                 report.TookEffect(
                     string.Create(
                         CultureInfo.InvariantCulture,
-                        $"{node.Id} ended right before call {number} of its kind{(isStarting ? " since its start" : "")}: {met}"
+                        $"{node.Id} ended right before call {number} of its "
+                            + $"kind{(isStarting ? " since its start" : "")}: {met}"
                     )
                 );
             }
@@ -122,8 +123,7 @@ internal sealed class CrashAtCallFault(string name, string what) : Fault(name, w
     }
 
     /// <summary>
-    /// Waits until it is gone, or for as long as it may take; long rows make the log grow, so that it has something to
-    /// do.
+    /// Waits until the node exits or the time is up. Large rows make the log grow, so that the node makes disk calls.
     /// </summary>
     private static async Task AwaitAsync(FaultContext context, NodeProcess node)
     {

@@ -4,8 +4,8 @@ using RaftCluster.Chaos.Network;
 namespace RaftCluster.Chaos.Faults;
 
 /// <summary>
-/// The leader is cut off only until another node leads. So its last entry is replaced while the callers still wait for
-/// it; in a longer partition they have given up by then.
+/// Isolates the leader only until another node is elected, so that its last entry is replaced while the callers still
+/// wait for it. In a longer partition they would have timed out by then.
 /// </summary>
 internal sealed class DeposedLeaderFault(string name, string what) : NetworkFault(name, what)
 {

@@ -4,12 +4,10 @@ using RaftCluster.Chaos.History;
 
 namespace RaftCluster.Chaos.Faults;
 
-/// <summary>
-/// While no node runs: what is on their disks must hold what was acknowledged, on a majority of them.
-/// </summary>
+/// <summary>Checks, while all nodes are down, that every acknowledged write is on a majority of their disks.</summary>
 internal static class DiskAudit
 {
-    /// <summary>Reads all logs and holds the ledger to them.</summary>
+    /// <summary>Reads all logs and checks the ledger against them.</summary>
     public static async Task RunAsync(FaultContext context, FaultReport report)
     {
         var copies = await LogReader.ReadAllAsync(context.Program, context.Group, context.Nodes, context.Folder, "cut");

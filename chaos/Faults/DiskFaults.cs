@@ -4,7 +4,7 @@ using RaftCluster.Chaos.Workloads;
 
 namespace RaftCluster.Chaos.Faults;
 
-/// <summary>A disk has no room left: the node must end, and lose nothing.</summary>
+/// <summary>Fills a node's disk. The node must exit, and lose nothing.</summary>
 internal sealed class DiskFullFault(string name, string what) : Fault(name, what)
 {
     private const int DiskFull = 6;
@@ -40,7 +40,7 @@ internal sealed class DiskFullFault(string name, string what) : Fault(name, what
                 );
                 if (ended is null)
                 {
-                    // It may have room of its own still, in a segment that was laid out before.
+                    // It may still have space in a preallocated segment.
                     report.Say($"{node.Id} goes on: it needed no room within {_bound.TotalSeconds} s");
                     node.Kill();
                 }
@@ -60,7 +60,7 @@ internal sealed class DiskFullFault(string name, string what) : Fault(name, what
         }
     }
 
-    /// <summary>Takes all the room there is, in ever smaller files.</summary>
+    /// <summary>Uses up all free space, with smaller and smaller files.</summary>
     private static void Fill(string folder)
     {
         Directory.CreateDirectory(folder);
@@ -82,14 +82,14 @@ internal sealed class DiskFullFault(string name, string what) : Fault(name, what
             }
             catch (IOException)
             {
-                // So much is not there any more.
+                // Less than this is free.
                 bytes /= 2;
             }
         }
     }
 }
 
-/// <summary>From a moment on, every fdatasync of a node fails with EIO: it must end.</summary>
+/// <summary>Makes every fdatasync of a node fail with EIO. The node must exit.</summary>
 internal sealed class DiskErrorFault(string name, string what) : Fault(name, what)
 {
     private const int Disk = 5;
@@ -122,7 +122,7 @@ internal sealed class DiskErrorFault(string name, string what) : Fault(name, wha
                 _bound,
                 async () =>
                 {
-                    // What came just now may wait for a sync that has not failed yet.
+                    // A write that just arrived may be waiting for a sync that has not failed yet.
                     if (
                         context.Journal.Now - begun > Moment
                         && await NodeView.OfAsync(node, NodeView.Short) is { } view
@@ -165,7 +165,8 @@ internal sealed class DiskErrorFault(string name, string what) : Fault(name, wha
 }
 
 /// <summary>
-/// Bits of a stopped node's files turn: they must be noticed, never served, and the node be rebuilt from the others.
+/// Flips bits in a stopped node's files. The node must detect the damage, never serve it, and be rebuilt from the
+/// others.
 /// </summary>
 internal sealed class BitRotFault(string name, string what) : Fault(name, what)
 {
@@ -180,7 +181,7 @@ internal sealed class BitRotFault(string name, string what) : Fault(name, what)
     /// <inheritdoc/>
     public override async Task RunAsync(FaultContext context, Random chance, TimeSpan hold, FaultReport report)
     {
-        // Always the same node: of three nodes, two that lose what they had lose what was committed, whoever they are.
+        // Always the same node: if any two nodes of three lose their data, committed writes are lost.
         var node = context.Rotten ?? context.Nodes[chance.Next(context.Nodes.Count)];
         report.Meets(node.Id);
         if (context.Claim(node) is not { } claim)
@@ -217,12 +218,12 @@ internal sealed class BitRotFault(string name, string what) : Fault(name, what)
                 );
             }
 
-            // What is set aside before it was looked at can't be told from what is set aside now.
+            // Record what is already set aside, to distinguish it from what this fault causes.
             var before = SetAside(context, node);
             await ComesBackAsync(context, node, report);
             if (SetAside(context, node).IsSubsetOf(before) && await ReadEverythingAsync(node) is false)
             {
-                // It found the damage when the row was read, and ended for it: its next start rebuilds it.
+                // It found the damage while reading the row, and exited. Its next start rebuilds it.
                 await ComesBackAsync(context, node, report);
             }
 
@@ -237,7 +238,8 @@ internal sealed class BitRotFault(string name, string what) : Fault(name, what)
     }
 
     /// <summary>
-    /// What a node has set aside. A folder's name may be that of an earlier one, which went: the time tells them apart.
+    /// The folders that a node has set aside. A name may be reused after an earlier folder was removed, so the time is
+    /// included.
     /// </summary>
     private static HashSet<(string Name, DateTime Written)> SetAside(FaultContext context, NodeProcess node) =>
         [
@@ -246,7 +248,7 @@ internal sealed class BitRotFault(string name, string what) : Fault(name, what)
                 .Select(folder => (folder.Name, folder.LastWriteTimeUtc)),
         ];
 
-    /// <summary>Reads every row from the node itself: what is damaged is found where it is read.</summary>
+    /// <summary>Reads every row locally on the node, because damage is detected only when the data is read.</summary>
     /// <returns>False when the node ended meanwhile.</returns>
     private static async Task<bool> ReadEverythingAsync(NodeProcess node)
     {
@@ -311,16 +313,14 @@ internal sealed class BitRotFault(string name, string what) : Fault(name, what)
     }
 
     /// <summary>
-    /// Segments of the log and the rows' tables. A vote that is damaged is meant to keep a node down; what a spare
-    /// segment holds nobody reads.
+    /// Whether a file is a log segment or a table file of the rows. A damaged vote keeps a node down by design, and a
+    /// spare segment is never read.
     /// </summary>
     private static bool IsHistory(string path) =>
         path.EndsWith(".sst", StringComparison.Ordinal)
         || Path.GetFileName(Path.GetDirectoryName(path)) == "log" && path.EndsWith(".log", StringComparison.Ordinal);
 
-    /// <summary>
-    /// The length without the zeros at the end: a segment of the log is laid out before it is written.
-    /// </summary>
+    /// <summary>The length without trailing zeros, because a log segment is preallocated.</summary>
     private static long WrittenLength(FileStream stream)
     {
         var block = new byte[1 << 16];
@@ -352,13 +352,13 @@ internal sealed class BitRotFault(string name, string what) : Fault(name, what)
     }
 }
 
-/// <summary>Whether a node whose disk failed ended as it should.</summary>
+/// <summary>Checks that a node whose disk failed exited as it should.</summary>
 internal static class FailStops
 {
-    /// <summary>The exit code of a node that met damage.</summary>
+    /// <summary>The exit code of a node that detected corruption.</summary>
     public const int Corrupt = 7;
 
-    /// <summary>Judges its end.</summary>
+    /// <summary>Checks how the node exited.</summary>
     public static void Judge(FaultContext context, NodeProcess node, FaultReport report, int expected)
     {
         if (node.ExitCode == expected && node.LastWords.Length > 0)

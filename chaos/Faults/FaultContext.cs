@@ -6,7 +6,10 @@ using RaftCluster.Chaos.Workloads;
 
 namespace RaftCluster.Chaos.Faults;
 
-/// <summary>What faults have to do with.</summary>
+/// <summary>
+/// What a fault works with: the nodes, the network, the journal, and the claims that keep faults from using the same
+/// node.
+/// </summary>
 internal sealed class FaultContext
 {
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(5);
@@ -19,26 +22,26 @@ internal sealed class FaultContext
     /// <summary>The nodes.</summary>
     public required NodeGroup Group { get; init; }
 
-    /// <summary>The ways between them.</summary>
+    /// <summary>The network paths between them.</summary>
     public required NodeNetwork Network { get; init; }
 
-    /// <summary>What was written down so far.</summary>
+    /// <summary>The history so far.</summary>
     public required Journal Journal { get; init; }
 
     /// <summary>What clients share; a fault may need one of its own.</summary>
     public required ClientWorld World { get; init; }
 
-    /// <summary>What broke where no history shows it.</summary>
+    /// <summary>Reports a violation that the history does not show.</summary>
     public required Action<Violation> Violate { get; init; }
 
     /// <summary>Where files go.</summary>
     public required string Folder { get; init; }
 
-    /// <summary>Ends the time of faults: what is in force is healed.</summary>
+    /// <summary>Ends the fault phase. Active faults are then healed.</summary>
     public required CancellationToken Stop { get; init; }
 
     /// <summary>
-    /// The node whose bits turn; null while no one's did. It may find out at any time, and end for it.
+    /// The node that had bits flipped; null if there is none yet. It may detect the damage and exit at any time.
     /// </summary>
     public NodeProcess? Rotten { get; set; }
 
@@ -51,7 +54,7 @@ internal sealed class FaultContext
     /// <summary>Whether any client has used a table without a leader.</summary>
     public bool UsesLeaderless => Journal.Records.Any(record => record is Operation { IsLeaderless: true });
 
-    /// <summary>The node that leads, as far as nodes say; null when none does.</summary>
+    /// <summary>The leader, according to the nodes; null when there is none.</summary>
     public async Task<NodeProcess?> LeaderAsync()
     {
         var views = await Task.WhenAll(
@@ -62,11 +65,11 @@ internal sealed class FaultContext
         return views.Where(each => each.View?.Role == "leader").OrderBy(each => each.View!.Term).LastOrDefault().Node;
     }
 
-    /// <summary>The node that leads, or that comes to lead within a few seconds; null when none does.</summary>
+    /// <summary>The leader, after waiting a few seconds for one if necessary; null when there is none.</summary>
     public Task<NodeProcess?> AwaitLeaderAsync() => Until.HasAsync(_timeLimit, LeaderAsync, CancellationToken.None);
 
-    /// <summary>Takes nodes, so that no two faults stop and start the same one.</summary>
-    /// <returns>Gives them back; null when one is taken.</returns>
+    /// <summary>Claims nodes, so that no two faults stop and start the same one.</summary>
+    /// <returns>An object that releases the claim; null if a node is already claimed.</returns>
     public IDisposable? Claim(params IEnumerable<NodeProcess> nodes)
     {
         var ids = nodes.Select(node => node.Id).ToList();
@@ -82,7 +85,7 @@ internal sealed class FaultContext
         }
     }
 
-    /// <summary>The nodes that nobody has taken.</summary>
+    /// <summary>The unclaimed nodes.</summary>
     public IReadOnlyList<NodeProcess> Free()
     {
         lock (_claimed)
@@ -91,10 +94,10 @@ internal sealed class FaultContext
         }
     }
 
-    /// <summary>Lets a fault hold for a while; when all is to stop, it is healed at once.</summary>
+    /// <summary>Waits while a fault stays active. It returns at once when the fault phase ends.</summary>
     public Task HoldAsync(TimeSpan time) => Until.PassedAsync(time, Stop);
 
-    /// <summary>Whether somebody expects this node to be down.</summary>
+    /// <summary>Whether the node is claimed, and so may be down on purpose.</summary>
     public bool IsClaimed(NodeProcess node)
     {
         lock (_claimed)

@@ -3,7 +3,7 @@ using RaftCluster.Chaos.Network;
 
 namespace RaftCluster.Chaos.Faults;
 
-/// <summary>All faults.</summary>
+/// <summary>The list of all faults that the harness can inject.</summary>
 internal static class FaultList
 {
     public static readonly IReadOnlyList<Fault> All =
@@ -72,7 +72,8 @@ internal static class FaultList
         new FallBehindFault("snapshot", "a node is down until it has to be sent the rows of the others"),
         new HalfSnapshotFault(
             "half-snapshot",
-            "a node that was away is sent rows when only so many are up that it would have to count; then all are killed"
+            "a node that was away is sent rows when only so many are up that it would have to count; "
+                + "then all are killed"
         ),
         new LateRequestFault(
             "late-request",
@@ -80,7 +81,8 @@ internal static class FaultList
         ),
         new MembershipFault(
             "membership",
-            "a fresh node joins and gets a vote; a member is removed and joins anew with an empty disk; the fresh one goes"
+            "a fresh node joins and gets a vote; a member is removed and joins anew with an empty disk; "
+                + "the fresh one goes"
         ),
         new MembershipFault(
             "overlapping-changes",
@@ -141,9 +143,9 @@ internal static class FaultList
         new PowerInSyncFault("power-in-sync", "as power-all, while each sync takes 100 ms"),
     ];
 
-    /// <summary>Those that were asked for.</summary>
+    /// <summary>Parses a selection of faults.</summary>
     /// <param name="names">Names with commas between, <c>all</c>, or <c>none</c>.</param>
-    /// <param name="unknown">The first name that is none.</param>
+    /// <param name="unknown">The first name that is not a fault.</param>
     public static IReadOnlyList<Fault> Parse(string names, out string? unknown)
     {
         unknown = null;

@@ -2,13 +2,13 @@ using RaftCluster.Chaos.History;
 
 namespace RaftCluster.Chaos.Faults;
 
-/// <summary>What a fault did, while it does it.</summary>
+/// <summary>A running fault's report of what it did and observed.</summary>
 internal sealed class FaultReport
 {
     private readonly Lock _lock = new();
     private readonly List<string> _details = [];
 
-    /// <summary>The nodes it meets.</summary>
+    /// <summary>The affected nodes.</summary>
     public IReadOnlyList<string> Nodes { get; private set; } = [];
 
     /// <summary>Whether it took effect, as far as is known.</summary>
@@ -20,7 +20,7 @@ internal sealed class FaultReport
     /// <summary>How often the power of all disks was cut at once.</summary>
     public int PowerLostAll { get; set; }
 
-    /// <summary>How many bits were turned.</summary>
+    /// <summary>How many bits were flipped.</summary>
     public int BitsTurned { get; set; }
 
     /// <summary>How many of them were noticed.</summary>
@@ -38,10 +38,10 @@ internal sealed class FaultReport
         }
     }
 
-    /// <summary>Whom it meets.</summary>
+    /// <summary>Records the affected nodes.</summary>
     public void Meets(params IEnumerable<string> nodes) => Nodes = [.. nodes];
 
-    /// <summary>Something that was seen.</summary>
+    /// <summary>Records an observation.</summary>
     public void Say(string what)
     {
         lock (_lock)

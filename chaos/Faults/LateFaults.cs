@@ -4,16 +4,15 @@ using RaftCluster.Chaos.Network;
 namespace RaftCluster.Chaos.Faults;
 
 /// <summary>
-/// A node that was away is being sent the rows of the others when so many of these are killed that it would have to be
-/// counted for a majority; then the rest is killed, too. Nothing may have been acknowledged meanwhile that its disk
-/// does not hold.
+/// While a lagging node receives a snapshot, kills so many other nodes that a majority would need it, and then kills
+/// the rest. No write may have been acknowledged meanwhile unless it is on that node's disk.
 /// </summary>
 internal sealed class HalfSnapshotFault(string name, string what) : LoneCopyFault(name, what)
 {
     private static readonly TimeSpan _bound = TimeSpan.FromSeconds(15);
     private static readonly TimeSpan _alone = TimeSpan.FromSeconds(3);
 
-    /// <summary>Slow for rows; fast enough for a leader's requests to arrive in time.</summary>
+    /// <summary>Slow for a snapshot, but fast enough for a leader's requests to arrive in time.</summary>
     private static readonly Weather _slow = new(BytesASecond: 1_000_000);
 
     private const double Nearly = 0.8;
@@ -47,7 +46,7 @@ internal sealed class HalfSnapshotFault(string name, string what) : LoneCopyFaul
                 );
             KillBeyondMajority(context, others);
 
-            // While it lacks some of them.
+            // Wait until it has only part of the snapshot.
             await Until.IsAsync(
                 _alone,
                 async () => await NodeView.OfAsync(straggler, NodeView.Short) is { Received: null or > Nearly }
@@ -66,9 +65,9 @@ internal sealed class HalfSnapshotFault(string name, string what) : LoneCopyFaul
 }
 
 /// <summary>
-/// What the leader says to a follower on its connections is held up until it has given these up and gone on by others.
-/// Then, when that follower's disk is one that counts, what was held up arrives, if it has not closed these, and all
-/// are killed: what was acknowledged meanwhile must be on the follower's disk still.
+/// Delays the leader's messages to a follower until the leader abandons those connections and opens new ones. When a
+/// majority depends on that follower, the delayed messages are delivered, unless it has closed the old connections.
+/// Then all nodes are killed, and every write acknowledged meanwhile must still be on the follower's disk.
 /// </summary>
 internal sealed class LateRequestFault(string name, string what) : LoneCopyFault(name, what)
 {
@@ -94,7 +93,7 @@ internal sealed class LateRequestFault(string name, string what) : LoneCopyFault
         var old = doors.Hold(leader.Id, follower.Id);
         try
         {
-            // It hears nothing until the leader has given up, and then of everything that it missed.
+            // It receives nothing until the leader abandons the connections, and then everything that it missed.
             var target = await NodeView.OfAsync(leader, NodeView.Short) is { } view ? view.Last : 0;
             await context.HoldAsync(_pace);
             var wentOn = await Until.IsAsync(
@@ -120,13 +119,14 @@ internal sealed class LateRequestFault(string name, string what) : LoneCopyFault
                 report.Say($"{follower.Id} did not go on by other connections");
             }
 
-            // A node may close what it was superseded on, and then nothing of it arrives: that is its way not to be led
-            // astray.
+            // A node may protect itself by closing superseded connections. Then none of the delayed bytes arrive.
             await KillAll.RunAsync(
                 context,
                 report,
                 wentOn && held > 0
-                    ? $"{held} bytes of {leader.Id} to {follower.Id} were held up until it went on by other connections; {(late > 0 ? $"{late} of them arrived then" : "it had closed these")}; all ended"
+                    ? $"{held} bytes of {leader.Id} to {follower.Id} were held up until it went on by other "
+                        + $"connections; {(late > 0 ? $"{late} of them arrived then" : "it had closed these")}; "
+                        + $"all ended"
                     : null
             );
             Array.ForEach([.. recent], passage => passage.Reset());
@@ -138,13 +138,13 @@ internal sealed class LateRequestFault(string name, string what) : LoneCopyFault
     }
 }
 
-/// <summary>The end of all nodes at once, and a look at their disks.</summary>
+/// <summary>Kills all nodes at once, and checks their disks.</summary>
 internal static class KillAll
 {
-    /// <summary>Kills whoever runs, and reads all logs.</summary>
-    /// <param name="context">What faults have to do with.</param>
-    /// <param name="report">Takes what was seen.</param>
-    /// <param name="effect">What took effect; null when nothing did but the end of all.</param>
+    /// <summary>Kills all running nodes, and reads all logs.</summary>
+    /// <param name="context">The context of the faults.</param>
+    /// <param name="report">Receives the observations.</param>
+    /// <param name="effect">What took effect; null if only the kill did.</param>
     public static async Task RunAsync(FaultContext context, FaultReport report, string? effect)
     {
         foreach (var node in context.Nodes)

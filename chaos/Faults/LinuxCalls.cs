@@ -3,7 +3,7 @@ using Microsoft.Win32.SafeHandles;
 
 namespace RaftCluster.Chaos.Faults;
 
-/// <summary>Calls that .NET has not.</summary>
+/// <summary>Linux system calls that .NET does not expose.</summary>
 internal static partial class LinuxCalls
 {
     public const int Terminate = 15;

@@ -7,7 +7,8 @@ using RaftCluster.Chaos.Workloads;
 namespace RaftCluster.Chaos.Faults;
 
 /// <summary>
-/// Somebody opens connections to the leader and says nothing: clients that leak them do that. All others go on.
+/// Opens idle connections to the leader, as a client that leaks connections does. The other clients must still be
+/// served.
 /// </summary>
 internal sealed class SilentConnectionsFault(string name, string what) : Fault(name, what)
 {
@@ -53,8 +54,8 @@ internal sealed class SilentConnectionsFault(string name, string what) : Fault(n
 }
 
 /// <summary>
-/// Some clients have the leader go through all rows again and again, in lists and in transactions that only read. It
-/// goes on leading, and writes go on.
+/// Makes the leader scan all rows repeatedly, with lists and read-only transactions. It must stay the leader, and
+/// writes must continue.
 /// </summary>
 internal sealed class HeavyReadersFault(string name, string what) : Fault(name, what)
 {

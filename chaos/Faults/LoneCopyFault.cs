@@ -3,8 +3,8 @@ using RaftCluster.Chaos.Cluster;
 namespace RaftCluster.Chaos.Faults;
 
 /// <summary>
-/// Makes one follower, the first of the others, the one whose copy a majority needs, and ends all of them: what it does
-/// not hold then must not have been acknowledged.
+/// The base class of faults that make a majority depend on one follower's replica, and then kill all nodes. A write
+/// that this follower lacks must not have been acknowledged. The follower is the first of the other nodes.
 /// </summary>
 internal abstract class LoneCopyFault(string name, string what) : NetworkFault(name, what)
 {
@@ -32,11 +32,11 @@ internal abstract class LoneCopyFault(string name, string what) : NetworkFault(n
         }
     }
 
-    /// <summary>Does it, to the end of all.</summary>
-    /// <param name="context">What faults have to do with.</param>
-    /// <param name="leader">Who leads.</param>
+    /// <summary>Runs the fault, up to killing all nodes.</summary>
+    /// <param name="context">The context of the faults.</param>
+    /// <param name="leader">The leader.</param>
     /// <param name="others">The others, in any order.</param>
-    /// <param name="report">Takes what was seen.</param>
+    /// <param name="report">Receives the observations.</param>
     protected abstract Task PlayAsync(
         FaultContext context,
         NodeProcess leader,
@@ -44,7 +44,7 @@ internal abstract class LoneCopyFault(string name, string what) : NetworkFault(n
         FaultReport report
     );
 
-    /// <summary>Kills the last of the others, until those that are left are a majority and no more.</summary>
+    /// <summary>Kills other nodes from the end of the list until a bare majority is left.</summary>
     protected static void KillBeyondMajority(FaultContext context, List<NodeProcess> others)
     {
         foreach (var node in others[^(others.Count + 1 - context.Majority)..])

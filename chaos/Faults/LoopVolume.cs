@@ -4,8 +4,8 @@ using Microsoft.Win32.SafeHandles;
 namespace RaftCluster.Chaos.Faults;
 
 /// <summary>
-/// A disk whose power can be cut: an ext4 file system of its own, in a file, with the mount options that are the
-/// default. What was not synced when the power goes is not there when the file system is mounted again.
+/// A disk whose power can be cut: an ext4 file system in an image file, with the default mount options. Data that was
+/// not synced at the power cut is missing after the next mount.
 /// </summary>
 internal sealed class LoopVolume : IAsyncDisposable
 {
@@ -28,7 +28,7 @@ internal sealed class LoopVolume : IAsyncDisposable
     /// <param name="folder">Where its image, <c>NAME.img</c>, and its mount point, <c>NAME</c>, go.</param>
     /// <param name="name">Its name.</param>
     /// <param name="bytes">Its size; the image takes only what is written.</param>
-    /// <exception cref="HarnessException">This machine can't.</exception>
+    /// <exception cref="HarnessException">This machine does not support it.</exception>
     public static async Task<LoopVolume> CreateAsync(string folder, string name, long bytes)
     {
         var volume = new LoopVolume(Path.Combine(folder, $"{name}.img"), Path.Combine(folder, name));
@@ -69,7 +69,7 @@ internal sealed class LoopVolume : IAsyncDisposable
         }
     }
 
-    /// <summary>Puts everything on the disk, as the system does by itself in time.</summary>
+    /// <summary>Flushes everything to the disk, as the operating system eventually would.</summary>
     public void SyncAll()
     {
         if (LinuxCalls.SyncFs(Root) != 0)
@@ -78,8 +78,8 @@ internal sealed class LoopVolume : IAsyncDisposable
         }
     }
 
-    /// <summary>Unmounts it; nobody uses it any more.</summary>
-    /// <exception cref="HarnessException">Somebody does.</exception>
+    /// <summary>Unmounts it. It must not be in use.</summary>
+    /// <exception cref="HarnessException">It is still in use.</exception>
     public async Task UnmountAsync()
     {
         _root?.Dispose();
@@ -88,7 +88,7 @@ internal sealed class LoopVolume : IAsyncDisposable
         _isMounted = false;
     }
 
-    /// <summary>Unmounts it, whoever uses it; the image stays.</summary>
+    /// <summary>Unmounts it even if it is in use. The image is kept.</summary>
     public async ValueTask DisposeAsync()
     {
         _root?.Dispose();

@@ -5,12 +5,12 @@ using RaftCluster.Chaos.Network;
 namespace RaftCluster.Chaos.Faults;
 
 /// <summary>
-/// All nodes are cut off from each other, and then only a majority without the old leader is healed. It must elect a
-/// leader and commit: a node that comes back would hide an election that is stuck.
+/// Isolates all nodes from each other, and then heals only a majority without the old leader. That majority must elect
+/// a leader and commit. Healing more nodes would hide a stuck election.
 /// </summary>
 /// <param name="name">Its name.</param>
 /// <param name="what">What it does.</param>
-/// <param name="weather">What lies between all nodes meanwhile.</param>
+/// <param name="weather">The network conditions between all nodes meanwhile.</param>
 internal sealed class BareMajorityFault(string name, string what, Weather weather = default) : NetworkFault(name, what)
 {
     /// <summary>Other faults may overlap it for some seconds.</summary>
@@ -38,7 +38,7 @@ internal sealed class BareMajorityFault(string name, string what, Weather weathe
         var leader = await context.AwaitLeaderAsync();
         var views = await Task.WhenAll(nodes.Select(node => NodeView.OfAsync(node, NodeView.Short)));
 
-        // A node whose bits turned may end, or be rebuilt, at any time.
+        // A node with flipped bits may exit, or be rebuilt, at any time.
         var healed = nodes
             .Where(node => node != leader && node != context.Rotten)
             .OrderBy(_ => chance.Next())
@@ -85,12 +85,12 @@ internal sealed class BareMajorityFault(string name, string what, Weather weathe
 }
 
 /// <summary>
-/// The leader is away while the others elect and write. Then those are killed, one of them comes back with an empty
-/// folder, and the old leader returns. These two must not form a second majority.
+/// Isolates the leader while the others elect a new one and write. Then the others are killed, one of them restarts
+/// with an empty folder, and the old leader returns. These two must not form a second majority.
 /// </summary>
 /// <param name="name">Its name.</param>
 /// <param name="what">What it does.</param>
-/// <param name="pauses">Whether the leader stands still while it is cut off, and so does not step down.</param>
+/// <param name="pauses">Whether the leader is paused while it is isolated, and so does not step down.</param>
 internal sealed class SecondMajorityFault(string name, string what, bool pauses) : NetworkFault(name, what)
 {
     private static readonly TimeSpan _election = TimeSpan.FromSeconds(10);
@@ -117,7 +117,7 @@ internal sealed class SecondMajorityFault(string name, string what, bool pauses)
             return;
         }
 
-        // Always the node whose bits turn: two lost disks of three lose writes.
+        // Always the node that gets bit rot: losing two disks of three loses writes.
         var others = nodes
             .Where(node => node != old)
             .OrderBy(node => node == context.Rotten ? -1 : chance.Next())

@@ -2,12 +2,13 @@ using RaftCluster.Chaos.Cluster;
 
 namespace RaftCluster.Chaos.Faults;
 
-/// <content>Changes that only the cluster's own rules keep apart.</content>
+/// <content>Concurrent membership changes, which only the cluster's own rules serialize.</content>
 internal sealed partial class MembershipFault
 {
     /// <summary>
-    /// A voter loses its disk. At once another one is asked to give up its vote, and perhaps a fresh node joins. As
-    /// soon as the vote is gone, the first one restarts: had it not been rebuilt by then, nobody would lead again.
+    /// A voter loses its disk. At once another voter's demotion is requested, and a new node may join. As soon as the
+    /// demotion is done, the first voter restarts. If it had not been rebuilt by then, no leader could be elected
+    /// again.
     /// </summary>
     private static async Task OverlapAsync(FaultContext context, Random chance, NodeProcess spare, FaultReport report)
     {
@@ -18,7 +19,7 @@ internal sealed partial class MembershipFault
 
         using var claimed = claim;
 
-        // Always the node whose bits turn: two lost disks of three lose writes.
+        // Always the node that gets bit rot: losing two disks of three loses writes.
         var order = nodes.OrderBy(node => node == context.Rotten ? -1 : chance.Next()).ToList();
         var (wiped, demoted) = (order[0], order[1]);
         report.Meets(wiped.Id, spare.Id);

@@ -6,13 +6,13 @@ using RaftCluster.Chaos.Workloads;
 namespace RaftCluster.Chaos.Faults;
 
 /// <summary>
-/// Members change while everything else goes on: a fresh node joins as a learner and gets a vote, which it loses and
-/// gets again perhaps; a member is removed and joins anew with an empty disk; the fresh one is removed. Then the
-/// members are who they were.
+/// Changes the membership under load. A new node joins as a learner and is promoted, and may be demoted and promoted
+/// again. A member is removed and rejoins with an empty disk. Finally the new node is removed, which restores the
+/// original members.
 /// </summary>
 /// <param name="name">Its name.</param>
 /// <param name="what">What it does.</param>
-/// <param name="overlaps">Whether the changes are made beside each other and beside a rebuild instead.</param>
+/// <param name="overlaps">Whether the changes overlap each other and a rebuild instead.</param>
 internal sealed partial class MembershipFault(string name, string what, bool overlaps = false) : Fault(name, what)
 {
     private const int Removed = 9;
@@ -121,7 +121,7 @@ internal sealed partial class MembershipFault(string name, string what, bool ove
             }
         );
 
-    /// <summary>Removes a member; its process ends by itself and says so by its exit code.</summary>
+    /// <summary>Removes a member. Its process must exit by itself, with the matching exit code.</summary>
     private static async Task<bool> RemoveAsync(FaultContext context, Random chance, NodeProcess node)
     {
         var isOut = await AwaitAsync(
@@ -186,7 +186,9 @@ internal sealed partial class MembershipFault(string name, string what, bool ove
         return came;
     }
 
-    /// <summary>A member's role as the leader has it; empty when it is none; null when nobody says.</summary>
+    /// <summary>
+    /// A member's role according to the leader; empty if it is not a member; null if no node responds.
+    /// </summary>
     private static async Task<string?> RoleAsync(FaultContext context, Random chance, NodeProcess node)
     {
         if (await AskAsync(context, chance, node, "GET", "/v1/members", body: null) is not { Status: 200 } answer)

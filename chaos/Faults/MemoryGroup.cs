@@ -3,7 +3,7 @@ using System.Globalization;
 namespace RaftCluster.Chaos.Faults;
 
 /// <summary>
-/// A control group that bounds the memory of the processes in it, by the kernel's first or second way
+/// A control group that limits the memory of its processes, with cgroup v1 or v2
 /// (https://docs.kernel.org/admin-guide/cgroup-v1/memory.html and https://docs.kernel.org/admin-guide/cgroup-v2.html).
 /// </summary>
 internal sealed class MemoryGroup : IDisposable
@@ -19,19 +19,17 @@ internal sealed class MemoryGroup : IDisposable
 
     private MemoryGroup(string folder, long bytes) => (_folder, _bytes) = (folder, bytes);
 
-    /// <summary>A command that puts itself into the group and then becomes the command that follows it.</summary>
+    /// <summary>A wrapper command that joins the group and then execs the command that follows it.</summary>
     public IReadOnlyList<string> Launcher =>
         ["/bin/sh", "-c", "echo $$ > \"$0\" && exec \"$@\"", Path.Combine(_folder, "cgroup.procs")];
 
-    /// <summary>
-    /// Whether the bound was met, so that memory had to be taken back from its processes or refused to them.
-    /// </summary>
+    /// <summary>Whether the limit was reached, so that the kernel reclaimed or denied memory.</summary>
     public bool IsMet =>
         _isSecond
             ? Number("memory.events", "max") > 0
             : Number("memory.max_usage_in_bytes", null) >= _bytes - Environment.SystemPageSize;
 
-    /// <summary>How often the kernel ended a process of it.</summary>
+    /// <summary>How often the kernel killed one of its processes.</summary>
     public long Ended => Number(_isSecond ? "memory.events" : "memory.oom_control", "oom_kill");
 
     /// <summary>Finds out whether there can be such a group here, and removes those of runs that are over.</summary>
@@ -63,9 +61,9 @@ internal sealed class MemoryGroup : IDisposable
         }
     }
 
-    /// <summary>Makes one.</summary>
-    /// <param name="name">What it is called, beside this run.</param>
-    /// <param name="bytes">How much its processes may have, with what they read and wrote of files.</param>
+    /// <summary>Creates one.</summary>
+    /// <param name="name">Its name within this run.</param>
+    /// <param name="bytes">The memory limit, which includes the page cache of its processes.</param>
     /// <exception cref="HarnessException">It can't be made.</exception>
     public static MemoryGroup Create(string name, long bytes)
     {
@@ -82,7 +80,7 @@ internal sealed class MemoryGroup : IDisposable
             {
                 group.Write(_isSecond ? "memory.max" : "memory.limit_in_bytes", limit);
 
-                // Not every kernel counts what it swaps; where it does, that is no way out.
+                // Not every kernel accounts for swap. Where it does, swap must not bypass the limit.
                 var (swap, most) = _isSecond ? ("memory.swap.max", "0") : ("memory.memsw.limit_in_bytes", limit);
                 if (File.Exists(Path.Combine(folder, swap)))
                 {
@@ -106,7 +104,7 @@ internal sealed class MemoryGroup : IDisposable
     /// <summary>Removes it. None of its processes may be there any more.</summary>
     public void Dispose() => Directory.Delete(_folder);
 
-    /// <summary>Files of the kernel's take one write, and exist from the beginning.</summary>
+    /// <summary>The kernel's control files already exist, and accept a value in a single write.</summary>
     private void Write(string file, string value)
     {
         using var stream = new FileStream(

@@ -3,15 +3,15 @@ using System.Globalization;
 namespace RaftCluster.Chaos.Faults;
 
 /// <summary>
-/// A node that is started again with three quarters of the memory that it had of its own before, and that for the files
-/// it reads and writes as well: it has to make do with that, or the kernel ends it again and again; either way nothing
-/// that was promised may break, and it comes back well when it may have what it likes.
+/// Restarts a node with a memory limit of three quarters of its previous anonymous memory, which must also cover its
+/// page cache. The node either copes or is killed repeatedly by the kernel. In both cases no guarantee may be violated,
+/// and the node must recover once the limit is lifted.
 /// </summary>
 internal sealed class MemoryLimitFault(string name, string what) : Fault(name, what)
 {
     private const long Least = 32 << 20;
 
-    /// <summary>It may take a while until it needs more.</summary>
+    /// <summary>The node may need a while to reach the limit.</summary>
     private static readonly TimeSpan _bound = TimeSpan.FromSeconds(12);
     private static readonly TimeSpan _pace = TimeSpan.FromMilliseconds(100);
 
@@ -64,7 +64,8 @@ internal sealed class MemoryLimitFault(string name, string what) : Fault(name, w
                 report.TookEffect(
                     string.Create(
                         CultureInfo.InvariantCulture,
-                        $"{node.Id} had {bytes >> 20} MiB and needed them; it ended {ends} times, {group.Ended} of them by the kernel"
+                        $"{node.Id} had {bytes >> 20} MiB and needed them; it ended {ends} times, "
+                            + $"{group.Ended} of them by the kernel"
                     )
                 );
             }

@@ -2,7 +2,7 @@ using RaftCluster.Chaos.Network;
 
 namespace RaftCluster.Chaos.Faults;
 
-/// <summary>How a network falls apart.</summary>
+/// <summary>The shape of a network partition.</summary>
 internal enum Shape
 {
     /// <summary>The leader alone, the others together.</summary>
@@ -11,22 +11,25 @@ internal enum Shape
     /// <summary>Two parts, as even as can be.</summary>
     Halves,
 
-    /// <summary>The leader speaks and hears nothing.</summary>
+    /// <summary>The leader can send but not receive.</summary>
     LeaderDeaf,
 
-    /// <summary>The leader hears and can't speak.</summary>
+    /// <summary>The leader can receive but not send.</summary>
     LeaderMute,
 
     /// <summary>Two parts that don't see each other, and one node that sees both.</summary>
     Bridge,
 
     /// <summary>
-    /// A ring, in which each node sees the one before and the one after it: a majority, and another one for each.
+    /// A ring in which each node reaches only its two neighbours, so each node sees a different majority.
     /// </summary>
     Ring,
 }
 
-/// <summary>A fault on the ways between nodes. The library in each node leads its connections over these.</summary>
+/// <summary>
+/// The base class of faults on the network paths between nodes. The preloaded library routes each node's connections
+/// over these paths.
+/// </summary>
 internal abstract class NetworkFault(string name, string what) : Fault(name, what)
 {
     /// <inheritdoc/>
@@ -34,8 +37,8 @@ internal abstract class NetworkFault(string name, string what) : Fault(name, wha
 }
 
 /// <summary>
-/// Some ways between nodes are cut: connections stay, nothing arrives, and what was said meanwhile arrives late, or is
-/// sent again.
+/// Cuts some paths between nodes. Connections stay open but nothing arrives. Data sent meanwhile arrives late, or is
+/// retransmitted.
 /// </summary>
 internal sealed class PartitionFault(string name, string what, Shape shape) : NetworkFault(name, what)
 {
@@ -85,7 +88,7 @@ internal sealed class PartitionFault(string name, string what, Shape shape) : Ne
     }
 }
 
-/// <summary>Ways between nodes are slow, or lose what has to be sent again.</summary>
+/// <summary>Slows some paths between nodes, or makes them lose data that must be retransmitted.</summary>
 internal sealed class WeatherFault(string name, string what, Weather weather, bool onlyLeader = false)
     : NetworkFault(name, what)
 {
@@ -109,7 +112,7 @@ internal sealed class WeatherFault(string name, string what, Weather weather, bo
     }
 }
 
-/// <summary>Connections between nodes break again and again.</summary>
+/// <summary>Resets the connections between nodes repeatedly.</summary>
 internal sealed class ResetFault(string name, string what) : NetworkFault(name, what)
 {
     private static readonly TimeSpan _between = TimeSpan.FromMilliseconds(150);
@@ -133,13 +136,15 @@ internal sealed class ResetFault(string name, string what) : NetworkFault(name, 
     }
 }
 
-/// <summary>Weather on some ways for a while.</summary>
+/// <summary>Applies a <see cref="Weather"/>, that is, bad network conditions, to some paths for a while.</summary>
 internal static class Weathers
 {
     /// <summary>Why a fault needs proxies.</summary>
     public const string OnlyProxies = "only proxies can hold back what is said: --network proxies";
 
-    /// <summary>Brings it, and takes it away; it took effect when something was held up.</summary>
+    /// <summary>
+    /// Applies the conditions and removes them again. The fault took effect if any traffic was affected.
+    /// </summary>
     public static async Task HoldAsync(
         FaultContext context,
         IReadOnlyList<Way> ways,

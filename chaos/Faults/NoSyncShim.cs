@@ -1,6 +1,6 @@
 namespace RaftCluster.Chaos.Faults;
 
-/// <summary>A library that, preloaded into a node, makes its syncs succeed without doing anything.</summary>
+/// <summary>A library that is preloaded into a node, and makes its syncs succeed without doing anything.</summary>
 internal static class NoSyncShim
 {
     /// <summary>Compiles it.</summary>

@@ -3,7 +3,7 @@ using System.Text;
 
 namespace RaftCluster.Chaos.Faults;
 
-/// <summary>The calls by which a node brings things to its disk, as the library in it numbers them.</summary>
+/// <summary>The disk system calls of a node, numbered as in the preloaded library.</summary>
 [Flags]
 internal enum DiskCalls
 {
@@ -27,9 +27,9 @@ internal enum DiskCalls
 }
 
 /// <summary>
-/// A library in every node, which does nothing until it is told: then syncs fail, by a filter in the kernel, or the
-/// wall clock is another one, the process ends right before a call, or syncs take longer. It can lead a node's
-/// connections to the harness's doors, too.
+/// Controls a library that is preloaded into every node and is inactive by default. On request, it makes syncs fail
+/// (with a kernel filter) or take longer, shifts the wall clock, or kills the process right before a call. It can also
+/// route a node's connections through the harness's proxies.
 /// </summary>
 internal static class NodeShim
 {
@@ -37,7 +37,7 @@ internal static class NodeShim
     public const string ClockVariable = "CHAOS_CLOCK";
 
     /// <summary>
-    /// In a node's environment: ports of other nodes, each followed by the port that it is to connect to instead.
+    /// An environment variable of a node: other nodes' ports, each followed by the port to connect to instead.
     /// </summary>
     public const string RoutesVariable = "CHAOS_ROUTES";
 
@@ -51,12 +51,12 @@ internal static class NodeShim
     private const int ToldBytes = 1_168;
 
     /// <summary>Compiles it.</summary>
-    /// <param name="folder">Where it goes, and where it looks for what it is told.</param>
+    /// <param name="folder">The folder for the library and its control files.</param>
     /// <returns>The library's path.</returns>
     /// <exception cref="HarnessException">There is no C compiler, or this is no Linux.</exception>
     public static Task<string> BuildAsync(string folder) => Shim.BuildAsync(folder, "node-shim", "call-shim");
 
-    /// <summary>Lays out what a node is told by, and the environment in which it looks for that.</summary>
+    /// <summary>Creates a node's control files, and returns the environment variables that point to them.</summary>
     public static async Task<IReadOnlyDictionary<string, string>> PrepareAsync(
         string folder,
         string library,
@@ -78,19 +78,20 @@ internal static class NodeShim
     /// <summary>Fails every fdatasync of a node from now on, until it is started again.</summary>
     public static Task FailSyncsAsync(string folder, string node) => File.WriteAllTextAsync(Pipe(folder, node), "now");
 
-    /// <summary>Sets a node's wall clock off by so much; other clocks go on.</summary>
+    /// <summary>Offsets a node's wall clock. Its other clocks are not affected.</summary>
     public static async Task SetClockAsync(string folder, string node, TimeSpan off)
     {
         await using var file = new FileStream(Clock(folder, node), FileMode.Open, FileAccess.Write);
         await file.WriteAsync(BitConverter.GetBytes((long)off.TotalNanoseconds));
     }
 
-    /// <summary>Has a node killed right before a call that it is yet to make.</summary>
-    /// <param name="folder">Where the library looks for what it is told.</param>
+    /// <summary>Arranges for a node to be killed right before a future call.</summary>
+    /// <param name="folder">The folder of the library's control files.</param>
     /// <param name="node">The node's name.</param>
     /// <param name="calls">Which calls count.</param>
-    /// <param name="part">What is in the path of the files whose calls count: of a rename, the new one.</param>
-    /// <param name="number">Before which one: 1 is the next.</param>
+    /// <param name="part">Only calls on files whose path contains this text count. For a rename, the new path is
+    /// used.</param>
+    /// <param name="number">The number of the call to stop at; 1 is the next.</param>
     public static void EndBefore(string folder, string node, DiskCalls calls, string part, int number)
     {
         var told = new byte[SlowAt];
@@ -100,12 +101,12 @@ internal static class NodeShim
         RandomAccess.Write(file, told, 0);
         RandomAccess.Write(file, new byte[ToldBytes - MetAt], MetAt);
 
-        // The number last: from then on it counts.
+        // Write the number last, because it arms the countdown.
         BinaryPrimitives.WriteInt32LittleEndian(told.AsSpan(LeftAt), number);
         RandomAccess.Write(file, told.AsSpan(LeftAt, sizeof(int)), LeftAt);
     }
 
-    /// <summary>Takes that back, unless it has come to it.</summary>
+    /// <summary>Cancels the arranged kill, unless it has already happened.</summary>
     public static void GoOn(string folder, string node)
     {
         using var file = File.OpenHandle(Calls(folder, node), FileMode.Open, FileAccess.Write);
@@ -120,10 +121,10 @@ internal static class NodeShim
     }
 
     /// <summary>Makes each sync of a node take longer from now on.</summary>
-    /// <param name="folder">Where the library looks for what it is told.</param>
+    /// <param name="folder">The folder of the library's control files.</param>
     /// <param name="node">The node's name.</param>
-    /// <param name="least">By so much at least, to a millisecond.</param>
-    /// <param name="most">And by so much at most; zero for no longer.</param>
+    /// <param name="least">The minimum delay, with millisecond precision.</param>
+    /// <param name="most">The maximum delay; zero for no delay.</param>
     public static void SlowSyncs(string folder, string node, TimeSpan least, TimeSpan most)
     {
         var told = new byte[SlowedAt - SlowAt];
@@ -133,7 +134,7 @@ internal static class NodeShim
         RandomAccess.Write(file, told, SlowAt);
     }
 
-    /// <summary>How many syncs of a node have taken longer so far.</summary>
+    /// <summary>How many syncs of a node have been delayed so far.</summary>
     public static long SlowedSyncs(string folder, string node) =>
         BinaryPrimitives.ReadInt64LittleEndian(File.ReadAllBytes(Calls(folder, node)).AsSpan(SlowedAt));
 

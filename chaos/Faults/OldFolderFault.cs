@@ -3,7 +3,8 @@ using RaftCluster.Chaos.Cluster;
 namespace RaftCluster.Chaos.Faults;
 
 /// <summary>
-/// A node's data folder is copied. The node serves on, and then it is started on the copy, without a word.
+/// Copies a node's data folder and lets the node continue. Later the node is restarted on the stale copy, without being
+/// notified.
 /// </summary>
 /// <param name="name">Its name.</param>
 /// <param name="what">What it does.</param>
@@ -44,8 +45,8 @@ internal sealed class OldFolderFault(string name, string what) : Fault(name, wha
         await context.HoldAsync(hold);
         await KillAsync(node);
 
-        // A write that is on this node and on a minority of the others is lost with a set-back disk, as with a lost
-        // one.
+        // A write that is only on this node and a minority of the others is lost with a rolled-back disk, as with a
+        // lost one.
         if (await CommitsWithoutAsync(context, node))
         {
             await SetBackAsync(data, copy);

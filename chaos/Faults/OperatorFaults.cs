@@ -4,7 +4,7 @@ using RaftCluster.Chaos.Workloads;
 
 namespace RaftCluster.Chaos.Faults;
 
-/// <summary>The leadership is handed over, or the leader is drained for a while.</summary>
+/// <summary>Transfers the leadership, or drains the leader for a while.</summary>
 internal sealed class HandOverFault(string name, string what, bool drain) : Fault(name, what)
 {
     private static readonly TimeSpan _bound = TimeSpan.FromSeconds(60);
@@ -40,7 +40,7 @@ internal sealed class HandOverFault(string name, string what, bool drain) : Faul
         }
         finally
         {
-            // A node left drained by a request that got lost would be in every fault after this one.
+            // If a lost request left the node drained, it would affect every later fault.
             if (
                 !await Until.IsAsync(
                     _bound,
@@ -55,7 +55,7 @@ internal sealed class HandOverFault(string name, string what, bool drain) : Faul
     }
 }
 
-/// <summary>Old history is dropped, but for the newest part of it.</summary>
+/// <summary>Compacts the history, keeping only its newest part.</summary>
 internal sealed class CompactFault(string name, string what) : Fault(name, what)
 {
     private const long Kept = 2_000;
@@ -86,7 +86,7 @@ internal sealed class CompactFault(string name, string what) : Fault(name, what)
     }
 }
 
-/// <summary>One node after the other is stopped as a service manager does it, and started again.</summary>
+/// <summary>Stops each node in turn as a service manager would, and restarts it.</summary>
 internal sealed class RollingRestartFault(string name, string what) : Fault(name, what)
 {
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(8);
@@ -134,7 +134,9 @@ internal sealed class RollingRestartFault(string name, string what) : Fault(name
     }
 }
 
-/// <summary>A node is down until the others have cut their logs behind it, so that it is sent their rows.</summary>
+/// <summary>
+/// Keeps a node down until the others have truncated their logs past its position, so that it needs a snapshot.
+/// </summary>
 internal sealed class FallBehindFault(string name, string what) : Fault(name, what)
 {
     private static readonly TimeSpan _bound = TimeSpan.FromSeconds(30);
@@ -165,10 +167,10 @@ internal sealed class FallBehindFault(string name, string what) : Fault(name, wh
     }
 
     /// <summary>
-    /// Waits until the leader's log begins behind everything that a node which is down can have; long rows make it
+    /// Waits until the leader's log starts after the last entry that the stopped node can have. Large rows make the log
     /// grow.
     /// </summary>
-    /// <returns>The last index that it can have; null when it did not come to that in time.</returns>
+    /// <returns>The last index that the node can have; null on a timeout.</returns>
     public static async Task<long?> AwaitAsync(FaultContext context, NodeProcess node)
     {
         var others = context.Nodes.Where(other => other != node).ToList();
@@ -196,7 +198,9 @@ internal sealed class FallBehindFault(string name, string what) : Fault(name, wh
     }
 }
 
-/// <summary>A node's wall clock jumps, and back: any node's within what nodes allow, or the leader's by days.</summary>
+/// <summary>
+/// Shifts a node's wall clock and shifts it back: any node's within the allowed skew, or the leader's by days.
+/// </summary>
 internal sealed class ClockFault(string name, string what, bool ofLeader = false) : Fault(name, what)
 {
     private const int LeastSeconds = 4;
@@ -220,7 +224,7 @@ internal sealed class ClockFault(string name, string what, bool ofLeader = false
             return;
         }
 
-        // Ahead more often: time that history has come to is never taken back.
+        // Shift forward more often, because the history's time never goes back.
         var off = ofLeader
             ? TimeSpan.FromDays(chance.Next(1, MostDays) * (chance.Next(4) == 0 ? -1 : 1))
             : TimeSpan.FromSeconds(chance.Next(LeastSeconds, MostSeconds) * (chance.Next(2) == 0 ? 1 : -1));
@@ -244,12 +248,12 @@ internal sealed class ClockFault(string name, string what, bool ofLeader = false
     }
 }
 
-/// <summary>What an operator tells a node.</summary>
+/// <summary>Sends an operator's request to a node.</summary>
 internal static class Order
 {
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(10);
 
-    /// <summary>Tells it; it took effect when the answer is 200.</summary>
+    /// <summary>Sends the request. It took effect if the status is 200.</summary>
     /// <returns>Whether it did.</returns>
     public static async Task<bool> GiveAsync(
         NodeProcess node,
@@ -280,7 +284,7 @@ internal static class Order
     }
 
     /// <summary>
-    /// The time by a node's wall clock, as its answers have it, to a second; null when it doesn't answer.
+    /// A node's wall clock time according to its responses, to the second; null if it does not respond.
     /// </summary>
     public static async Task<DateTimeOffset?> DateOfAsync(NodeProcess node)
     {

@@ -2,12 +2,12 @@ using RaftCluster.Chaos.Cluster;
 
 namespace RaftCluster.Chaos.Faults;
 
-/// <summary>Cutting the power of nodes.</summary>
+/// <summary>Simulates a power loss on nodes.</summary>
 internal static class PowerCut
 {
     /// <summary>
-    /// Of all of them at the same moment: the disks first, so that syncs that are under way fail half done; then the
-    /// processes. The disks are mounted again afterwards, which replays their journals.
+    /// Cuts the power of all given nodes at once: first the disks, so that syncs in progress fail halfway, and then the
+    /// processes. The disks are then mounted again, which replays their journals.
     /// </summary>
     public static async Task AllAtOnceAsync(NodeGroup group, IReadOnlyList<NodeProcess> victims)
     {

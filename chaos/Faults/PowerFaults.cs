@@ -2,7 +2,7 @@ using RaftCluster.Chaos.Cluster;
 
 namespace RaftCluster.Chaos.Faults;
 
-/// <summary>The power of disks is cut: what was not synced is gone.</summary>
+/// <summary>Cuts the power of disks, so that unsynced data is lost.</summary>
 internal class PowerFault(string name, string what, Whom whom) : Fault(name, what)
 {
     /// <inheritdoc/>
@@ -37,8 +37,8 @@ internal class PowerFault(string name, string what, Whom whom) : Fault(name, wha
 }
 
 /// <summary>
-/// All disks are slow, and then lose their power. A fast disk syncs in less time than an answer takes to a client, and
-/// so hides an answer that came before the sync.
+/// Slows all disks, and then cuts their power. A fast disk syncs before a response reaches the client, which would hide
+/// a response that was sent before the sync.
 /// </summary>
 internal sealed class PowerInSyncFault(string name, string what) : PowerFault(name, what, Whom.All)
 {

@@ -3,7 +3,7 @@ using System.Text;
 namespace RaftCluster.Chaos.Faults;
 
 /// <summary>
-/// Shows, before anything is concluded from it, that a loss of power loses what was not synced and nothing else.
+/// Verifies that a simulated power loss discards the unsynced data and nothing else, before any check relies on it.
 /// </summary>
 internal static class PowerProbe
 {
@@ -11,7 +11,7 @@ internal static class PowerProbe
 
     /// <summary>Tries it.</summary>
     /// <param name="folder">A folder of its own, made and removed.</param>
-    /// <returns>Why power can't be cut on this machine; null when it can.</returns>
+    /// <returns>Why the power can't be cut on this machine; null if it can.</returns>
     public static async Task<string?> WhyNotAsync(string folder)
     {
         if (!OperatingSystem.IsLinux())

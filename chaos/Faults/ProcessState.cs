@@ -2,10 +2,10 @@ using System.Globalization;
 
 namespace RaftCluster.Chaos.Faults;
 
-/// <summary>What the kernel says of a process.</summary>
+/// <summary>Reads the state of a process from <c>/proc</c>.</summary>
 internal static class ProcessState
 {
-    /// <summary>Its state, as in <c>/proc/N/stat</c>: T when it is stopped, R or S when it runs.</summary>
+    /// <summary>Its state as in <c>/proc/N/stat</c>: T when it is stopped, R or S when it runs.</summary>
     /// <returns>'?' when there is none, or this is no Linux.</returns>
     public static char Of(int process)
     {
@@ -20,12 +20,12 @@ internal static class ProcessState
         }
     }
 
-    /// <summary>Whether there is none.</summary>
+    /// <summary>Whether the process does not exist.</summary>
     public static bool IsGone(string process) => !Directory.Exists($"/proc/{process}");
 
     /// <summary>
-    /// How much memory it has of its own, without what it maps of files, in bytes: <c>RssAnon</c> in
-    /// <c>/proc/N/status</c>; 0 when there is none.
+    /// Its anonymous memory in bytes, without mapped files: <c>RssAnon</c> in <c>/proc/N/status</c>; 0 if the process
+    /// does not exist.
     /// </summary>
     public static long OwnBytes(int process)
     {

@@ -4,12 +4,15 @@ using RaftCluster.Chaos.Workloads;
 
 namespace RaftCluster.Chaos.Faults;
 
-/// <summary>Starting nodes again.</summary>
+/// <summary>Restarts nodes after a fault, and waits for them.</summary>
 internal static class Restart
 {
     private static readonly TimeSpan _bound = TimeSpan.FromSeconds(60);
 
-    /// <summary>Starts them, of a whole cluster only a majority at first, and waits until each answers.</summary>
+    /// <summary>
+    /// Starts the nodes and waits until each responds. If the entire cluster is down, only a majority is started at
+    /// first.
+    /// </summary>
     public static async Task RunAsync(
         FaultContext context,
         IReadOnlyList<NodeProcess> nodes,
@@ -24,7 +27,7 @@ internal static class Restart
         {
             report.Say($"{string.Join(' ', first.Select(node => node.Id))} back first");
 
-            // What the rest still has alone must give way to what the majority goes on with.
+            // Entries that only the remaining nodes have must be replaced by what the majority writes now.
             var acknowledged = context.Journal.Acknowledged;
             _ =
                 await Until.HasAsync(
@@ -36,7 +39,9 @@ internal static class Restart
         }
     }
 
-    /// <summary>Waits for a node that has lost its folder. Until then it is no part of a majority.</summary>
+    /// <summary>
+    /// Waits until a node that lost its folder is rebuilt. Until then it does not count towards a majority.
+    /// </summary>
     public static async Task AwaitRebuiltAsync(FaultContext context, NodeProcess node)
     {
         async Task<bool> IsRebuiltAsync()
@@ -85,7 +90,7 @@ internal static class Restart
     {
         if (!node.IsUp && node == context.Rotten && node.ExitCode == FailStops.Corrupt)
         {
-            // It met what had rotted, and has noted it: the next start rebuilds it.
+            // It detected the bit rot and recorded that. The next start rebuilds it.
             node.Start();
         }
     }

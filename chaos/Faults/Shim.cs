@@ -1,11 +1,11 @@
 namespace RaftCluster.Chaos.Faults;
 
-/// <summary>A library that is loaded into nodes before all others.</summary>
+/// <summary>Compiles the C libraries that are preloaded into nodes.</summary>
 internal static class Shim
 {
-    /// <summary>Compiles one of those whose sources are in this program.</summary>
+    /// <summary>Compiles a library from sources that are embedded in this program.</summary>
     /// <param name="folder">Where it goes.</param>
-    /// <param name="names">The names of its sources, without <c>.c</c>; it has that of the first.</param>
+    /// <param name="names">The names of its sources, without <c>.c</c>. The library is named after the first.</param>
     /// <returns>The library's path.</returns>
     /// <exception cref="HarnessException">There is no C compiler, or this is no Linux.</exception>
     public static async Task<string> BuildAsync(string folder, params string[] names)
@@ -21,7 +21,8 @@ internal static class Shim
             await text.CopyToAsync(file);
         }
 
-        // Optimized: who passes a look-up on must not stand between the one that asked and the one that answers.
+        // Optimized, so that a function that forwards a lookup leaves no stack frame between the caller and the real
+        // function.
         await Tool.RunAsync("gcc", ["-shared", "-fPIC", "-O2", "-pthread", "-o", library, .. sources, "-ldl"]);
         return library;
     }

@@ -1,8 +1,6 @@
 namespace RaftCluster.Chaos.Faults;
 
-/// <summary>
-/// A node's disk takes long to bring anything to rest: what it acknowledges comes later, and nothing else may change.
-/// </summary>
+/// <summary>Slows the syncs of a node's disk. Acknowledgements come later, and nothing else may change.</summary>
 internal sealed class SlowDiskFault(string name, string what) : Fault(name, what)
 {
     private static readonly TimeSpan _least = TimeSpan.FromMilliseconds(200);

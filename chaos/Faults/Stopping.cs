@@ -2,7 +2,7 @@ using RaftCluster.Chaos.Cluster;
 
 namespace RaftCluster.Chaos.Faults;
 
-/// <summary>Whom a fault is to meet.</summary>
+/// <summary>The nodes that a fault targets.</summary>
 internal enum Whom
 {
     /// <summary>The leader.</summary>
@@ -11,20 +11,20 @@ internal enum Whom
     /// <summary>Any other node.</summary>
     Follower,
 
-    /// <summary>The fewest that leave no majority, the leader among them.</summary>
+    /// <summary>The fewest nodes whose loss leaves no majority, including the leader.</summary>
     Majority,
 
     /// <summary>All nodes.</summary>
     All,
 }
 
-/// <summary>Choosing nodes.</summary>
+/// <summary>Chooses and claims the nodes that a fault targets.</summary>
 internal static class Whoms
 {
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(6);
 
-    /// <summary>Chooses and takes them.</summary>
-    /// <returns>Null when there are none to be had now, which the report says.</returns>
+    /// <summary>Chooses and claims the nodes.</summary>
+    /// <returns>Null if none are available now. The report then says so.</returns>
     public static async Task<(IReadOnlyList<NodeProcess> Nodes, IDisposable Claim)?> TakeAsync(
         this FaultContext context,
         Whom whom,
@@ -56,8 +56,8 @@ internal static class Whoms
         return (taken.Nodes, taken.Claim);
     }
 
-    /// <summary>Takes one node: the leader half of the time, a follower otherwise.</summary>
-    /// <returns>The node, and what gives it back; null when it can't be had, and the report says why.</returns>
+    /// <summary>Claims one node: the leader half of the time, and a follower otherwise.</summary>
+    /// <returns>The node and its claim; null if it is not available, and the report then says why.</returns>
     public static async Task<(NodeProcess Node, IDisposable Claim)?> TakeOneAsync(
         this FaultContext context,
         Random chance,
@@ -98,7 +98,7 @@ internal static class Whoms
     private sealed record Taken(IReadOnlyList<NodeProcess> Nodes, IDisposable Claim);
 }
 
-/// <summary>SIGKILL, and a start on the same data.</summary>
+/// <summary>Kills nodes with SIGKILL, and restarts them on the same data.</summary>
 internal sealed class KillFault(string name, string what, Whom whom) : Fault(name, what)
 {
     /// <inheritdoc/>
@@ -130,7 +130,9 @@ internal sealed class KillFault(string name, string what, Whom whom) : Fault(nam
     }
 }
 
-/// <summary>SIGSTOP for a while, longer than nodes wait for a leader, then SIGCONT.</summary>
+/// <summary>
+/// Pauses nodes with SIGSTOP for longer than the election timeout, and then resumes them with SIGCONT.
+/// </summary>
 internal sealed class PauseFault(string name, string what, Whom whom) : Fault(name, what)
 {
     /// <inheritdoc/>
@@ -167,7 +169,7 @@ internal sealed class PauseFault(string name, string what, Whom whom) : Fault(na
     }
 }
 
-/// <summary>A node that gets a fifth of a processor: stopped and let go on, fifty times a second.</summary>
+/// <summary>Limits a node to a fifth of a processor, by pausing and resuming it fifty times a second.</summary>
 internal sealed class StarveFault(string name, string what, Whom whom) : Fault(name, what)
 {
     private static readonly TimeSpan _stopped = TimeSpan.FromMilliseconds(40);

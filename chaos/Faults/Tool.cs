@@ -7,7 +7,7 @@ namespace RaftCluster.Chaos.Faults;
 internal static class Tool
 {
     /// <summary>Runs one to its end.</summary>
-    /// <returns>What it said on standard error when it failed; null when it succeeded.</returns>
+    /// <returns>Its standard error if it failed; null if it succeeded.</returns>
     public static async Task<string?> TryAsync(string program, params string[] arguments) =>
         (await EndAsync(program, arguments)).Failure;
 
@@ -16,7 +16,7 @@ internal static class Tool
     public static Task RunAsync(string program, params string[] arguments) => ReadAsync(program, arguments);
 
     /// <summary>Runs one that must succeed.</summary>
-    /// <returns>What it said on standard output.</returns>
+    /// <returns>Its standard output.</returns>
     /// <exception cref="HarnessException">It failed.</exception>
     public static async Task<string> ReadAsync(string program, params string[] arguments)
     {

@@ -4,7 +4,8 @@ using RaftCluster.Chaos.Network;
 namespace RaftCluster.Chaos.Faults;
 
 /// <summary>
-/// A node's link goes down: nobody reaches it and it reaches nobody, clients neither, and no connection is told of it.
+/// Takes a node's network link down. Neither nodes nor clients can communicate with it, and open connections are not
+/// notified.
 /// </summary>
 internal sealed class UnplugFault(string name, string what) : Fault(name, what)
 {

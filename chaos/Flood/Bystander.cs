@@ -3,7 +3,10 @@ using RaftCluster.Chaos.Cluster;
 
 namespace RaftCluster.Chaos.Flood;
 
-/// <summary>A client with a token of its own, which puts at each node in turn and never repeats a write.</summary>
+/// <summary>
+/// A well-behaved client with its own token, which shows whether a flood harms others. It writes to each node in turn
+/// and never retries.
+/// </summary>
 internal sealed class Bystander(IReadOnlyList<NodeProcess> nodes, string token)
 {
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(50);

@@ -4,7 +4,7 @@ using static RaftCluster.Chaos.Flood.FloodWire;
 
 namespace RaftCluster.Chaos.Flood;
 
-/// <summary>Whose token a case shows.</summary>
+/// <summary>The token that a case presents.</summary>
 internal enum FloodCaller
 {
     /// <summary>One of its own, which may write.</summary>
@@ -17,10 +17,10 @@ internal enum FloodCaller
     Anonymous,
 }
 
-/// <summary>One thing that a client can multiply.</summary>
+/// <summary>One kind of flood: a request or connection that a client can open many times.</summary>
 /// <param name="Name">Its name on the command line.</param>
 /// <param name="Count">How many there are, half at the leader and half at a follower.</param>
-/// <param name="RunAsync">Makes one, and holds it until the flood ends or the node ends it.</param>
+/// <param name="RunAsync">Starts one attempt, and keeps it open until the flood ends or the node ends it.</param>
 internal sealed record FloodCase(string Name, int Count, Func<FloodClient, Attempt, Task> RunAsync)
 {
     /// <summary>The route or gRPC method that it holds open, as the node names it; null for none.</summary>
@@ -29,10 +29,10 @@ internal sealed record FloodCase(string Name, int Count, Func<FloodClient, Attem
     /// <summary>Whose token it shows.</summary>
     public FloodCaller Caller { get; init; }
 
-    /// <summary>Whether an attempt that has ended begins again.</summary>
+    /// <summary>Whether an attempt is restarted after it ends.</summary>
     public bool Repeats { get; init; }
 
-    /// <summary>False where the node makes the excess wait, or ends it under another name.</summary>
+    /// <summary>False if the node queues the excess, or ends it with a different error.</summary>
     public bool NeedsOverload { get; init; } = true;
 }
 

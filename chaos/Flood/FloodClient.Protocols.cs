@@ -11,7 +11,7 @@ internal sealed partial class FloodClient
     private const string TooManyRequests = "etcdserver: too many requests";
 
     /// <summary>
-    /// A node may close connections that have not asked anything yet, so few are in that state at once.
+    /// A node may close connections that have sent no request yet, so only a few are in that state at once.
     /// </summary>
     private readonly SemaphoreSlim _connecting = new(32);
 
@@ -215,7 +215,7 @@ internal sealed partial class FloodClient
         }
     }
 
-    /// <summary>A rejected watch is a message on a stream that goes on.</summary>
+    /// <summary>A rejected watch is a message on a stream that stays open.</summary>
     private async Task ReadMessagesAsync(HttpResponseMessage response)
     {
         await using var stream = await response.Content.ReadAsStreamAsync(End);

@@ -31,10 +31,10 @@ internal sealed partial class FloodClient(FloodCluster cluster, FloodCase flood,
     /// <summary>Cancelled when the flood ends.</summary>
     public CancellationToken End => _end.Token;
 
-    /// <summary>How often a node said that it has too much.</summary>
+    /// <summary>How often a node reported overload.</summary>
     public int Overloads => Volatile.Read(ref _overloads);
 
-    /// <summary>Whether the case proves nothing without that.</summary>
+    /// <summary>Whether the case is inconclusive unless a node reports overload.</summary>
     public bool NeedsOverload => flood.NeedsOverload;
 
     /// <summary>The failures that told a client neither what happened nor what to do.</summary>
@@ -54,9 +54,9 @@ internal sealed partial class FloodClient(FloodCluster cluster, FloodCase flood,
         }
     }
 
-    /// <summary>Starts the attempts, some at a time. They go on until this is disposed.</summary>
+    /// <summary>Starts the attempts, a few at a time. They continue until this is disposed.</summary>
     /// <param name="share">By what the case's count is divided.</param>
-    /// <param name="stop">Gives up.</param>
+    /// <param name="stop">Cancels the operation.</param>
     public async Task StartAsync(int share, CancellationToken stop)
     {
         for (var number = 0; number < flood.Count / share; number++)
@@ -69,7 +69,7 @@ internal sealed partial class FloodClient(FloodCluster cluster, FloodCase flood,
         }
     }
 
-    /// <summary>Leaves, as a client that is killed does.</summary>
+    /// <summary>Disconnects abruptly, like a killed client.</summary>
     public async ValueTask DisposeAsync()
     {
         await _end.CancelAsync();
@@ -134,7 +134,7 @@ internal sealed partial class FloodClient(FloodCluster cluster, FloodCase flood,
     }
 }
 
-/// <summary>One of the things that a case multiplies.</summary>
+/// <summary>One request or connection of a flood.</summary>
 /// <param name="Number">Its number, from 0.</param>
 /// <param name="Node">Where it goes.</param>
 internal readonly record struct Attempt(int Number, Uri Node);

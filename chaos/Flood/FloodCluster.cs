@@ -6,7 +6,10 @@ using RaftCluster.Chaos.Faults;
 
 namespace RaftCluster.Chaos.Flood;
 
-/// <summary>Three nodes that ask for tokens, each in a control group of 512 MiB and with 4,096 files.</summary>
+/// <summary>
+/// The cluster of a flood: three nodes that require tokens, each limited to 512 MiB by a control group and to 4,096
+/// open files.
+/// </summary>
 internal sealed class FloodCluster(FloodOptions options, CancellationToken stop) : IAsyncDisposable
 {
     /// <summary>The administrator's token, of this throwaway cluster alone.</summary>
@@ -86,7 +89,7 @@ internal sealed class FloodCluster(FloodOptions options, CancellationToken stop)
         return leader.GetProperty("term").GetInt64();
     }
 
-    /// <summary>Asks as the administrator, again and again until it succeeds.</summary>
+    /// <summary>Sends a request as the administrator, and retries until it succeeds.</summary>
     /// <exception cref="HarnessException">It did not.</exception>
     public async Task<JsonElement> AskAsync(string verb, string target, string? body = null, Uri? node = null)
     {

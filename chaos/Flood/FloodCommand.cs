@@ -5,10 +5,13 @@ using Spectre.Console;
 
 namespace RaftCluster.Chaos.Flood;
 
-/// <summary><c>chaos flood</c>: multiplies all that a client can multiply, against nodes with little memory.</summary>
+/// <summary>
+/// The command <c>chaos flood</c>, which overloads nodes that have little memory with everything that a client can open
+/// many times.
+/// </summary>
 internal static class FloodCommand
 {
-    /// <summary>Makes it.</summary>
+    /// <summary>Creates it.</summary>
     public static Command Create()
     {
         var cases = new Option<string[]>("--case") { Description = "Runs only this case; may be repeated." };
@@ -110,8 +113,8 @@ internal static class FloodCommand
     }
 }
 
-/// <summary>What a flood was asked for.</summary>
-/// <param name="Cases">What is multiplied.</param>
+/// <summary>The options of <c>chaos flood</c>.</summary>
+/// <param name="Cases">The floods to run.</param>
 /// <param name="IsShort">Whether the cases run only together.</param>
 /// <param name="NodeOptions">More options for the nodes.</param>
 /// <param name="Folder">Where the nodes' data and output go.</param>

@@ -5,13 +5,13 @@ using Spectre.Console;
 
 namespace RaftCluster.Chaos.Flood;
 
-/// <summary>Runs each case alone and then all together, and judges what the cluster and a bystander saw.</summary>
+/// <summary>Runs each case alone and then all together, and checks what the cluster and a bystander saw.</summary>
 internal sealed class FloodRun(IAnsiConsole console, FloodCluster cluster, CancellationToken stop)
 {
     /// <summary>Together the cases share the pools, so each needs fewer attempts to fill them.</summary>
     private const int ShareWhenTogether = 4;
 
-    /// <summary>What a pool may still hold after a flood, for the links and clients that stay.</summary>
+    /// <summary>How much of a pool may stay reserved after a flood, for the remaining links and clients.</summary>
     private const long Remainder = 1 << 20;
 
     private static readonly string[] _drained =
@@ -29,7 +29,7 @@ internal sealed class FloodRun(IAnsiConsole console, FloodCluster cluster, Cance
     private readonly Dictionary<FloodCase, string?> _tokens = [];
     private string _bystander = "";
 
-    /// <summary>The promises that were broken.</summary>
+    /// <summary>The violations.</summary>
     public List<string> Violations { get; } = [];
 
     /// <summary>The cases that did not reach their limit.</summary>

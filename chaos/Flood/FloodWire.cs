@@ -5,7 +5,7 @@ using RaftCluster.Chaos.Documents;
 
 namespace RaftCluster.Chaos.Flood;
 
-/// <summary>As much of protobuf, gRPC and Yjs as the floods need. All use .NET's 7-bit integers.</summary>
+/// <summary>The subset of protobuf, gRPC and Yjs that the floods need. All use .NET's 7-bit integers.</summary>
 internal static class FloodWire
 {
     /// <summary>A field of bytes or a message.</summary>
@@ -51,7 +51,7 @@ internal static class FloodWire
         );
 
     /// <summary>
-    /// An update that removes 60 scattered letters of each client. A room holds far more than its length.
+    /// An update that removes 60 scattered letters of each client. It takes far more memory in a room than its length.
     /// </summary>
     public static byte[] Removals(int clients)
     {

@@ -21,23 +21,25 @@ internal sealed record DeliveryRecord : HistoryRecord
     /// <summary>When it arrived.</summary>
     public required long Begin { get; init; }
 
-    /// <summary>When its holder began to tell the cluster how it ended, or abandoned it.</summary>
+    /// <summary>
+    /// When the worker or receiver started to report the outcome to the cluster, or abandoned the event.
+    /// </summary>
     public required long End { get; init; }
 
     /// <summary>Until when a worker's claim lasts at least; null for a push.</summary>
     public long? ClaimedUntil { get; init; }
 
-    /// <summary>Whether its holder did the work, and tried to say so.</summary>
+    /// <summary>Whether the worker or receiver processed the event, and tried to report that.</summary>
     public required bool Done { get; init; }
 }
 
-/// <summary>What the cluster said of a subscription's progress.</summary>
+/// <summary>A subscription's progress, as the cluster reported it.</summary>
 internal sealed record ProgressRecord : HistoryRecord
 {
     /// <summary>The subscription.</summary>
     public required string Subscription { get; init; }
 
-    /// <summary>When the answer came. One client asks, so the answers are in order.</summary>
+    /// <summary>When the response arrived. Only one client polls, so the responses are in order.</summary>
     public required long At { get; init; }
 
     /// <summary>The oldest revision that is not finished.</summary>
@@ -46,6 +48,6 @@ internal sealed record ProgressRecord : HistoryRecord
     /// <summary>Whether it has lost history.</summary>
     public bool Lost { get; init; }
 
-    /// <summary>The revision up to which it has had its time to catch up; null while the writes go on.</summary>
+    /// <summary>The revision up to which it was given time to catch up; null while the writes continue.</summary>
     public long? Awaited { get; init; }
 }

@@ -14,7 +14,7 @@ namespace RaftCluster.Chaos.History;
 [JsonDerivedType(typeof(EndRecord), "end")]
 internal abstract record HistoryRecord;
 
-/// <summary>The first line: what was run.</summary>
+/// <summary>The first line of a history, which describes the run.</summary>
 internal sealed record RunRecord : HistoryRecord
 {
     /// <summary>The format's version.</summary>
@@ -29,7 +29,7 @@ internal sealed record RunRecord : HistoryRecord
     /// <summary>The command that repeats it.</summary>
     public required string Command { get; init; }
 
-    /// <summary>Decides everything that is left to chance.</summary>
+    /// <summary>Seeds all random choices.</summary>
     public required int Seed { get; init; }
 
     /// <summary>The nodes.</summary>
@@ -38,7 +38,7 @@ internal sealed record RunRecord : HistoryRecord
     /// <summary>Whether the tables without a leader were placed.</summary>
     public bool? Placed { get; init; }
 
-    /// <summary>Faults that can't be put in here, with the reason.</summary>
+    /// <summary>Faults that can't be injected here, with the reason.</summary>
     public IReadOnlyDictionary<string, string> Skipped { get; init; } = new Dictionary<string, string>();
 }
 
@@ -46,7 +46,7 @@ internal sealed record RunRecord : HistoryRecord
 [JsonConverter(typeof(KebabCase<Effect>))]
 internal enum Effect
 {
-    /// <summary>It did, and that was looked at.</summary>
+    /// <summary>It took effect, and that was verified.</summary>
     Installed,
 
     /// <summary>It could not be tried at that moment, or on this machine.</summary>
@@ -56,16 +56,16 @@ internal enum Effect
     Indeterminate,
 }
 
-/// <summary>A fault, when it is over.</summary>
+/// <summary>The record of a fault, which is written when the fault has ended.</summary>
 internal sealed record FaultRecord : HistoryRecord
 {
     /// <summary>Its kind, as on the command line.</summary>
     public required string Fault { get; init; }
 
-    /// <summary>The nodes it met.</summary>
+    /// <summary>The affected nodes.</summary>
     public required IReadOnlyList<string> Nodes { get; init; }
 
-    /// <summary>When it was being put in, in microseconds since the run began.</summary>
+    /// <summary>When it was being injected, in microseconds since the run began.</summary>
     public required long Begin { get; init; }
 
     /// <summary>When it was healed.</summary>
@@ -83,26 +83,26 @@ internal sealed record FaultRecord : HistoryRecord
     /// <summary>How often the power of all disks was cut at once.</summary>
     public int? PowerLostAll { get; init; }
 
-    /// <summary>How many bits were turned on a disk.</summary>
+    /// <summary>How many bits were flipped on a disk.</summary>
     public int? BitsTurned { get; init; }
 
     /// <summary>
-    /// How many of them were noticed: the node named the damage, and had everything again from the others.
+    /// How many of them were detected: the node reported the damage, and was rebuilt from the others.
     /// </summary>
     public int? BitsNoticed { get; init; }
 
-    /// <summary>Whether another one that took effect was in force at some time of this one.</summary>
+    /// <summary>Whether another fault that took effect overlapped this one in time.</summary>
     public bool Overlaps(FaultRecord other) =>
         !ReferenceEquals(this, other) && other.Effect == Effect.Installed && other.Begin < End && Begin < other.End;
 }
 
-/// <summary>What a node said of itself, whenever it said something new.</summary>
+/// <summary>A node's status, which is recorded whenever it changes.</summary>
 internal sealed record ViewRecord : HistoryRecord
 {
     /// <summary>When it was asked, in microseconds since the run began.</summary>
     public required long Begin { get; init; }
 
-    /// <summary>When it had answered.</summary>
+    /// <summary>When it had responded.</summary>
     public required long End { get; init; }
 
     /// <summary>The node.</summary>
@@ -114,7 +114,7 @@ internal sealed record ViewRecord : HistoryRecord
     /// <summary>Its term.</summary>
     public required long Term { get; init; }
 
-    /// <summary>Whom it follows; null for nobody.</summary>
+    /// <summary>The leader that it follows; null for none.</summary>
     public string? Leader { get; init; }
 
     /// <summary>The last index it applied.</summary>
@@ -130,10 +130,10 @@ internal sealed record ViewRecord : HistoryRecord
 /// <summary>One event of the change feed as a consumer got it.</summary>
 internal sealed record FeedRecord : HistoryRecord
 {
-    /// <summary>The consumer: it asks many nodes, one after the other, and goes on where it was.</summary>
+    /// <summary>The consumer. It reads from different nodes in turn, and resumes at its last position.</summary>
     public required int Consumer { get; init; }
 
-    /// <summary>The node that told it.</summary>
+    /// <summary>The node that sent it.</summary>
     public required string Node { get; init; }
 
     /// <summary>When, in microseconds since the run began.</summary>
@@ -156,24 +156,26 @@ internal sealed record FeedRecord : HistoryRecord
 /// <param name="Value">What it holds now, when that is text; null otherwise.</param>
 internal sealed record FeedChange(string Op, string Table, string Key, string? Value);
 
-/// <summary>The last line: the run came to its end by itself. Without it the history is not whole.</summary>
+/// <summary>
+/// The last line of a history, which shows that the run finished normally. Without it the history is incomplete.
+/// </summary>
 internal sealed record EndRecord : HistoryRecord
 {
     /// <summary>When, in microseconds since the run began.</summary>
     public required long At { get; init; }
 
     /// <summary>
-    /// What was broken and can be seen only while there is a cluster: in logs on disks, in how nodes ended.
+    /// Violations that can be detected only while the cluster exists: in the logs on disk, or in how nodes exited.
     /// </summary>
     public IReadOnlyList<EndViolation> Violations { get; init; } = [];
 
-    /// <summary>What could not be judged; empty when everything could.</summary>
+    /// <summary>What could not be checked; empty when everything could.</summary>
     public IReadOnlyList<string> Unjudged { get; init; } = [];
 }
 
-/// <summary>A broken promise, as text.</summary>
-/// <param name="Promise">Which.</param>
-/// <param name="Subject">For what it was broken.</param>
-/// <param name="Expected">What should have been.</param>
-/// <param name="Found">What was.</param>
+/// <summary>A violation, as text.</summary>
+/// <param name="Promise">The guarantee.</param>
+/// <param name="Subject">What it concerns.</param>
+/// <param name="Expected">The expected result.</param>
+/// <param name="Found">The actual result.</param>
 internal sealed record EndViolation(string Promise, string Subject, string Expected, string Found);

@@ -4,7 +4,10 @@ using System.Text.Json.Serialization;
 
 namespace RaftCluster.Chaos.History;
 
-/// <summary>Writes a history while it happens: a line a record, on disk at once, in memory for the checks.</summary>
+/// <summary>
+/// Records the history of a run. Each record is written to the file at once as one line, and stays in memory for the
+/// checks.
+/// </summary>
 internal sealed class Journal : IDisposable
 {
     private readonly Lock _lock = new();
@@ -14,7 +17,7 @@ internal sealed class Journal : IDisposable
     private long _ids;
     private long _acknowledged;
 
-    /// <summary>Begins one.</summary>
+    /// <summary>Creates a journal.</summary>
     /// <param name="path">The file.</param>
     public Journal(string path) =>
         _file = new FileStream(path, FileMode.CreateNew, FileAccess.Write, FileShare.Read, 1 << 16);
@@ -37,7 +40,7 @@ internal sealed class Journal : IDisposable
         }
     }
 
-    /// <summary>What came after the first so many.</summary>
+    /// <summary>The records from the given position on.</summary>
     public IReadOnlyList<HistoryRecord> From(int at)
     {
         lock (_lock)
@@ -46,7 +49,7 @@ internal sealed class Journal : IDisposable
         }
     }
 
-    /// <summary>Takes a record.</summary>
+    /// <summary>Appends a record.</summary>
     public void Add(HistoryRecord record)
     {
         lock (_lock)
@@ -66,7 +69,7 @@ internal sealed class Journal : IDisposable
         }
     }
 
-    /// <summary>Reads one back.</summary>
+    /// <summary>Reads a history from its file.</summary>
     /// <param name="path">The file.</param>
     /// <exception cref="HarnessException">It is no history of this format.</exception>
     public static IReadOnlyList<HistoryRecord> Read(string path)

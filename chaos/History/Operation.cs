@@ -13,47 +13,47 @@ internal sealed record Operation : HistoryRecord
     public required string Workload { get; init; }
 
     /// <summary>
-    /// Who did it. A process whose operation is unknown does nothing more: its client goes on as another process.
+    /// The logical process that sent it. After an unknown outcome, the client continues as a new process.
     /// </summary>
     public required int Process { get; init; }
 
     /// <summary>The session whose token went with it; null for none.</summary>
     public int? Session { get; init; }
 
-    /// <summary>The node that was asked.</summary>
+    /// <summary>The node that got the request.</summary>
     public required string Node { get; init; }
 
-    /// <summary>What was done.</summary>
+    /// <summary>The kind of operation.</summary>
     public required OperationKind Kind { get; init; }
 
     /// <summary>The row, the prefix, or the lock.</summary>
     public required string Key { get; init; }
 
-    /// <summary>What was to be written; null for nothing, or for a deletion.</summary>
+    /// <summary>The value to write; null for none, or for a deletion.</summary>
     public string? Value { get; init; }
 
     /// <summary>
-    /// Of a compare-and-set: what was to be there before; null for no row. Of a write with a context: the versions that
-    /// it replaces.
+    /// For a compare-and-set, the expected value; null for no row. For a write with a context, the versions that it
+    /// replaces.
     /// </summary>
     public string? Expected { get; init; }
 
-    /// <summary>Of a list of a table's rows: which of them.</summary>
+    /// <summary>The filter of a list of a table's rows.</summary>
     public string? Filter { get; init; }
 
-    /// <summary>Under which name the node was to do it once.</summary>
+    /// <summary>Its idempotency key.</summary>
     public string? IdempotencyKey { get; init; }
 
-    /// <summary>How fresh the answer was to be; null for writes.</summary>
+    /// <summary>The requested consistency; null for writes.</summary>
     public Consistency? Consistency { get; init; }
 
-    /// <summary>When it was sent, in microseconds since the run began, by a clock that never goes back.</summary>
+    /// <summary>When it was sent, in microseconds since the run started, by a monotonic clock.</summary>
     public required long Begin { get; init; }
 
-    /// <summary>When its answer came, or its client gave up.</summary>
+    /// <summary>When its response arrived, or its client timed out.</summary>
     public required long End { get; init; }
 
-    /// <summary>What came of it.</summary>
+    /// <summary>Its outcome.</summary>
     public required Outcome Outcome { get; init; }
 
     /// <summary>What was read: the value of a row (null for no row), or the sum that an addition came to.</summary>
@@ -62,7 +62,7 @@ internal sealed record Operation : HistoryRecord
     /// <summary>Of a list: its rows.</summary>
     public IReadOnlyList<ListedRow>? Rows { get; init; }
 
-    /// <summary>The revision that it made, or that the answer shows.</summary>
+    /// <summary>The revision that it made, or that the response shows.</summary>
     public long? Revision { get; init; }
 
     /// <summary>The revision of the row that was read.</summary>
@@ -77,13 +77,13 @@ internal sealed record Operation : HistoryRecord
     /// <summary>The lease.</summary>
     public long? Lease { get; init; }
 
-    /// <summary>Whether the answer was one that had been given before.</summary>
+    /// <summary>Whether the response was a replay of an earlier one.</summary>
     public bool? Replayed { get; init; }
 
-    /// <summary>Without a leader: the copies that it asked for, as <c>w=1</c>.</summary>
+    /// <summary>For a table without a leader, the requested quorum, such as <c>w=1</c>.</summary>
     public string? Quorum { get; init; }
 
-    /// <summary>Without a leader: how many disks had the write when it was answered.</summary>
+    /// <summary>Without a leader: how many disks had the write when it got its response.</summary>
     public int? Copies { get; init; }
 
     /// <summary>Whether it needed no leader, so that its success says nothing of Raft.</summary>
@@ -93,11 +93,11 @@ internal sealed record Operation : HistoryRecord
     /// <summary>Why it failed, or is unknown.</summary>
     public string? Error { get; init; }
 
-    /// <summary>When it can have happened at the latest.</summary>
+    /// <summary>The latest time at which it can have taken effect.</summary>
     [JsonIgnore]
     public long Latest => IsOpen ? long.MaxValue : End;
 
-    /// <summary>Whether nobody knows what came of it.</summary>
+    /// <summary>Whether its outcome is unknown.</summary>
     [JsonIgnore]
     public bool IsOpen => Outcome is Outcome.Unknown or Outcome.Dishonest;
 
@@ -105,7 +105,10 @@ internal sealed record Operation : HistoryRecord
     public override string ToString() =>
         string.Create(
             CultureInfo.InvariantCulture,
-            $"#{Id} process {Process} at {Node}, {Begin / 1e6:0.000000} to {(IsOpen ? "?" : (End / 1e6).ToString("0.000000", CultureInfo.InvariantCulture))} s: {Act()} → {Came()}"
+            $"#{Id} process {Process} at {Node}, "
+                + $"{Begin / 1e6:0.000000} to "
+                + $"{(IsOpen ? "?" : (End / 1e6).ToString("0.000000", CultureInfo.InvariantCulture))} s: "
+                + $"{Act()} → {Came()}"
         );
 
     private string Act() =>

@@ -2,7 +2,7 @@ using System.Text.Json.Serialization;
 
 namespace RaftCluster.Chaos.History;
 
-/// <summary>What a client did.</summary>
+/// <summary>The kind of a client's operation.</summary>
 [JsonConverter(typeof(KebabCase<OperationKind>))]
 internal enum OperationKind
 {
@@ -12,10 +12,10 @@ internal enum OperationKind
     /// <summary>Put one row, or delete it when there is no value.</summary>
     Write,
 
-    /// <summary>Put one row if it holds what was expected; refused otherwise.</summary>
+    /// <summary>Put one row if it holds what was expected; rejected otherwise.</summary>
     CompareAndSet,
 
-    /// <summary>Read all rows of a prefix, as one picture.</summary>
+    /// <summary>Read all rows of a prefix, as one snapshot.</summary>
     List,
 
     /// <summary>Added one element to the end of a list, by compare-and-set.</summary>
@@ -27,10 +27,10 @@ internal enum OperationKind
     /// <summary>Added to a counter under an idempotency key.</summary>
     Add,
 
-    /// <summary>Took a lock.</summary>
+    /// <summary>Acquired a lock.</summary>
     Acquire,
 
-    /// <summary>Gave a lock back.</summary>
+    /// <summary>Released a lock.</summary>
     Release,
 
     /// <summary>Wrote a row under the fence of a lock.</summary>
@@ -52,34 +52,33 @@ internal enum OperationKind
     Save,
 }
 
-/// <summary>What a client knows of what it did.</summary>
+/// <summary>The outcome of an operation, as its client knows it.</summary>
 [JsonConverter(typeof(KebabCase<Outcome>))]
 internal enum Outcome
 {
-    /// <summary>It was done, and the answer says so.</summary>
+    /// <summary>It was done, and the response says so.</summary>
     Ok,
 
     /// <summary>It was not done, for certain.</summary>
     Failed,
 
-    /// <summary>Nobody knows: it may have been done, may be done later, or never.</summary>
+    /// <summary>The outcome is unknown: it may have been applied, may be applied later, or never.</summary>
     Unknown,
 
     /// <summary>
-    /// An answer that must not be given: one that doesn't say what became of a write. For the checks it is unknown,
-    /// too.
+    /// An invalid response, which does not report the outcome of a write. The checks also treat it as unknown.
     /// </summary>
     Dishonest,
 }
 
-/// <summary>How fresh an answer was asked for.</summary>
+/// <summary>The consistency level that a read requested.</summary>
 [JsonConverter(typeof(KebabCase<Consistency>))]
 internal enum Consistency
 {
-    /// <summary>As fresh as can be.</summary>
+    /// <summary>It sees every write that was acknowledged before.</summary>
     Linearizable,
 
-    /// <summary>Not behind what the session has seen.</summary>
+    /// <summary>At least as new as what the session has seen.</summary>
     Session,
 
     /// <summary>Whatever the node has.</summary>

@@ -3,7 +3,7 @@ using System.Text.Json;
 
 namespace RaftCluster.Chaos.History;
 
-/// <summary>Every write that was tried, kept outside the nodes.</summary>
+/// <summary>Records every attempted write, outside the nodes.</summary>
 internal sealed class Recorder
 {
     private readonly ConcurrentQueue<WriteOperation> _operations = [];
@@ -15,7 +15,7 @@ internal sealed class Recorder
     /// <summary>How many were acknowledged so far.</summary>
     public long Acknowledged => Interlocked.Read(ref _acknowledged);
 
-    /// <summary>Notes one.</summary>
+    /// <summary>Records a write.</summary>
     public void Add(WriteOperation operation)
     {
         _operations.Enqueue(operation);
@@ -25,7 +25,7 @@ internal sealed class Recorder
         }
     }
 
-    /// <summary>Writes them down, one JSON object a line, so that another checker can judge them too.</summary>
+    /// <summary>Saves the writes as one JSON object per line, so that another checker can verify them too.</summary>
     public async Task SaveAsync(string path)
     {
         await using var file = File.Create(path);

@@ -1,6 +1,6 @@
 namespace RaftCluster.Chaos.History;
 
-/// <summary>A history, sorted by what its records are.</summary>
+/// <summary>A history whose records are grouped by type, for the checks.</summary>
 internal sealed class RunHistory
 {
     /// <summary>Takes its records.</summary>
@@ -49,7 +49,7 @@ internal sealed class RunHistory
     /// <summary>The faults, in the order of ends.</summary>
     public List<FaultRecord> Faults { get; } = [];
 
-    /// <summary>What nodes said of themselves, in the order of ends.</summary>
+    /// <summary>The status reports of the nodes, sorted by end time.</summary>
     public List<ViewRecord> Views { get; } = [];
 
     /// <summary>What consumers of the feed got, in the order in which they got it.</summary>
@@ -61,7 +61,7 @@ internal sealed class RunHistory
     /// <summary>What the cluster said of the subscriptions, in order.</summary>
     public List<ProgressRecord> Progress { get; } = [];
 
-    /// <summary>The end; null when it did not come to one.</summary>
+    /// <summary>The final record; null if the run did not finish.</summary>
     public EndRecord? End { get; }
 
     /// <summary>The operations of one workload.</summary>

@@ -33,13 +33,13 @@ internal static class Workload
     /// <summary>Rows of a table without a leader, with majorities.</summary>
     public const string Copied = "copied";
 
-    /// <summary>Such rows, written to all copies and read from one.</summary>
+    /// <summary>Such rows, written to all replicas and read from one.</summary>
     public const string AllOne = "all-one";
 
-    /// <summary>Such rows, written to one copy and read from all.</summary>
+    /// <summary>Such rows, written to one replica and read from all.</summary>
     public const string OneAll = "one-all";
 
-    /// <summary>Such rows, written to one copy or sloppily, and read from one.</summary>
+    /// <summary>Such rows, written to one replica or sloppily, and read from one.</summary>
     public const string OneOne = "one-one";
 
     /// <summary>Such rows whose conflicts are recorded.</summary>
@@ -59,7 +59,7 @@ internal static class Workload
     /// <summary>Backups, and what was in them.</summary>
     public const string Backup = "backup";
 
-    /// <summary>Long rows that are written over and over, for logs to grow; nobody reads them.</summary>
+    /// <summary>Large rows that are overwritten repeatedly to make the logs grow. They are never read.</summary>
     public const string Filler = "filler";
 
     /// <summary>The workloads that need no leader. Each has a table of its name.</summary>

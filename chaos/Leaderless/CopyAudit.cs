@@ -6,8 +6,8 @@ using RaftCluster.Chaos.History;
 namespace RaftCluster.Chaos.Leaderless;
 
 /// <summary>
-/// After the healing: waits until the copies of a table have become equal by themselves, and then reads each row from
-/// all of them.
+/// Checks a table without a leader after all faults are healed. It waits until the replicas have converged by
+/// themselves, and then reads each row from all of them.
 /// </summary>
 internal sealed class CopyAudit(FaultContext context, string table, IReadOnlyList<string> rows)
     : CopyClient(context.World, new Random(1), table)
@@ -30,7 +30,7 @@ internal sealed class CopyAudit(FaultContext context, string table, IReadOnlyLis
                 })
         );
 
-    /// <summary>Whether a node's own copies of all these tables are complete.</summary>
+    /// <summary>Whether a node's own replicas of all these tables are complete.</summary>
     public static async Task<bool> IsCompleteAsync(NodeProcess node) =>
         (await Task.WhenAll(Workload.Leaderless.Select(table => CopiesAsync(node, table)))).All(copies =>
             copies.Any(copy => copy.Node == node.Id && copy.Hash is not null)
@@ -72,7 +72,7 @@ internal sealed class CopyAudit(FaultContext context, string table, IReadOnlyLis
             .GroupBy(operation => operation.Workload);
 
     /// <summary>
-    /// The hash of each copy, null for one that is silent or incomplete; no copies when the node does not answer.
+    /// The hash of each replica, null for one that is silent or incomplete; no replicas when the node does not respond.
     /// </summary>
     private static async Task<(string Node, string? Hash)[]> CopiesAsync(NodeProcess node, string table) =>
         await PlacementCalls.GetAsync(node, table, "copies") is not { } found
@@ -98,7 +98,7 @@ internal sealed class CopyAudit(FaultContext context, string table, IReadOnlyLis
         {
             var flaw = await PlacedAudit.FindFlawAsync(context.Nodes, WorkloadName, rows);
 
-            // Looking takes many requests, which would slow the moves down.
+            // Inspecting takes many requests, which would slow the moves down.
             await Task.Delay(flaw is null ? TimeSpan.Zero : TimeSpan.FromSeconds(1), CancellationToken.None);
             return flaw;
         }

@@ -6,12 +6,12 @@ using RaftCluster.Chaos.Workloads;
 namespace RaftCluster.Chaos.Leaderless;
 
 /// <summary>
-/// A client of a table without a leader, which has the name of its workload. Answers name no revision of the cluster's
-/// history, so only the row's stamp is written down.
+/// The base class of clients of a table without a leader. The table is named after the workload. Responses have no
+/// revision of the cluster's history, so only the row's stamp is recorded.
 /// </summary>
 internal abstract class CopyClient(ClientWorld world, Random chance, string workload) : Client(world, chance, workload)
 {
-    /// <summary>The quorum of a read that asks every copy.</summary>
+    /// <summary>The quorum of a read that queries every replica.</summary>
     public const string FromAll = "r=all";
 
     /// <summary>The quorum of a write for which one disk is enough.</summary>
@@ -19,7 +19,7 @@ internal abstract class CopyClient(ClientWorld world, Random chance, string work
 
     /// <summary>Defines the tables.</summary>
     /// <returns>Whether the program knows such tables: an older one does not.</returns>
-    /// <exception cref="HarnessException">No node does it, though nothing is broken yet.</exception>
+    /// <exception cref="HarnessException">No node accepted the definition, although no fault is active yet.</exception>
     public static async Task<bool> DefineAsync(ClientWorld world)
     {
         foreach (var table in Workload.Leaderless)

@@ -24,7 +24,7 @@ internal sealed class CopiedRowClient(ClientWorld world, Random chance, Generati
 }
 
 /// <summary>
-/// Reads and writes a row with other quorums than majorities: one for reads, and any of some for writes.
+/// Reads and writes a row with quorums other than majorities: a fixed one for reads, and one of several for writes.
 /// </summary>
 internal sealed class QuorumClient(
     ClientWorld world,
@@ -78,7 +78,7 @@ internal sealed class VersionsClient(ClientWorld world, Random chance) : CopyCli
     }
 }
 
-/// <summary>Writes each row once, deletes it within seconds, and looks later whether it has come back.</summary>
+/// <summary>Writes each row once, deletes it within seconds, and checks later whether it has come back.</summary>
 internal sealed class DeletingClient(ClientWorld world, Random chance, int number)
     : CopyClient(world, chance, Workload.Deleted)
 {
@@ -106,7 +106,8 @@ internal sealed class DeletingClient(ClientWorld world, Random chance, int numbe
 }
 
 /// <summary>
-/// A fault's own client, which asks one node at the moment that matters. The others may all be waiting then.
+/// A client that belongs to a fault, and queries one node at the critical moment. The regular clients may all be
+/// blocked then.
 /// </summary>
 internal sealed class Witness : CopyClient
 {

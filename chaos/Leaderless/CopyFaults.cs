@@ -7,8 +7,8 @@ using RaftCluster.Chaos.Network;
 namespace RaftCluster.Chaos.Leaderless;
 
 /// <summary>
-/// A node loses its whole data folder, or its copy of the tables without a leader, and is cut off at first when it
-/// comes back.
+/// Wipes a node's data folder, or only its replicas of the tables without a leader. The node is isolated at first when
+/// it restarts.
 /// </summary>
 internal sealed class LostDiskFault(string name, string what, bool isWhole) : NetworkFault(name, what)
 {
@@ -23,7 +23,8 @@ internal sealed class LostDiskFault(string name, string what, bool isWhole) : Ne
     /// <inheritdoc/>
     public override async Task RunAsync(FaultContext context, Random chance, TimeSpan hold, FaultReport report)
     {
-        // Always the node whose bits turn: that one may find out at any time, and two lost disks of three lose writes.
+        // Always the node that gets bit rot: it may detect the damage at any time, and losing two disks of three loses
+        // writes.
         var node = context.Rotten ?? context.Nodes[chance.Next(context.Nodes.Count)];
         var copy = Path.Combine(context.Group.DataOf(node), "leaderless");
         using var claim = context.Claim(node);
@@ -48,16 +49,14 @@ internal sealed class LostDiskFault(string name, string what, bool isWhole) : Ne
             // These find their connections closed.
             await Task.WhenAll(reader.ReadAsync("r=1"), writer.ReadAsync("r=1"));
 
-            // The empty copy must neither deny the one row, nor claim to have seen the other's version.
+            // The empty replica must neither deny the one row, nor claim to have seen the other's version.
             await Task.WhenAll(reader.ReadAsync("r=1"), writer.WriteAsync(CopyClient.ToOne), context.HoldAsync(hold));
         }
 
         await AwaitFilledAsync(context, node, chance, report);
     }
 
-    /// <summary>
-    /// Waits until a node that lost its copy has it again, so that no other fault takes a second one.
-    /// </summary>
+    /// <summary>Waits until a node's lost replica is refilled, so that no other fault destroys a second one.</summary>
     public static async Task AwaitFilledAsync(FaultContext context, NodeProcess node, Random chance, FaultReport report)
     {
         if (!await Until.IsAsync(_bound, () => IsBackAsync(context, node, chance, report)))
@@ -90,12 +89,11 @@ internal sealed class LostDiskFault(string name, string what, bool isWhole) : Ne
 }
 
 /// <summary>
-/// The frames that are under way between all nodes arrive only when the rows in them are deleted, and their tombstones
-/// forgotten.
+/// Delays the frames in flight between all nodes until the rows in them are deleted and their tombstones purged.
 /// </summary>
 internal sealed class LateCopyFault(string name, string what) : NetworkFault(name, what)
 {
-    /// <summary>Some sweeps.</summary>
+    /// <summary>Long enough for several sweeps.</summary>
     private static readonly TimeSpan _forgotten = TimeSpan.FromSeconds(12);
 
     /// <inheritdoc/>
@@ -117,7 +115,7 @@ internal sealed class LateCopyFault(string name, string what) : NetworkFault(nam
             return;
         }
 
-        // They write without a rest, so that the frames which are held have their rows.
+        // They write without pause, so that the delayed frames contain their rows.
         var writers = context
             .Nodes.Concat(context.Nodes)
             .Select(node => new Witness(context.World, Workload.Deleted, node))
@@ -144,7 +142,7 @@ internal sealed class LateCopyFault(string name, string what) : NetworkFault(nam
 }
 
 /// <summary>
-/// A node misses a write to all copies while it is down. It comes back cut off, and is asked for that row.
+/// Makes a node miss a write to all replicas while it is down. It restarts isolated, and that row is read from it.
 /// </summary>
 internal sealed class StaleCopyFault(string name, string what) : NetworkFault(name, what)
 {

@@ -16,13 +16,15 @@ internal sealed class CopyRecovery(FaultContext context, Random chance) : IAsync
 
     private static readonly TimeSpan _bound = TimeSpan.FromSeconds(90);
 
-    /// <summary>Some sweeps.</summary>
+    /// <summary>Long enough for several sweeps.</summary>
     private static readonly TimeSpan _forgotten = TimeSpan.FromSeconds(6);
 
     private readonly List<NodeProcess> _started = [];
 
-    /// <summary>Does it after a run that has set such tables back. All nodes have agreed and stopped.</summary>
-    /// <exception cref="HarnessException">The recovered cluster does not answer as it should.</exception>
+    /// <summary>
+    /// Runs the recovery, after a run that has rolled such tables back. All nodes must have converged and stopped.
+    /// </summary>
+    /// <exception cref="HarnessException">The recovered cluster does not respond as expected.</exception>
     public async Task RunAsync()
     {
         var audited = context

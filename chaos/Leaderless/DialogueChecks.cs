@@ -3,10 +3,12 @@ using RaftCluster.Chaos.History;
 
 namespace RaftCluster.Chaos.Leaderless;
 
-/// <summary>What majorities promise across rows, in whatever partitions. Each row is written once.</summary>
+/// <summary>
+/// Checks the guarantees of majority quorums across rows, whichever partitions they are in. Each row is written once.
+/// </summary>
 internal static class DialogueChecks
 {
-    /// <summary>Whoever reads a question after its answer was seen finds it.</summary>
+    /// <summary>A client that reads a question after its answer was seen finds the question.</summary>
     public static IEnumerable<Violation> QuestionsComeFirst(IReadOnlyList<Operation> operations)
     {
         var reads = operations
@@ -25,8 +27,8 @@ internal static class DialogueChecks
     }
 
     /// <summary>
-    /// Each page goes on in key order from the page before. It has every row of its range that was acknowledged before
-    /// it began, and only rows that were written.
+    /// Each page continues in key order from the previous page. It has every row of its range that was acknowledged
+    /// before it started, and only rows that were written.
     /// </summary>
     public static IEnumerable<Violation> ListsAreWhole(IReadOnlyList<Operation> operations)
     {
@@ -67,7 +69,7 @@ internal static class DialogueChecks
             last = row.Key;
         }
 
-        // A page with a next one answers only for the keys up to its last.
+        // A page that has a next page covers only the keys up to its last.
         var missed = writes.Find(write =>
             write.Outcome == Outcome.Ok
             && write.End < page.Begin

@@ -6,7 +6,8 @@ using RaftCluster.Chaos.Workloads;
 namespace RaftCluster.Chaos.Leaderless;
 
 /// <summary>
-/// Questions and their answers. Each is a row that is written once, so they lie in any partitions of a placed table.
+/// Generates pairs of rows, a question and its answer, to test causal order. Each row is written once, and may be in
+/// any partition of a placed table.
 /// </summary>
 internal sealed class Dialogue(int number)
 {
@@ -67,7 +68,7 @@ internal sealed class ListeningClient(ClientWorld world, Random chance, Dialogue
     /// <inheritdoc/>
     protected override async Task StepAsync(CancellationToken stop)
     {
-        // New rows may still be on their way to a holder, and old ones have moved.
+        // New rows may still be on their way to an owner, and old ones have moved.
         var exchange = Chance.Next(2) == 0 ? dialogue.Latest : Chance.Next(dialogue.Latest + 1);
         if (Chance.Next(3) == 0)
         {

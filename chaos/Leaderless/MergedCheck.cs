@@ -5,8 +5,8 @@ using RaftCluster.Chaos.History;
 namespace RaftCluster.Chaos.Leaderless;
 
 /// <summary>
-/// Merged rows have the value that their users expect. Each write adds 1 to a sum and a new element to a set. So the
-/// sum counts the elements, an element stays until a delete or an expiry, and it is gone after one.
+/// Checks that merged rows have the expected value. Each write adds 1 to a sum and a new element to a set. So the sum
+/// equals the number of elements, and an element exists until a delete or an expiry, and not after it.
 /// </summary>
 internal static class MergedCheck
 {
@@ -16,7 +16,7 @@ internal static class MergedCheck
     /// <summary>For so many microseconds after a clock was wrong, stamps may still be ahead.</summary>
     private const long AfterWrongClock = 30_000_000;
 
-    /// <summary>Judges each row's reads, which ask at least a majority.</summary>
+    /// <summary>Checks each row's reads, which query at least a majority.</summary>
     public static IEnumerable<Violation> Judge(
         IReadOnlyList<Operation> operations,
         IReadOnlyList<FaultRecord> faults
@@ -74,7 +74,7 @@ internal static class MergedCheck
         return null;
     }
 
-    /// <summary>A write to one copy may reach the others at any later time.</summary>
+    /// <summary>A write to one replica may reach the others at any later time.</summary>
     private static long LatestOf(Operation write) => write.Quorum == CopyClient.ToOne ? long.MaxValue : write.Latest;
 
     private static Removal? RemovalOf(Operation write, List<Operation> adds, IReadOnlyList<FaultRecord> faults)
@@ -107,9 +107,7 @@ internal static class MergedCheck
     /// <param name="Latest">When it has happened for sure.</param>
     private sealed record Removal(Operation By, long Earliest, long Latest)
     {
-        /// <summary>
-        /// Whether it has removed an addition for good: an update that did not know of it keeps the row.
-        /// </summary>
+        /// <summary>Whether it has removed an addition permanently. A concurrent update keeps the row alive.</summary>
         public bool Takes(Operation add, List<Operation> adds) =>
             (add == By || LatestOf(add) < By.Begin)
             && !adds.Exists(other =>

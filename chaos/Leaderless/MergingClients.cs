@@ -4,7 +4,7 @@ using RaftCluster.Chaos.Workloads;
 namespace RaftCluster.Chaos.Leaderless;
 
 /// <summary>
-/// Adds to a merged row that a few clients share, reads it and deletes it. Some additions go on in a partition.
+/// Adds to a merged row that a few clients share, reads it and deletes it. Some additions continue in a partition.
 /// </summary>
 internal sealed class MergingClient(ClientWorld world, Random chance, Generation rows)
     : CopyClient(world, chance, Workload.Merged)
@@ -28,7 +28,9 @@ internal sealed class MergingClient(ClientWorld world, Random chance, Generation
     }
 }
 
-/// <summary>Lets merged rows expire, and then adds to them again: nothing of their first life may return.</summary>
+/// <summary>
+/// Lets merged rows expire, and then adds to them again. Nothing from before the expiry may reappear.
+/// </summary>
 internal sealed class ExpiringClient(ClientWorld world, Random chance, int number)
     : CopyClient(world, chance, Workload.Merged)
 {
@@ -56,7 +58,7 @@ internal sealed class ExpiringClient(ClientWorld world, Random chance, int numbe
         await AddAsync(row);
         var last = await AddAsync(row, ttlMs: TtlMs);
         await GetAsync(row);
-        // Some are swept before their second life.
+        // Some are swept before they are recreated.
         _expiring.Enqueue((row, last.End + (1000 * TtlMs) + MergedCheck.Margin + Chance.Next(3_000_000)));
     }
 }

@@ -5,7 +5,7 @@ using RaftCluster.Chaos.Network;
 
 namespace RaftCluster.Chaos.Leaderless;
 
-/// <summary>Kills a node in the middle of a move: a new holder, one of its sources, or the leader.</summary>
+/// <summary>Kills a node in the middle of a move: a new owner, one of its sources, or the leader.</summary>
 internal sealed class KillMoverFault(string name, string what) : Fault(name, what)
 {
     private static readonly TimeSpan _bound = TimeSpan.FromSeconds(20);
@@ -69,8 +69,8 @@ internal sealed class KillMoverFault(string name, string what) : Fault(name, wha
 }
 
 /// <summary>
-/// A node is cut off while a row gets other holders and a new value. Then it coordinates requests for that row with its
-/// old layout, and still can't hear the leader.
+/// Isolates a node while a row gets new owners and a new value. The node then coordinates requests for that row with
+/// its stale layout, while it still can't reach the leader.
 /// </summary>
 internal sealed class StaleLayoutFault(string name, string what) : NetworkFault(name, what)
 {
@@ -136,8 +136,8 @@ internal sealed class StaleLayoutFault(string name, string what) : NetworkFault(
         }
     }
 
-    /// <summary>Takes the weight of some holders of a row, until the row has left them.</summary>
-    /// <returns>Its new holders; null when it did not move in time.</returns>
+    /// <summary>Removes the weight of some owners of a row, until the row has moved away from them.</summary>
+    /// <returns>Its new owners; null when it did not move in time.</returns>
     private static async Task<string[]?> MoveAsync(NodeProcess leader, string row, string[] givers)
     {
         var moved = await Until.HasAsync(

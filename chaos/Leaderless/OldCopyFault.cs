@@ -6,17 +6,17 @@ using RaftCluster.Chaos.History;
 namespace RaftCluster.Chaos.Leaderless;
 
 /// <summary>
-/// A node's folder of the tables without a leader is copied, and some of its rows are deleted. Then the node starts on
-/// the copy: at once, or when the tombstones are forgotten.
+/// Copies a node's folder of the tables without a leader, and deletes some of its rows. The node then restarts on the
+/// stale copy, either at once or after the tombstones are purged.
 /// </summary>
 /// <param name="name">Its name.</param>
 /// <param name="what">What it does.</param>
-/// <param name="isWhole">Whether the log, the vote and the other rows are set back too, as by a snapshot.</param>
+/// <param name="isWhole">Whether the log, the vote and the other rows are rolled back too, as by a snapshot.</param>
 internal sealed class OldCopyFault(string name, string what, bool isWhole = false) : Fault(name, what)
 {
     private const int Rows = 8;
 
-    /// <summary>Some sweeps.</summary>
+    /// <summary>Long enough for several sweeps.</summary>
     private static readonly TimeSpan _forgotten = TimeSpan.FromSeconds(12);
     private static readonly TimeSpan _bound = TimeSpan.FromSeconds(90);
 
@@ -33,7 +33,7 @@ internal sealed class OldCopyFault(string name, string what, bool isWhole = fals
         var replicas = Path.Combine(context.Group.DataOf(node), "leaderless");
         var folder = isWhole ? context.Group.DataOf(node) : replicas;
 
-        // It takes all nodes, since the old folder is noticed only by those that remember a later state.
+        // Claim all nodes, because only those that remember a later state can detect the old folder.
         using var claim = context.Claim(context.Nodes);
         if (claim is null || context.Rotten is not null || !Directory.Exists(replicas))
         {
@@ -85,7 +85,9 @@ internal sealed class OldCopyFault(string name, string what, bool isWhole = fals
         writers.ForEach(writer => writer.Dispose());
     }
 
-    /// <summary>Starts a node again that has ended over its old folder, and asks whether it is filled.</summary>
+    /// <summary>
+    /// Restarts a node that exited because of its old folder, and checks whether it has been refilled.
+    /// </summary>
     public static async Task<bool> IsBackAsync(NodeProcess node)
     {
         if (node.ExitCode == FailStops.Corrupt)

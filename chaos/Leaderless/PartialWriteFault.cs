@@ -6,8 +6,8 @@ using RaftCluster.Chaos.Network;
 namespace RaftCluster.Chaos.Leaderless;
 
 /// <summary>
-/// A write reaches one copy alone. A majority with that copy is read, and then one without it, which must not show
-/// less.
+/// Lets a write reach only one replica. It then reads a majority with that replica and a majority without it. The
+/// second read must not be older than the first.
 /// </summary>
 internal sealed class PartialWriteFault(string name, string what) : NetworkFault(name, what)
 {
@@ -45,7 +45,7 @@ internal sealed class PartialWriteFault(string name, string what) : NetworkFault
         report.Meets(nodes.Select(node => node.Id));
         using var writer = new Witness(context.World, Workload.Copied, nodes[0]) { Row = row };
 
-        // Its own requests are held up. It still answers the others, on their connections.
+        // Its own requests are held up. It still responds to the others, on their connections.
         var held = nodes[1..].SelectMany(other => ((DoorNetwork)context.Network).Hold(nodes[0].Id, other.Id)).ToList();
         try
         {

@@ -3,14 +3,12 @@ using RaftCluster.Chaos.Cluster;
 
 namespace RaftCluster.Chaos.Leaderless;
 
-/// <summary>
-/// Looks whether each row of a placed table is on exactly its holders. It repairs nothing by looking.
-/// </summary>
+/// <summary>Checks that each row of a placed table is on exactly its owners. Its requests trigger no repair.</summary>
 internal static class PlacedAudit
 {
     private const int Copies = 3;
 
-    /// <summary>Asks each holder for its own copy of each row, and each member for how many rows it has.</summary>
+    /// <summary>Queries each owner for its local replica of each row, and each member for its number of rows.</summary>
     /// <param name="nodes">All members.</param>
     /// <param name="table">The table.</param>
     /// <param name="rows">Every key that a client has used.</param>

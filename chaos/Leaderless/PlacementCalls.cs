@@ -4,13 +4,15 @@ using RaftCluster.Chaos.Workloads;
 
 namespace RaftCluster.Chaos.Leaderless;
 
-/// <summary>Asks a node where placed rows are, and has them move. These requests are not in the history.</summary>
+/// <summary>
+/// Queries where placed rows are, and makes them move. These requests are not recorded in the history.
+/// </summary>
 internal static class PlacementCalls
 {
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(10);
 
     /// <summary>Reads something below a table's path.</summary>
-    /// <returns>Null unless the node answers with 200.</returns>
+    /// <returns>Null unless the node responds to with 200.</returns>
     public static async Task<JsonElement?> GetAsync(NodeProcess node, string table, string path)
     {
         if (await SendAsync(node, "GET", $"/v1/tables/{table}/{path}") is not { Status: 200 } answer)
@@ -22,7 +24,7 @@ internal static class PlacementCalls
         return json.RootElement.Clone();
     }
 
-    /// <summary>The holders of a row, as a node knows them; none when it does not answer.</summary>
+    /// <summary>The owners of a row, as a node knows them; none when it does not respond.</summary>
     public static async Task<string[]> HoldersAsync(NodeProcess node, string table, string row) =>
         await GetAsync(node, table, $"holders/{row}") is { } found ? Names(found, "holders") : [];
 
@@ -37,12 +39,12 @@ internal static class PlacementCalls
         )
             is { Status: 200 };
 
-    /// <summary>The names in an array of an answer.</summary>
+    /// <summary>The names in an array of a response.</summary>
     public static string[] Names(JsonElement answer, string member) =>
         [.. answer.GetProperty(member).EnumerateArray().Select(name => name.GetString()!)];
 
     /// <summary>Sends one request.</summary>
-    /// <returns>Null when no answer came.</returns>
+    /// <returns>Null when no response came.</returns>
     public static async Task<HttpAnswer?> SendAsync(NodeProcess node, string method, string target, string? body = null)
     {
         try

@@ -4,11 +4,14 @@ using RaftCluster.Chaos.History;
 
 namespace RaftCluster.Chaos.Leaderless;
 
-/// <summary>The promises of docs/replicate/leaderless.md for each pair of quorums. No value is written twice.</summary>
+/// <summary>
+/// Checks the guarantees of docs/replicate/leaderless.md for each pair of quorums. No value is written twice.
+/// </summary>
 internal static class QuorumChecks
 {
     /// <summary>
-    /// Majorities. A write to one copy counts as unfinished: reads may miss it until one of them has shown it.
+    /// Checks majority quorums. A write to one replica counts as unfinished: reads may miss it until one of them has
+    /// returned it.
     /// </summary>
     public static IEnumerable<Violation> Linearizable(IEnumerable<Operation> operations, Action<string> undecided) =>
         RegisterCheck.Judge(
@@ -24,8 +27,8 @@ internal static class QuorumChecks
         );
 
     /// <summary>
-    /// Writes to all copies, reads from one: a read shows the last write that was acknowledged before it began, or a
-    /// later one.
+    /// Checks writes to all replicas with reads from one. A read returns the last write that was acknowledged before it
+    /// started, or a later one.
     /// </summary>
     public static IEnumerable<Violation> Regular(
         IReadOnlyList<Operation> operations,
@@ -48,8 +51,8 @@ internal static class QuorumChecks
         );
 
     /// <summary>
-    /// Writes to one copy: a read from all shows no earlier time than that of an acknowledged write, unless that
-    /// write's disk was lost.
+    /// Checks writes to one replica. A read from all returns no earlier time than that of an acknowledged write, unless
+    /// that write's disk was lost.
     /// </summary>
     public static IEnumerable<Violation> Latest(
         IReadOnlyList<Operation> operations,
@@ -65,8 +68,8 @@ internal static class QuorumChecks
         );
 
     /// <summary>
-    /// Recorded conflicts: each acknowledged value is there unless a writer who had read it replaced it, and then it is
-    /// not.
+    /// Checks recorded conflicts. Each acknowledged value exists unless a writer that had read it replaced it, in which
+    /// case it must be gone.
     /// </summary>
     public static IEnumerable<Violation> Recorded(
         IReadOnlyList<Operation> operations,
@@ -102,7 +105,7 @@ internal static class QuorumChecks
 
     /// <summary>
     /// The faults, with the nodes whose writes they may lose. A placed row's only disk need not be that of the node
-    /// that was asked.
+    /// that got the request.
     /// </summary>
     public static IReadOnlyList<FaultRecord> Losses(RunHistory history) =>
         history.Run is { Placed: true } run
@@ -110,8 +113,8 @@ internal static class QuorumChecks
             : history.Faults;
 
     /// <summary>
-    /// The writes with w=1 that each node got within a partition, while no other fault was in force. Of placed tables
-    /// the sloppy ones: w=1 needs a holder there.
+    /// The writes with w=1 that each node got within a partition, while no other fault was active. Of placed tables the
+    /// sloppy ones: w=1 needs an owner there.
     /// </summary>
     public static List<Operation[]> InPartitions(RunHistory history) =>
         [
@@ -126,10 +129,10 @@ internal static class QuorumChecks
             select side.ToArray(),
         ];
 
-    /// <summary>Both sides of a partition go on: no node refuses such a write for lack of copies.</summary>
+    /// <summary>Both sides of a partition stay available: no node rejects such a write for lack of replicas.</summary>
     public static IEnumerable<Violation> GoOn(IEnumerable<Operation[]> sides) =>
         from side in sides
-        // A machine that stands still lets one write of each client run out of time.
+        // A stalled machine makes one write of each client time out.
         where
             side.Any(write => Says(write, "too-few-copies"))
             || (
@@ -152,8 +155,8 @@ internal static class QuorumChecks
         write.Error?.Contains(code, StringComparison.Ordinal) == true;
 
     /// <summary>
-    /// Holds each read against its row's writes that may have happened. At any quorum it shows only values that were
-    /// written.
+    /// Checks each read against the writes to its row that may have been applied. At any quorum, a read returns only
+    /// values that were written.
     /// </summary>
     private static IEnumerable<Violation> Judge(
         IReadOnlyList<Operation> operations,

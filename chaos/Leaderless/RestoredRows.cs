@@ -11,7 +11,9 @@ namespace RaftCluster.Chaos.Leaderless;
 /// </summary>
 internal static class RestoredRows
 {
-    /// <summary>A row that was deleted before the backup began is gone, and one that nobody deleted is there.</summary>
+    /// <summary>
+    /// A row that was deleted before the backup began is gone, and one that no client deleted is there.
+    /// </summary>
     /// <param name="context">The run.</param>
     /// <param name="save">When the backups were taken.</param>
     /// <param name="get">Gets a target from the restored cluster.</param>

@@ -3,14 +3,14 @@ using RaftCluster.Chaos.Workloads;
 
 namespace RaftCluster.Chaos.Leaderless;
 
-/// <summary>Gives one member after the other a new weight, so that partitions move under every fault.</summary>
+/// <summary>Gives one member after another a new weight, so that partitions move during every fault.</summary>
 internal sealed class WeightClient : CopyClient
 {
     private static readonly int[] _weights = [0, 50, 100, 300];
 
     private readonly ClientWorld _world;
 
-    /// <summary>Makes one.</summary>
+    /// <summary>Creates one.</summary>
     public WeightClient(ClientWorld world, Random chance)
         : base(world, chance, Workload.Copied) => _world = world;
 

@@ -1,14 +1,15 @@
 namespace RaftCluster.Chaos.Network;
 
-/// <summary>What happens to what one node sends to another.</summary>
-/// <param name="Cut">
-/// It doesn't arrive until the way is mended; where the kernel's own TCP is met, it is lost, and sent again.
-/// </param>
-/// <param name="Delay">It arrives later by this, in milliseconds.</param>
-/// <param name="Jitter">And by up to this, at random.</param>
-/// <param name="Loss">So many of a thousand segments are lost, and sent again after the usual 200 ms and more.</param>
-/// <param name="BytesASecond">It arrives no faster; 0 for no limit.</param>
-/// <param name="Reset">It is answered with a reset, where the kernel's own TCP is met.</param>
+/// <summary>
+/// The network conditions on the path from one node to another: a cut, delay, loss, a rate limit or resets.
+/// </summary>
+/// <param name="Cut">Nothing arrives until the path is healed. With network namespaces, packets are dropped and
+/// retransmitted.</param>
+/// <param name="Delay">The added delay, in milliseconds.</param>
+/// <param name="Jitter">The maximum additional random delay.</param>
+/// <param name="Loss">The segments lost per thousand. They are retransmitted after the usual 200 ms or more.</param>
+/// <param name="BytesASecond">The rate limit; 0 for none.</param>
+/// <param name="Reset">Whether packets get a TCP reset. It applies to network namespaces.</param>
 internal readonly record struct Weather(
     bool Cut = false,
     int Delay = 0,
@@ -18,10 +19,10 @@ internal readonly record struct Weather(
     bool Reset = false
 )
 {
-    /// <summary>Whether it holds back what is to arrive, which only a proxy can do.</summary>
+    /// <summary>Whether it delays traffic, which only a proxy can do.</summary>
     public bool HoldsBack => Delay > 0 || Jitter > 0 || BytesASecond > 0;
 
-    /// <summary>Both at once.</summary>
+    /// <summary>Combines two sets of conditions.</summary>
     public static Weather operator +(Weather one, Weather other) =>
         new(
             one.Cut || other.Cut,
@@ -35,7 +36,9 @@ internal readonly record struct Weather(
         );
 }
 
-/// <summary>The way from one node to another: over all connections, whoever opened them.</summary>
+/// <summary>
+/// The network path from one node to another. It covers all their connections, whichever side opened them.
+/// </summary>
 internal sealed class Direction
 {
     private const int LeastResend = 200;
@@ -50,13 +53,13 @@ internal sealed class Direction
     /// <summary>How often something was held, delayed or slowed so far.</summary>
     public long Affected => Interlocked.Read(ref _affected);
 
-    /// <summary>Adds some weather.</summary>
+    /// <summary>Adds network conditions.</summary>
     public void Add(Weather weather) => Change(() => _weathers.Add(weather));
 
-    /// <summary>Takes it away again.</summary>
+    /// <summary>Removes network conditions.</summary>
     public void Remove(Weather weather) => Change(() => _weathers.Remove(weather));
 
-    /// <summary>Waits until the way is open.</summary>
+    /// <summary>Waits until the path is open.</summary>
     public async Task OpenAsync(CancellationToken end)
     {
         Task? mended;
@@ -72,9 +75,9 @@ internal sealed class Direction
         }
     }
 
-    /// <summary>How long some bytes are on their way, in milliseconds.</summary>
+    /// <summary>The transit time of some bytes, in milliseconds.</summary>
     /// <param name="bytes">How many.</param>
-    /// <param name="chance">Decides what is left to chance.</param>
+    /// <param name="chance">The source of its random choices.</param>
     public int Travel(int bytes, Random chance)
     {
         Weather now;

@@ -6,12 +6,12 @@ using RaftCluster.Chaos.Cluster;
 namespace RaftCluster.Chaos.Network;
 
 /// <summary>
-/// An address by which one node reaches one port of another. It refuses connections while the other's process is not
-/// there, as the port itself would.
+/// A TCP proxy through which one node reaches one port of another. It refuses connections while the target's process is
+/// down, as the real port would.
 /// </summary>
 /// <param name="port">The port that it leads to.</param>
-/// <param name="there">The way of what the caller says.</param>
-/// <param name="back">The way of what it is answered.</param>
+/// <param name="there">The path of the caller's data.</param>
+/// <param name="back">The path of the responses.</param>
 internal sealed class Door(int port, Direction there, Direction back) : IDisposable
 {
     private readonly Lock _lock = new();
@@ -21,7 +21,7 @@ internal sealed class Door(int port, Direction there, Direction back) : IDisposa
     /// <summary>Its own port, also while it is closed.</summary>
     public int Port { get; } = FreePorts.Find(1)[0];
 
-    /// <summary>Lets callers in.</summary>
+    /// <summary>Starts accepting connections.</summary>
     public void Open()
     {
         lock (_lock)
@@ -39,7 +39,7 @@ internal sealed class Door(int port, Direction there, Direction back) : IDisposa
         }
     }
 
-    /// <summary>Refuses callers.</summary>
+    /// <summary>Stops accepting connections.</summary>
     public void Close()
     {
         lock (_lock)
@@ -58,9 +58,7 @@ internal sealed class Door(int port, Direction there, Direction back) : IDisposa
         return passages.Count;
     }
 
-    /// <summary>
-    /// Keeps back what is said from now on over every connection that there is; new ones are not met.
-    /// </summary>
+    /// <summary>Holds back further data on all existing connections. New connections are not affected.</summary>
     public IReadOnlyList<Passage> Hold() => [.. _passages.Keys.Where(passage => passage.Hold())];
 
     /// <inheritdoc/>
@@ -81,7 +79,7 @@ internal sealed class Door(int port, Direction there, Direction back) : IDisposa
         }
         catch (Exception closed) when (closed is SocketException or ObjectDisposedException)
         {
-            // Nobody is let in any more.
+            // The listener was closed.
         }
     }
 

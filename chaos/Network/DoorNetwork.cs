@@ -5,15 +5,15 @@ using RaftCluster.Chaos.Cluster;
 namespace RaftCluster.Chaos.Network;
 
 /// <summary>
-/// A network without privileges: every node reaches every other by addresses of its own, which are the harness's. What
-/// is said over a way that is cut arrives when it is mended.
+/// A network that needs no privileges: each node reaches each other node through a separate proxy (<see cref="Door"/>)
+/// in the harness. Data sent over a cut path arrives when the path is healed.
 /// </summary>
 internal sealed class DoorNetwork : NodeNetwork
 {
     private readonly Dictionary<Way, Direction> _ways = [];
     private readonly Dictionary<Way, (Door Http, Door Peer)> _doors = [];
 
-    /// <summary>Lays it between nodes, none of which runs.</summary>
+    /// <summary>Creates the network. No node may be running yet.</summary>
     public DoorNetwork(IReadOnlyList<MemberAddress> members)
         : base(members)
     {
@@ -33,7 +33,7 @@ internal sealed class DoorNetwork : NodeNetwork
             );
             _doors[way] = doors;
 
-            // For the number of its port.
+            // Open it once to allocate its port number.
             doors.Http.Open();
             doors.Peer.Open();
         }
@@ -55,7 +55,8 @@ internal sealed class DoorNetwork : NodeNetwork
                 .Select(member =>
                     string.Create(
                         CultureInfo.InvariantCulture,
-                        $"{member.Url.Port},{_doors[new(id, member.Id)].Http.Port},{IPEndPoint.Parse(member.Peer).Port},{_doors[new(id, member.Id)].Peer.Port}"
+                        $"{member.Url.Port},{_doors[new(id, member.Id)].Http.Port},"
+                            + $"{IPEndPoint.Parse(member.Peer).Port},{_doors[new(id, member.Id)].Peer.Port}"
                     )
                 )
         );
@@ -91,11 +92,13 @@ internal sealed class DoorNetwork : NodeNetwork
         Task.FromResult(ways.Sum(way => (long)_doors[way].Http.Reset() + _doors[way].Peer.Reset()));
 
     /// <summary>
-    /// Keeps back what one node says to another from now on over the connections that it has opened so far.
+    /// Holds back further data from one node to another, on the connections that it has opened so far.
     /// </summary>
     public IReadOnlyList<Passage> Hold(string from, string to) => _doors[new(from, to)].Peer.Hold();
 
-    /// <summary>Opens or closes the doors to a node: a port refuses connections while no process has it.</summary>
+    /// <summary>
+    /// Opens or closes the proxies to a node, because a port refuses connections while no process listens on it.
+    /// </summary>
     public override void Tell(string id, bool isThere)
     {
         foreach (var (way, doors) in _doors)

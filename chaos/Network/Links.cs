@@ -6,8 +6,8 @@ using RaftCluster.Chaos.Faults;
 namespace RaftCluster.Chaos.Network;
 
 /// <summary>
-/// A bridge, and network namespaces that are joined to it by a pair of virtual links each. All have the run's process
-/// in their names: so runs don't meet, and what one that was killed has left is known as such.
+/// A bridge and network namespaces, each connected to it by a pair of virtual links. All names contain the run's
+/// process id, so runs don't collide and the leftovers of a killed run can be recognized.
 /// </summary>
 internal sealed partial class Links : IAsyncDisposable
 {
@@ -22,8 +22,8 @@ internal sealed partial class Links : IAsyncDisposable
     private Links(string name, string subnet) => (_name, _subnet) = (name, subnet);
 
     /// <summary>Makes the bridge, on a subnet that this machine has no address in.</summary>
-    /// <param name="number">What tells it from others of this process.</param>
-    /// <exception cref="HarnessException">This machine can't.</exception>
+    /// <param name="number">Distinguishes it from this process's other bridges.</param>
+    /// <exception cref="HarnessException">This machine does not support it.</exception>
     public static async Task<Links> CreateAsync(int number)
     {
         var links = new Links(
@@ -44,10 +44,10 @@ internal sealed partial class Links : IAsyncDisposable
         }
     }
 
-    /// <summary>Removes what processes have left that are no more.</summary>
+    /// <summary>Removes the leftovers of processes that no longer exist.</summary>
     public static async Task RemoveLeftAsync()
     {
-        // Another process may do the same; and with the namespaces their links go, a little later.
+        // Another process may be doing the same. Removing the namespaces also removes their links, a little later.
         await RemoveLeftAsync(Namespaces, "netns");
         await RemoveLeftAsync(Interfaces, "link");
     }
@@ -68,11 +68,11 @@ internal sealed partial class Links : IAsyncDisposable
         await Tool.RunAsync("ip", "-n", own, "link", "set", "lo", "up");
     }
 
-    /// <summary>The command by which a program is started in a node's namespace: it becomes that program.</summary>
+    /// <summary>The wrapper command that execs a program in a node's namespace.</summary>
     public IReadOnlyList<string> LauncherOf(string id) => ["nsenter", $"--net={Path.Combine(Namespaces, NameOf(id))}"];
 
     /// <summary>Runs a program in a node's namespace.</summary>
-    /// <returns>What it said.</returns>
+    /// <returns>Its output.</returns>
     /// <exception cref="HarnessException">It failed.</exception>
     public Task<string> RunAsync(string id, string program, params string[] arguments) =>
         Tool.ReadAsync("nsenter", [.. LauncherOf(id).Skip(1), program, .. arguments]);
@@ -84,7 +84,7 @@ internal sealed partial class Links : IAsyncDisposable
     public bool IsDown(string id) =>
         File.ReadAllText(Path.Combine(Interfaces, NameOf(id), "operstate")).Trim() == "down";
 
-    /// <summary>Removes everything. Each is tried, whatever becomes of the others.</summary>
+    /// <summary>Removes everything. A failure with one part does not skip the others.</summary>
     /// <exception cref="HarnessException">Something is there still.</exception>
     public async ValueTask DisposeAsync()
     {

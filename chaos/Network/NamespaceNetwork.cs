@@ -5,8 +5,8 @@ using RaftCluster.Chaos.Cluster;
 namespace RaftCluster.Chaos.Network;
 
 /// <summary>
-/// A network namespace for each node, all on a bridge of the run's own. Packets are dropped or answered with a reset by
-/// nft rules in the namespace of the node that would have heard them, so that the kernel's own TCP has to deal with it.
+/// A network with one namespace per node, all on the run's bridge. In the receiver's namespace, nft rules drop packets
+/// or reject them with a reset, so the kernel's real TCP has to handle the fault.
 /// </summary>
 internal sealed class NamespaceNetwork : NodeNetwork
 {
@@ -38,8 +38,8 @@ internal sealed class NamespaceNetwork : NodeNetwork
     /// <summary>Its addresses are reached from this machine alone, by way of the bridge.</summary>
     public override IReadOnlyList<string> Options => ["--insecure"];
 
-    /// <summary>Lays it for nodes n1, n2, …, and removes what runs that were killed have left.</summary>
-    /// <exception cref="HarnessException">This machine can't.</exception>
+    /// <summary>Creates the network for the nodes n1, n2, …, and removes the leftovers of killed runs.</summary>
+    /// <exception cref="HarnessException">This machine does not support it.</exception>
     public static async Task<NamespaceNetwork> CreateAsync(int count)
     {
         await Links.RemoveLeftAsync();
@@ -85,7 +85,7 @@ internal sealed class NamespaceNetwork : NodeNetwork
             )
         ).Sum();
 
-    /// <summary>Answers what is said over some ways with a reset, until that was once so.</summary>
+    /// <summary>Rejects the traffic on some paths with TCP resets, until a reset has been sent.</summary>
     public override async Task<long> ResetAsync(IReadOnlyList<Way> ways)
     {
         var before = await AffectedAsync(ways);
@@ -102,7 +102,9 @@ internal sealed class NamespaceNetwork : NodeNetwork
         return await AffectedAsync(ways) - before;
     }
 
-    /// <summary>Takes a node's link down, or up: nobody reaches it then, clients neither.</summary>
+    /// <summary>
+    /// Takes a node's link down or up. While it is down, neither nodes nor clients can reach the node.
+    /// </summary>
     public Task PlugAsync(string id, bool isUp) => _links.PlugAsync(id, isUp);
 
     /// <summary>Whether the kernel says that a node's link is down.</summary>
@@ -144,7 +146,7 @@ internal sealed class NamespaceNetwork : NodeNetwork
                 change(_weathers[way]);
             }
 
-            // All rules of a node anew, at once: nft takes them as one transaction.
+            // Replace all rules of a node atomically: nft applies them as one transaction.
             await Task.WhenAll(
                 ways.Select(way => way.To)
                     .Distinct()
@@ -152,7 +154,10 @@ internal sealed class NamespaceNetwork : NodeNetwork
                         _links.RunAsync(
                             to,
                             "nft",
-                            $"flush chain inet chaos input{string.Concat(Members.Where(from => from.Id != to).SelectMany(from => RulesOf(from, to)))}"
+                            "flush chain inet chaos input"
+                                + string.Concat(
+                                    Members.Where(from => from.Id != to).SelectMany(from => RulesOf(from, to))
+                                )
                         )
                     )
             );

@@ -1,11 +1,11 @@
 namespace RaftCluster.Chaos.Network;
 
-/// <summary>Ways that stay cut until this is disposed.</summary>
+/// <summary>A cut of some network paths, which is healed when this is disposed.</summary>
 internal sealed class NetworkCut(NodeNetwork network, IReadOnlyList<Way> ways) : IAsyncDisposable
 {
     private static readonly Weather _cut = new(Cut: true);
 
-    /// <summary>Cuts the ways.</summary>
+    /// <summary>Cuts the paths.</summary>
     public static async Task<NetworkCut> BeginAsync(NodeNetwork network, IReadOnlyList<Way> ways)
     {
         await network.AddAsync(ways, _cut);

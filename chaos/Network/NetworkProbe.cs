@@ -3,7 +3,7 @@ namespace RaftCluster.Chaos.Network;
 /// <summary>Finds out whether nodes can have network namespaces here.</summary>
 internal static class NetworkProbe
 {
-    /// <summary>Lays a network of two, with all the rules that faults need, and removes it.</summary>
+    /// <summary>Creates a network of two nodes with all the rules that faults need, and removes it.</summary>
     /// <returns>Why it can't be; null when it can.</returns>
     public static async Task<string?> WhyNotAsync()
     {

@@ -5,29 +5,33 @@ namespace RaftCluster.Chaos.Network;
 /// <summary>What the network between nodes is made of.</summary>
 internal enum NetworkKind
 {
-    /// <summary>Proxies in the harness, one for each way of each pair: it takes no privileges.</summary>
+    /// <summary>
+    /// Proxies in the harness, one for each direction of each pair of nodes. They need no privileges.
+    /// </summary>
     Proxies,
 
     /// <summary>
-    /// A network namespace for each node, on a bridge: it takes root, and the kernel's own TCP meets what is broken.
+    /// A network namespace for each node, on a bridge. It needs root, and exposes the kernel's real TCP to the faults.
     /// </summary>
     Namespaces,
 }
 
 /// <summary>
-/// The way from one node to another: all that the first one says to the second, whoever opened the connection.
+/// The network path from one node to another: all data that the first sends to the second, whichever opened the
+/// connection.
 /// </summary>
-/// <param name="From">Who speaks.</param>
-/// <param name="To">Who hears.</param>
+/// <param name="From">The sender.</param>
+/// <param name="To">The receiver.</param>
 internal readonly record struct Way(string From, string To);
 
 /// <summary>
-/// The ways between nodes: each can be broken in one direction, for entries and votes as for forwarded requests.
+/// The network between the nodes. Each path can be broken in one direction, which affects entries, votes and forwarded
+/// requests alike.
 /// </summary>
 /// <param name="members">The nodes.</param>
 internal abstract class NodeNetwork(IReadOnlyList<MemberAddress> members) : IAsyncDisposable
 {
-    /// <summary>Where the nodes are, by their own account.</summary>
+    /// <summary>The addresses that the nodes advertise.</summary>
     public IReadOnlyList<MemberAddress> Members => members;
 
     /// <summary>What <see cref="AffectedAsync"/> counts.</summary>
@@ -36,12 +40,10 @@ internal abstract class NodeNetwork(IReadOnlyList<MemberAddress> members) : IAsy
     /// <summary>Further options that nodes need in it.</summary>
     public virtual IReadOnlyList<string> Options => [];
 
-    /// <summary>
-    /// The command by which a node's program is started in it, before the program's own; empty for none.
-    /// </summary>
+    /// <summary>The wrapper command that starts a node's program in this network; empty for none.</summary>
     public virtual IReadOnlyList<string> LauncherOf(string id) => [];
 
-    /// <summary>The ways from some nodes to some others.</summary>
+    /// <summary>The network paths from some nodes to some others.</summary>
     public IReadOnlyList<Way> Ways(Func<string, string, bool> which) =>
         [
             .. members.SelectMany(from =>
@@ -49,20 +51,20 @@ internal abstract class NodeNetwork(IReadOnlyList<MemberAddress> members) : IAsy
             ),
         ];
 
-    /// <summary>Brings weather to some ways, beside what is there.</summary>
+    /// <summary>Adds network conditions to some paths, on top of the existing ones.</summary>
     public abstract Task AddAsync(IReadOnlyList<Way> ways, Weather weather);
 
-    /// <summary>Takes it away again.</summary>
+    /// <summary>Removes those conditions again.</summary>
     public abstract Task RemoveAsync(IReadOnlyList<Way> ways, Weather weather);
 
-    /// <summary>How often weather has met something on some ways so far.</summary>
+    /// <summary>How often the conditions have affected traffic on some paths so far.</summary>
     public abstract Task<long> AffectedAsync(IReadOnlyList<Way> ways);
 
-    /// <summary>Breaks the connections over some ways.</summary>
+    /// <summary>Breaks the connections over some paths.</summary>
     /// <returns>How many resets were sent.</returns>
     public abstract Task<long> ResetAsync(IReadOnlyList<Way> ways);
 
-    /// <summary>A node's process is there, or not any more.</summary>
+    /// <summary>Notifies the network that a node's process has started or exited.</summary>
     public abstract void Tell(string id, bool isThere);
 
     /// <inheritdoc/>

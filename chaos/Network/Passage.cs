@@ -6,20 +6,20 @@ using System.Threading.Channels;
 namespace RaftCluster.Chaos.Network;
 
 /// <summary>
-/// One connection through the harness: what each side says reaches the other as the weather lets it, and in order.
+/// One proxied connection. Each side's data reaches the other in order, subject to the network conditions.
 /// </summary>
 /// <param name="caller">The side that opened it.</param>
 /// <param name="port">Where the other side listens, on loopback.</param>
-/// <param name="there">The way from the caller.</param>
-/// <param name="back">The way to the caller.</param>
+/// <param name="there">The path from the caller.</param>
+/// <param name="back">The path to the caller.</param>
 internal sealed class Passage(Socket caller, int port, Direction there, Direction back) : IDisposable
 {
     private const int ChunkBytes = 64 << 10;
     private const int MostChunks = 32;
 
     /// <summary>
-    /// What arrives late is read before its receiver learns that its sender is gone: with the end, it might be thrown
-    /// away.
+    /// Gives the receiver time to read late data before it learns that the sender is gone. Otherwise it might discard
+    /// the data.
     /// </summary>
     private static readonly TimeSpan _toBeRead = TimeSpan.FromSeconds(1);
 
@@ -35,11 +35,12 @@ internal sealed class Passage(Socket caller, int port, Direction there, Directio
     public long LateBytes => Interlocked.Read(ref _lateBytes);
 
     /// <summary>
-    /// How many bytes its caller said while they were held, whether they arrived or their receiver had closed before.
+    /// How many bytes the caller sent while they were held back, whether they arrived later or the receiver had closed
+    /// first.
     /// </summary>
     public long HeldBytes => Interlocked.Read(ref _heldBytes);
 
-    /// <summary>Keeps back what its caller says from now on, whatever becomes of the caller.</summary>
+    /// <summary>Holds back the caller's further data, even if the caller exits.</summary>
     /// <returns>Whether it was not kept back already.</returns>
     public bool Hold()
     {
@@ -55,7 +56,7 @@ internal sealed class Passage(Socket caller, int port, Direction there, Directio
         }
     }
 
-    /// <summary>Lets what was kept back arrive.</summary>
+    /// <summary>Delivers the data that was held back.</summary>
     public void LetGo()
     {
         lock (_lock)
@@ -64,7 +65,7 @@ internal sealed class Passage(Socket caller, int port, Direction there, Directio
         }
     }
 
-    /// <summary>Carries until either side closes.</summary>
+    /// <summary>Relays data until either side closes.</summary>
     public async Task CarryAsync()
     {
         var called = _called = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp)
@@ -74,7 +75,7 @@ internal sealed class Passage(Socket caller, int port, Direction there, Directio
         caller.NoDelay = true;
         try
         {
-            // Nothing is opened over a way that is cut, in whichever direction.
+            // Nothing is opened over a cut path, in whichever direction.
             await there.OpenAsync(_end.Token);
             await back.OpenAsync(_end.Token);
             await called.ConnectAsync(new IPEndPoint(IPAddress.Loopback, port), _end.Token);
@@ -82,7 +83,7 @@ internal sealed class Passage(Socket caller, int port, Direction there, Directio
         }
         catch (Exception over) when (over is SocketException or OperationCanceledException or ObjectDisposedException)
         {
-            // The other side is not there, or the passage was reset.
+            // The target is down, or the connection was reset.
         }
         finally
         {
@@ -111,12 +112,12 @@ internal sealed class Passage(Socket caller, int port, Direction there, Directio
         }
         catch (SocketException)
         {
-            // The receiver is gone; that the sender learns on the way back.
+            // The receiver is gone. The sender learns that over the return path.
             await otherWay.OpenAsync(_end.Token);
         }
         finally
         {
-            // The end of what one side had to say has arrived: the passage is over.
+            // One side's end of stream has arrived, so the connection is finished.
             await _end.CancelAsync();
             await taking;
         }
@@ -136,7 +137,7 @@ internal sealed class Passage(Socket caller, int port, Direction there, Directio
         }
         catch (Exception over) when (over is SocketException or OperationCanceledException or ObjectDisposedException)
         {
-            // It was reset: the end all the same.
+            // A reset also ends the stream.
         }
         finally
         {
@@ -148,7 +149,7 @@ internal sealed class Passage(Socket caller, int port, Direction there, Directio
     {
         await foreach (var (bytes, due) in chunks.ReadAllAsync(_end.Token))
         {
-            // Again, as a timer may ring a few milliseconds early.
+            // Loop, because a timer may fire a few milliseconds early.
             while (Stopwatch.GetElapsedTime(Stopwatch.GetTimestamp(), due) is { Ticks: > 0 } left)
             {
                 await Task.Delay(TimeSpan.FromMilliseconds(Math.Ceiling(left.TotalMilliseconds)), _end.Token);

@@ -4,7 +4,7 @@ using RaftCluster.Chaos.History;
 
 namespace RaftCluster.Chaos.Report;
 
-/// <summary>What nodes said around some operations.</summary>
+/// <summary>Extracts the nodes' log lines from around the time of some operations, for the report.</summary>
 internal static partial class NodeLogs
 {
     private const int MostLines = 60;

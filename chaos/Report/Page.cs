@@ -4,12 +4,12 @@ using RaftCluster.Chaos.History;
 
 namespace RaftCluster.Chaos.Report;
 
-/// <summary>The page: one file that needs nothing else, with its data inside.</summary>
+/// <summary>Generates the HTML report as one self-contained file.</summary>
 internal static class Page
 {
     private const int MostOpen = 2_000;
 
-    /// <summary>Makes it.</summary>
+    /// <summary>Creates it.</summary>
     public static string Of(
         RunHistory history,
         Judgement judged,
@@ -65,7 +65,7 @@ internal static class Page
             JsonSerializerOptions.Web
         );
 
-        // Inside a script nothing may look like its end.
+        // The embedded data must not contain anything that would end the script element.
         return reader
             .ReadToEnd()
             .Replace("\"DATA\"", data.Replace("<", "\\u003c", StringComparison.Ordinal), StringComparison.Ordinal);

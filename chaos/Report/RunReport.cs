@@ -5,9 +5,7 @@ using RaftCluster.Chaos.History;
 
 namespace RaftCluster.Chaos.Report;
 
-/// <summary>
-/// What a run came to, for people: a page with a timeline, and a summary for where there is only text.
-/// </summary>
+/// <summary>Writes a run's reports: an HTML page with a timeline, and a text summary.</summary>
 internal sealed class RunReport(RunHistory history, Judgement judged, string folder)
 {
     /// <summary>The page in a run's folder.</summary>
@@ -16,7 +14,9 @@ internal sealed class RunReport(RunHistory history, Judgement judged, string fol
     /// <summary>The summary in a run's folder.</summary>
     public const string SummaryName = "report.md";
 
-    /// <summary>So many violations come with what nodes said then; one cause mostly shows in many places.</summary>
+    /// <summary>
+    /// This many violations are shown with the nodes' logs. One cause usually produces many violations.
+    /// </summary>
     private const int MostAtLength = 5;
 
     private const int MostInShort = 200;
@@ -34,9 +34,12 @@ internal sealed class RunReport(RunHistory history, Judgement judged, string fol
             var injected = history.Faults.Where(fault => fault.Effect == Effect.Installed).ToList();
             return string.Create(
                 CultureInfo.InvariantCulture,
-                $": {history.Operations.Count} operations ({Count(Outcome.Ok)} ok, {Count(Outcome.Failed)} failed, {Count(Outcome.Unknown)} unknown), "
-                    + $"{history.Feed.Count} events; {injected.Count} faults of {injected.DistinctBy(fault => fault.Fault).Count()} kinds, "
-                    + $"{injected.Count(fault => history.Faults.Any(fault.Overlaps))} overlapping, {history.Faults.Count - injected.Count} without effect; "
+                $": {history.Operations.Count} operations ({Count(Outcome.Ok)} ok, {Count(Outcome.Failed)} failed, "
+                    + $"{Count(Outcome.Unknown)} unknown), "
+                    + $"{history.Feed.Count} events; "
+                    + $"{injected.Count} faults of {injected.DistinctBy(fault => fault.Fault).Count()} kinds, "
+                    + $"{injected.Count(fault => history.Faults.Any(fault.Overlaps))} overlapping, "
+                    + $"{history.Faults.Count - injected.Count} without effect; "
                     + $"{judged.Violations.Count} violations, {judged.Unjudged.Count} not judged"
             );
         }
@@ -106,7 +109,8 @@ internal sealed class RunReport(RunHistory history, Judgement judged, string fol
         }
 
         text.Append(
-            "\n| Fault | Installed | Indeterminate | Skipped | Write gap alone: median, longest | Read gap alone: median, longest |\n|---|---:|---:|---:|---:|---:|\n"
+            "\n| Fault | Installed | Indeterminate | Skipped | Write gap alone: median, longest | Read gap alone: "
+                + "median, longest |\n|---|---:|---:|---:|---:|---:|\n"
         );
         foreach (
             var fault in history
@@ -119,13 +123,16 @@ internal sealed class RunReport(RunHistory history, Judgement judged, string fol
                 .ToList();
             text.Append(
                 CultureInfo.InvariantCulture,
-                $"| {fault.Key} | {Of(fault, Effect.Installed)} | {Of(fault, Effect.Indeterminate)} | {Of(fault, Effect.Skipped)} | {Times(gaps, gap => gap.Write)} | {Times(gaps, gap => gap.Read)} |\n"
+                $"| {fault.Key} | {Of(fault, Effect.Installed)} | {Of(fault, Effect.Indeterminate)} "
+                    + $"| {Of(fault, Effect.Skipped)} | {Times(gaps, gap => gap.Write)} "
+                    + $"| {Times(gaps, gap => gap.Read)} |\n"
             );
         }
 
         text.Append(
             CultureInfo.InvariantCulture,
-            $"\nWith other faults in force at the same time, the longest gap was {Longest(gap => gap.Write)} of writes, {Longest(gap => gap.Read)} of reads.\n"
+            $"\nWith other faults in force at the same time, the longest gap was {Longest(gap => gap.Write)} of writes,"
+                + $" {Longest(gap => gap.Read)} of reads.\n"
         );
         if (history.Run?.Skipped.Count > 0)
         {

@@ -11,9 +11,8 @@ using RaftCluster.Chaos.Workloads;
 namespace RaftCluster.Chaos.Runs;
 
 /// <summary>
-/// Backups that are taken while everything else goes on. After the run they are restored, each into a cluster of its
-/// own, and what is in them is written down as what a list would have shown when the backup was taken: the checks do
-/// the rest.
+/// Takes backups during a run. Afterwards it restores each into a separate cluster, and records the contents as if a
+/// list had returned them at the time of the backup. The regular checks then verify them.
 /// </summary>
 internal sealed class Backups(FaultContext context, Random chance)
 {
@@ -24,7 +23,8 @@ internal sealed class Backups(FaultContext context, Random chance)
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(60);
 
     /// <summary>
-    /// What is looked at in a backup, and the workload it is of. The ledger and the accounts have checks of their own.
+    /// The prefixes that are read from a backup, with their workloads. The ledger and the accounts have their own
+    /// checks.
     /// </summary>
     private static readonly IReadOnlyList<(string Workload, string Prefix)> _parts =
     [
@@ -43,7 +43,7 @@ internal sealed class Backups(FaultContext context, Random chance)
     private (Taken Full, Taken Increment)? _increment;
     private int _number;
 
-    /// <summary>Takes one now and then, until it is told to stop.</summary>
+    /// <summary>Takes one now and then, until it is cancelled.</summary>
     public async Task RunAsync(CancellationToken stop)
     {
         await Until.PassedAsync(_pace, stop);
@@ -101,7 +101,8 @@ internal sealed class Backups(FaultContext context, Random chance)
                     {
                         End = context.Journal.Now,
                         Error =
-                            $"{(int)answer.StatusCode} {await answer.Content.ReadAsStringAsync(CancellationToken.None)}",
+                            $"{(int)answer.StatusCode} "
+                            + $"{await answer.Content.ReadAsStringAsync(CancellationToken.None)}",
                     }
                 );
                 return null;
@@ -119,15 +120,15 @@ internal sealed class Backups(FaultContext context, Random chance)
         }
         catch (Exception broken) when (broken is HttpRequestException or IOException or OperationCanceledException)
         {
-            // A node that was killed or paused meanwhile: what came of it is half a backup.
+            // The node was killed or paused meanwhile, so the backup is incomplete.
             File.Delete(file);
             context.Journal.Add(asked with { End = context.Journal.Now, Error = broken.Message });
             return null;
         }
     }
 
-    /// <summary>Restores those that are kept, and writes down what is in them.</summary>
-    /// <exception cref="HarnessException">A restored cluster does not answer as it should.</exception>
+    /// <summary>Restores those that are kept, and records what is in them.</summary>
+    /// <exception cref="HarnessException">A restored cluster does not respond as expected.</exception>
     public async Task RestoreAllAsync()
     {
         foreach (var backup in _taken)
@@ -163,9 +164,9 @@ internal sealed class Backups(FaultContext context, Random chance)
     }
 
     /// <summary>
-    /// Recovers a copy of one node's folder, after all nodes have agreed and stopped. Nothing may be lost.
+    /// Recovers a copy of one node's folder, after all nodes have converged and stopped. Nothing may be lost.
     /// </summary>
-    /// <exception cref="HarnessException">The recovered cluster does not answer as it should.</exception>
+    /// <exception cref="HarnessException">The recovered cluster does not respond as expected.</exception>
     public async Task RecoverAsync()
     {
         var sound = context.Nodes.Where(node => node != context.Rotten).ToList();
@@ -203,7 +204,7 @@ internal sealed class Backups(FaultContext context, Random chance)
     private static string[] PlaceOf(string id, string data, MemberAddress member) =>
         ["--data", data, "--node", id, "--http", member.Url.GetLeftPart(UriPartial.Authority), "--peer", member.Peer];
 
-    /// <summary>Runs a command that makes a cluster of one, starts that, and writes down its rows.</summary>
+    /// <summary>Runs a command that makes a cluster of one, starts that, and records its rows.</summary>
     private async Task ExamineAsync(string[] command, string id, string data, MemberAddress member, Operation save)
     {
         var (code, said) = await OfflineAsync(command);

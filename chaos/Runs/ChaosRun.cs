@@ -9,13 +9,15 @@ using RaftCluster.Chaos.Workloads;
 
 namespace RaftCluster.Chaos.Runs;
 
-/// <summary>One cluster under load, from its start, through the faults of a plan, to its end.</summary>
+/// <summary>
+/// One chaos run: it starts a cluster, puts it under load, injects the faults of a plan, and shuts it down.
+/// </summary>
 internal sealed class ChaosRun : IAsyncDisposable
 {
     /// <summary>The name of the history in a run's folder.</summary>
     public const string HistoryName = "history.jsonl";
 
-    /// <summary>Logs are cut often, so that a node that was away has to be sent rows.</summary>
+    /// <summary>Logs are truncated often, so that a node that was down needs a snapshot.</summary>
     private static readonly string[] _options =
     [
         "--snapshot-log",
@@ -48,28 +50,28 @@ internal sealed class ChaosRun : IAsyncDisposable
         }
     }
 
-    /// <summary>What is being done, for whoever watches.</summary>
+    /// <summary>The current phase, for display.</summary>
     public string Phase { get; private set; } = "starting nodes";
 
-    /// <summary>What was written down.</summary>
+    /// <summary>What was recorded.</summary>
     public Journal Journal { get; }
 
-    /// <summary>The ways between nodes.</summary>
+    /// <summary>The network paths between nodes.</summary>
     public NodeNetwork Network { get; }
 
     /// <summary>The nodes.</summary>
     public NodeGroup Group { get; }
 
-    /// <summary>What faults have to do with.</summary>
+    /// <summary>The context of the faults.</summary>
     public FaultContext Context { get; }
 
-    /// <summary>What nodes say of themselves.</summary>
+    /// <summary>Polls the nodes' status.</summary>
     public Watcher Watcher { get; }
 
-    /// <summary>What is in force.</summary>
+    /// <summary>Injects the faults, and knows which are active.</summary>
     public Injector Injector { get; }
 
-    /// <summary>The promises that broke so far where no history shows it.</summary>
+    /// <summary>The violations so far that the history does not show.</summary>
     public IReadOnlyList<Violation> Violations
     {
         get
@@ -82,12 +84,12 @@ internal sealed class ChaosRun : IAsyncDisposable
     }
 
     /// <summary>Sets it up; nothing runs yet.</summary>
-    /// <param name="options">What was asked for.</param>
+    /// <param name="options">The options.</param>
     /// <param name="record">The first line of the history.</param>
-    /// <param name="faults">The faults that may be put in.</param>
+    /// <param name="faults">The faults that may be injected.</param>
     /// <param name="program">The node's program.</param>
-    /// <param name="stop">Ends the time of faults.</param>
-    /// <exception cref="HarnessException">This machine can't.</exception>
+    /// <param name="stop">Ends the fault phase.</param>
+    /// <exception cref="HarnessException">This machine does not support it.</exception>
     public static async Task<ChaosRun> CreateAsync(
         RunOptions options,
         RunRecord record,
@@ -163,8 +165,8 @@ internal sealed class ChaosRun : IAsyncDisposable
     }
 
     /// <summary>Runs it to its end.</summary>
-    /// <param name="plan">What is put in when.</param>
-    /// <param name="time">How long clients work at least, also when nothing is put in.</param>
+    /// <param name="plan">The faults and their times.</param>
+    /// <param name="time">How long clients work at least, also when nothing is injected.</param>
     /// <exception cref="HarnessException">The cluster did not even start.</exception>
     public async Task RunAsync(IReadOnlyList<PlannedFault> plan, TimeSpan time)
     {
@@ -173,7 +175,7 @@ internal sealed class ChaosRun : IAsyncDisposable
             node.Start();
         }
 
-        // Everybody, so that nothing is refused before anything is broken.
+        // Wait for all nodes, so that no request is rejected before the first fault.
         var serves = await Until.IsAsync(
             _bound,
             async () =>
@@ -205,7 +207,7 @@ internal sealed class ChaosRun : IAsyncDisposable
             await load.BeginAsync();
             Phase = "faults";
 
-            // What a node that is wrong on purpose saves is not looked at.
+            // A mutant's backups are not checked.
             saving = _asked.Mutant is null ? backups.RunAsync(faultsEnd.Token) : saving;
             await Task.WhenAll(Injector.RunAsync(plan, time), Context.HoldAsync(time));
             await faultsEnd.CancelAsync();
@@ -258,7 +260,7 @@ internal sealed class ChaosRun : IAsyncDisposable
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
     {
-        // Nobody is surprised by what ends now.
+        // Claim all nodes, so that their exits are expected.
         using var claim = Context.Claim(Group.All);
         try
         {
@@ -274,7 +276,8 @@ internal sealed class ChaosRun : IAsyncDisposable
     }
 
     /// <summary>
-    /// Has tombstones forgotten within a run, and allows the receiver, unless the program is too old.
+    /// The options that purge tombstones within a run and allow the webhook receiver, unless the program is too old for
+    /// them.
     /// </summary>
     private static async Task<string[]> NewerOptionsAsync(NodeProgram program, bool isSlow)
     {
@@ -385,7 +388,7 @@ internal sealed class ChaosRun : IAsyncDisposable
 
         if (node == Context.Rotten && node.ExitCode == FailStops.Corrupt)
         {
-            // Noticed when a row was read. Its next start rebuilds it.
+            // The damage was detected when a row was read. The next start rebuilds the node.
             node.Start();
         }
         else

@@ -7,15 +7,15 @@ using RaftCluster.Chaos.Workloads;
 namespace RaftCluster.Chaos.Runs;
 
 /// <summary>
-/// What is looked at when all is healed: that all nodes come to the same; that the rows are what the clients were told;
-/// and, when they have stopped, that their disks hold the same.
+/// Runs the final checks after all faults are healed: the nodes converge, the rows match the responses to the clients
+/// and, once the nodes have stopped, their disks match.
 /// </summary>
 internal sealed class Ending(FaultContext context, Load load, ClientWorld world)
 {
     private static readonly TimeSpan _bound = TimeSpan.FromSeconds(60);
 
-    /// <summary>Goes through it. What is broken is told to the context, or follows from the history.</summary>
-    /// <exception cref="HarnessException">A node doesn't answer as it should.</exception>
+    /// <summary>Runs the checks. Violations are reported to the context, or follow from the history.</summary>
+    /// <exception cref="HarnessException">A node does not respond as expected.</exception>
     public async Task RunAsync(Action<string> tell)
     {
         tell("waiting for leases to end");

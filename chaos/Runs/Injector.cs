@@ -4,7 +4,7 @@ using RaftCluster.Chaos.History;
 
 namespace RaftCluster.Chaos.Runs;
 
-/// <summary>Puts faults in when their time has come, and writes down what became of them.</summary>
+/// <summary>Injects each fault at its planned time, and records its result.</summary>
 internal sealed class Injector(FaultContext context)
 {
     private static readonly TimeSpan _longestWait = TimeSpan.FromSeconds(20);
@@ -13,16 +13,15 @@ internal sealed class Injector(FaultContext context)
     private readonly ConcurrentDictionary<Running, bool> _inForce = [];
     private int _long;
 
-    /// <summary>What is in force.</summary>
+    /// <summary>The active faults.</summary>
     public IReadOnlyList<(string Fault, FaultReport Report)> InForce =>
         [.. _inForce.Keys.OrderBy(each => each.Begin).Select(each => (each.Fault, each.Report))];
 
-    /// <summary>Follows a plan until its end, or until it is told to stop; all is healed then.</summary>
+    /// <summary>Follows a plan until its end, or until it is cancelled; all is healed then.</summary>
     /// <param name="plan">The plan.</param>
-    /// <param name="time">After this time nothing more is put in.</param>
-    /// <exception cref="HarnessException">
-    /// Something could not be put in or healed, for a reason that says nothing of the product.
-    /// </exception>
+    /// <param name="time">No more faults are injected after this time.</param>
+    /// <exception cref="HarnessException">A fault could not be injected or healed, for a reason that is not a defect of
+    /// the product.</exception>
     public async Task RunAsync(IReadOnlyList<PlannedFault> plan, TimeSpan time)
     {
         var (began, tasks) = (context.Journal.Now, new List<Task>());

@@ -6,12 +6,12 @@ using Spectre.Console;
 
 namespace RaftCluster.Chaos.Runs;
 
-/// <summary>One run of a <see cref="JudgedCommand"/>.</summary>
+/// <summary>The parameters of one run of a <see cref="JudgedCommand"/>.</summary>
 /// <param name="Console">Where it reports.</param>
 /// <param name="Parsed">The command line, for the command's own options.</param>
 /// <param name="Machine">What this machine can do.</param>
 /// <param name="Options">The run, with a folder of its own.</param>
-/// <param name="Faults">The faults that were asked for and can be put in here.</param>
+/// <param name="Faults">The faults that were requested and can be injected here.</param>
 internal sealed record JudgedRun(
     IAnsiConsole Console,
     ParseResult Parsed,
@@ -25,7 +25,7 @@ internal sealed record JudgedRun(
 /// </summary>
 /// <param name="name">The command.</param>
 /// <param name="knownMutants">The feature's mutants.</param>
-/// <param name="judge">Does one run, and tells the promises that it broke.</param>
+/// <param name="judge">Does one run, and tells the violations.</param>
 internal sealed class JudgedCommand(
     string name,
     string[] knownMutants,

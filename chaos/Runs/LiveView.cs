@@ -5,7 +5,7 @@ using Spectre.Console;
 
 namespace RaftCluster.Chaos.Runs;
 
-/// <summary>What is going on, while it goes on.</summary>
+/// <summary>Displays the progress of a run.</summary>
 internal static class LiveView
 {
     private static readonly TimeSpan _pace = TimeSpan.FromMilliseconds(500);
@@ -84,7 +84,7 @@ internal static class LiveView
             : string.Join(", ", faults.Select(each => $"{each.Fault} ({string.Join(' ', each.Report.Nodes)})"));
     }
 
-    /// <summary>Counts what came to the journal since it was last looked at.</summary>
+    /// <summary>Counts the journal's records that were added since the last poll.</summary>
     private sealed class Tally(Journal journal)
     {
         private int _at;

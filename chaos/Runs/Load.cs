@@ -4,7 +4,7 @@ using RaftCluster.Chaos.Workloads;
 
 namespace RaftCluster.Chaos.Runs;
 
-/// <summary>All clients of a run.</summary>
+/// <summary>Creates, starts and stops all clients of a run.</summary>
 internal sealed class Load : IDisposable
 {
     private const int RegisterOperations = 400;
@@ -23,8 +23,8 @@ internal sealed class Load : IDisposable
     private Task _feedsAtWork = Task.CompletedTask;
 
     /// <param name="world">What they share.</param>
-    /// <param name="times">How many times as many as usual.</param>
-    /// <param name="chance">Decides what they do.</param>
+    /// <param name="times">The multiplier for the number of clients.</param>
+    /// <param name="chance">The source of their random choices.</param>
     public Load(ClientWorld world, int times, Random chance)
     {
         Random Next() => new(chance.Next());
@@ -105,13 +105,13 @@ internal sealed class Load : IDisposable
         _teller = _clients.OfType<BankClient>().First();
     }
 
-    /// <summary>Those who follow the feed.</summary>
+    /// <summary>The consumers of the feed.</summary>
     public IReadOnlyList<FeedConsumer> Feeds { get; }
 
     /// <summary>How many counters there are.</summary>
     public int Counters { get; }
 
-    /// <summary>Defines the table, opens the accounts, and lets everybody begin.</summary>
+    /// <summary>Defines the table, opens the accounts, and starts all clients.</summary>
     public async Task BeginAsync()
     {
         await TableClient.DefineAsync(_world);
@@ -125,14 +125,14 @@ internal sealed class Load : IDisposable
         _feedsAtWork = Task.WhenAll(Feeds.Select(feed => Task.Run(() => feed.RunAsync(_feedEnd.Token))));
     }
 
-    /// <summary>Lets all but the followers of the feed finish what they are at.</summary>
+    /// <summary>Stops all clients but the feed consumers, after their current operations.</summary>
     public async Task EndAsync()
     {
         await _end.CancelAsync();
         await _clientsAtWork;
     }
 
-    /// <summary>Lets the followers finish, too.</summary>
+    /// <summary>Stops the feed consumers too.</summary>
     public async Task EndFeedsAsync()
     {
         await _feedEnd.CancelAsync();

@@ -7,13 +7,15 @@ using Spectre.Console;
 
 namespace RaftCluster.Chaos.Runs;
 
-/// <summary>A way in which a node is wrong on purpose.</summary>
+/// <summary>A mutant: a deliberate bug in the node, which the harness must detect.</summary>
 /// <param name="Name">Its name in the node.</param>
-/// <param name="Faults">The faults under which it is to show.</param>
+/// <param name="Faults">The faults that should expose it.</param>
 /// <param name="What">What it does.</param>
 internal sealed record MutantPlan(string Name, string Faults, string What);
 
-/// <summary><c>mutants</c>: nodes that are wrong on purpose, each of which must be caught.</summary>
+/// <summary>
+/// The command <c>mutants</c>. It runs nodes with deliberate bugs, to prove that the checks detect each of them.
+/// </summary>
 internal static class MutantSuite
 {
     private static readonly TimeSpan _round = TimeSpan.FromSeconds(45);
@@ -98,8 +100,10 @@ internal static class MutantSuite
         };
         var command = new Command(
             "mutants",
-            "Runs nodes that are wrong on purpose (dotnet build src/Node -c Chaos), each until it is caught, ten minutes at most.\n\n"
-                + "Exit codes: 0 all were caught, 1 one was not, 3 one can't be tried here and all others were caught, 4 no such node is built."
+            "Runs nodes that are wrong on purpose (dotnet build src/Node -c Chaos), each until it is caught, "
+                + "ten minutes at most.\n\n"
+                + "Exit codes: 0 all were caught, 1 one was not, 3 one can't be tried here and all others were caught, "
+                + "4 no such node is built."
         )
         {
             only,
@@ -206,7 +210,7 @@ internal static class MutantSuite
             console.MarkupLineInterpolated($"[bold]{mutant.Name}[/], round {round + 1}");
             var judged = await RunSuite.JudgeAsync(console, machine, options, scenario: null, faults, stop);
 
-            // What is expected is nothing to look into.
+            // The violation was expected, so there is nothing to investigate.
             Directory.Delete(folder, recursive: true);
             if (judged.Violations.Count > 0)
             {

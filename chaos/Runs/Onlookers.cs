@@ -4,7 +4,9 @@ using RaftCluster.Chaos.Cluster;
 
 namespace RaftCluster.Chaos.Runs;
 
-/// <summary>Lets others look on while a run goes: Prometheus and Grafana, and whoever opens a node's console.</summary>
+/// <summary>
+/// Publishes the nodes' addresses during a run, for Prometheus, Grafana and users of the web console.
+/// </summary>
 internal static class Onlookers
 {
     /// <summary>
@@ -31,8 +33,8 @@ internal static class Onlookers
     }
 }
 
-/// <summary>Nodes as Prometheus has them in a file.</summary>
-/// <param name="Targets">Where each answers.</param>
+/// <summary>A group of targets in Prometheus's service discovery file.</summary>
+/// <param name="Targets">Where each listens.</param>
 /// <param name="Labels">What its time series carry.</param>
 internal sealed record ScrapeGroup(IReadOnlyList<string> Targets, IReadOnlyDictionary<string, string> Labels);
 

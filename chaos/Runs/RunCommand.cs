@@ -7,7 +7,7 @@ using Spectre.Console;
 
 namespace RaftCluster.Chaos.Runs;
 
-/// <summary><c>run</c>, <c>check</c> and <c>list</c>.</summary>
+/// <summary>The commands <c>run</c>, <c>check</c> and <c>list</c>.</summary>
 internal static partial class RunCommand
 {
     private const string Proxies = "proxies";
@@ -74,7 +74,8 @@ internal static partial class RunCommand
         var cycles = new Option<bool>("--cycles")
         {
             Description =
-                "Kill all nodes, and cut all power, many times as often as by turns: about half of the faults that are put in.",
+                "Kill all nodes, and cut all power, many times as often as by turns: "
+                + "about half of the faults that are put in.",
         };
         var placed = new Option<bool>("--placed")
         {
@@ -87,7 +88,8 @@ internal static partial class RunCommand
         var network = new Option<string>("--network")
         {
             Description =
-                "What is between nodes: proxies of the harness, or network namespaces on a bridge (root; takes ip, nft and nsenter).",
+                "What is between nodes: proxies of the harness, or network namespaces on a bridge (root; takes ip, "
+                + "nft and nsenter).",
             DefaultValueFactory = _ => Proxies,
         };
         network.AcceptOnlyFromAmong(Proxies, Namespaces);
@@ -106,7 +108,8 @@ internal static partial class RunCommand
         var command = new Command(
             "run",
             "Starts nodes, breaks them while clients work, and judges what the clients saw.\n\n"
-                + "Exit codes: 0 ok, 1 violated, 2 usage, 3 this machine has not the --network, 4 unknown, 130 interrupted and nothing wrong until then."
+                + "Exit codes: 0 ok, 1 violated, 2 usage, 3 this machine has not the --network, 4 unknown, "
+                + "130 interrupted and nothing wrong until then."
         )
         {
             nodes,
@@ -189,7 +192,7 @@ internal static partial class RunCommand
     }
 
     /// <summary>A time as it is written on the command line.</summary>
-    /// <returns>Null for none from 10 s to 24 h.</returns>
+    /// <returns>Null unless it is a time from 10 s to 24 h.</returns>
     public static TimeSpan? Time(string text)
     {
         if (

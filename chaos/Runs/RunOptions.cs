@@ -4,34 +4,34 @@ using RaftCluster.Chaos.Network;
 
 namespace RaftCluster.Chaos.Runs;
 
-/// <summary>What was asked for.</summary>
+/// <summary>The options of a chaos run.</summary>
 internal sealed record RunOptions
 {
     /// <summary>How many nodes.</summary>
     public required int Nodes { get; init; }
 
-    /// <summary>How long faults are put in.</summary>
+    /// <summary>How long faults are injected.</summary>
     public required TimeSpan Time { get; init; }
 
-    /// <summary>Decides everything that is left to chance.</summary>
+    /// <summary>Seeds all random choices.</summary>
     public required int Seed { get; init; }
 
     /// <summary>Which faults, as they were named.</summary>
     public required string Faults { get; init; }
 
-    /// <summary>The file that says what happens when; null when the seed does.</summary>
+    /// <summary>The scenario file; null if the schedule is derived from the seed.</summary>
     public string? Scenario { get; init; }
 
-    /// <summary>How many times as many clients as usual.</summary>
+    /// <summary>The multiplier for the number of clients.</summary>
     public int Load { get; init; } = 1;
 
-    /// <summary>Whether all nodes are killed, and all power cut, many times as often as by turns.</summary>
+    /// <summary>Whether the faults that kill all nodes or cut all power occur many times as often as usual.</summary>
     public bool Cycles { get; init; }
 
     /// <summary>Whether the tables without a leader are placed, and their partitions move all the time.</summary>
     public bool Placed { get; init; }
 
-    /// <summary>Whether clients rest longer and elections wait longer, for a slow machine.</summary>
+    /// <summary>Whether clients pause longer and elections wait longer, for a slow machine.</summary>
     public bool Slow { get; init; }
 
     /// <summary>What the network between nodes is made of.</summary>
@@ -43,7 +43,7 @@ internal sealed record RunOptions
     /// <summary>The node's program; null for the one of this working copy.</summary>
     public string? Program { get; init; }
 
-    /// <summary>What the nodes do wrong on purpose; null for nothing.</summary>
+    /// <summary>The mutant that the nodes run; null for none.</summary>
     public string? Mutant { get; init; }
 
     /// <summary>Further options of every node.</summary>
@@ -55,16 +55,17 @@ internal sealed record RunOptions
             CultureInfo.InvariantCulture,
             $"dotnet run -c Release --project chaos -- run --nodes {Nodes} --time {Time.TotalSeconds:0}s --seed {Seed} "
                 + $"{(Placed ? "--placed " : "")}{(Slow ? "--slow " : "")}"
-                + $"{(Scenario is null ? $"--faults {Faults}" : $"--scenario {Scenario}")}{(Load == 1 ? "" : $" --load {Load}")}{(Cycles ? " --cycles" : "")}{(Network == NetworkKind.Namespaces ? " --network namespaces" : "")}{(Mutant is null ? "" : $" --mutant {Mutant}")}"
+                + $"{(Scenario is null ? $"--faults {Faults}" : $"--scenario {Scenario}")}"
+                + $"{(Load == 1 ? "" : $" --load {Load}")}{(Cycles ? " --cycles" : "")}"
+                + $"{(Network == NetworkKind.Namespaces ? " --network namespaces" : "")}"
+                + $"{(Mutant is null ? "" : $" --mutant {Mutant}")}"
         );
 }
 
-/// <summary>A fault at its time.</summary>
+/// <summary>A fault and the time at which it is scheduled.</summary>
 /// <param name="At">When, since the faults began.</param>
-/// <param name="Fault">Which.</param>
+/// <param name="Fault">The fault.</param>
 /// <param name="Hold">For how long.</param>
 /// <param name="Seed">Decides what is left to chance.</param>
-/// <param name="Waits">
-/// Whether it waits until those before it are over, should these take longer than was planned.
-/// </param>
+/// <param name="Waits">Whether it waits for the earlier faults to end, if they take longer than planned.</param>
 internal sealed record PlannedFault(TimeSpan At, Fault Fault, TimeSpan Hold, int Seed, bool Waits = false);

@@ -9,7 +9,7 @@ using Spectre.Console;
 
 namespace RaftCluster.Chaos.Runs;
 
-/// <summary>A run from its command line to its verdict.</summary>
+/// <summary>Executes a chaos run, from its options to its verdict.</summary>
 internal static class RunSuite
 {
     /// <summary>Runs it.</summary>
@@ -43,7 +43,7 @@ internal static class RunSuite
         }
     }
 
-    /// <summary>Runs it, says what came of it, and judges it.</summary>
+    /// <summary>Executes the run, reports it, and checks its history.</summary>
     /// <exception cref="HarnessException">The cluster did not even start.</exception>
     public static async Task<Judgement> JudgeAsync(
         IAnsiConsole console,
@@ -98,7 +98,7 @@ internal static class RunSuite
         ?? (fault.NeedsPlacedTables && !options.Placed ? "it takes --placed" : null)
         ?? (options.Nodes < fault.LeastNodes ? $"it takes {fault.LeastNodes} nodes" : null);
 
-    /// <summary>Judges the history in a folder again.</summary>
+    /// <summary>Checks the history in a folder again.</summary>
     /// <returns>One of <see cref="Verdicts"/>.</returns>
     public static int Check(string folder)
     {
@@ -182,7 +182,8 @@ internal static class RunSuite
         console.WriteLine(
             string.Create(
                 CultureInfo.InvariantCulture,
-                $"{options.Nodes} nodes, {options.Time.TotalSeconds:0} s, seed {options.Seed}, {faults.Count} kinds of faults; {options.Folder}"
+                $"{options.Nodes} nodes, {options.Time.TotalSeconds:0} s, seed {options.Seed}, "
+                    + $"{faults.Count} kinds of faults; {options.Folder}"
             )
         );
         foreach (var same in skipped.GroupBy(each => each.Value))

@@ -4,13 +4,13 @@ using RaftCluster.Chaos.Faults;
 
 namespace RaftCluster.Chaos.Runs;
 
-/// <summary>A file that says what happens when.</summary>
+/// <summary>A scenario file, which lists the faults to inject and their times.</summary>
 internal sealed record Scenario
 {
     /// <summary>How many nodes; null for what the command line says.</summary>
     public int? Nodes { get; init; }
 
-    /// <summary>Decides what the steps leave to chance.</summary>
+    /// <summary>Seeds the steps' random choices.</summary>
     public int Seed { get; init; } = 1;
 
     /// <summary>What happens.</summary>

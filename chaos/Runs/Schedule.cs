@@ -2,14 +2,14 @@ using RaftCluster.Chaos.Faults;
 
 namespace RaftCluster.Chaos.Runs;
 
-/// <summary>What a seed decides: which fault when, and for how long.</summary>
+/// <summary>Derives a fault schedule from a seed: which fault starts when, and how long it lasts.</summary>
 internal static class Schedule
 {
-    /// <summary>So often, a fault begins while another one is in force.</summary>
+    /// <summary>The probability that a fault starts while another one is active.</summary>
     private const double Overlap = 0.35;
 
     /// <summary>
-    /// So often each of the faults that end everything comes in a turn of all faults, when cycles are asked for.
+    /// How often each fault that stops all nodes occurs in one round of all faults, when cycles are requested.
     /// </summary>
     private static readonly Dictionary<string, int> _cycles = new() { ["kill-all"] = 26, ["power-all"] = 18 };
 
@@ -18,10 +18,10 @@ internal static class Schedule
     private static readonly TimeSpan _leastHold = TimeSpan.FromSeconds(1.5);
     private static readonly TimeSpan _mostHold = TimeSpan.FromSeconds(5);
 
-    /// <summary>Makes one: every fault once before any comes again, in an order by chance.</summary>
+    /// <summary>Creates a schedule in random order, in which every fault occurs once before any is repeated.</summary>
     /// <param name="faults">The faults to choose from.</param>
     /// <param name="time">How long.</param>
-    /// <param name="chance">Decides.</param>
+    /// <param name="chance">The source of random choices.</param>
     /// <param name="cycles">Whether those that end everything at once come many times as often.</param>
     public static IReadOnlyList<PlannedFault> Of(
         IReadOnlyList<Fault> faults,
@@ -49,7 +49,7 @@ internal static class Schedule
             var next = left.Dequeue();
             if (cycles && _cycles.ContainsKey(next.Name))
             {
-                // It meets all nodes, so it begins when nothing is in force; and it takes as long as it takes.
+                // It affects all nodes, so it starts when no fault is active, and has no fixed duration.
                 plan.Add(new PlannedFault(at, next, TimeSpan.Zero, chance.Next(), Waits: true));
                 (waits, at) = (true, at + _cycle);
                 continue;

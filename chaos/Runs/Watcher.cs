@@ -3,14 +3,14 @@ using RaftCluster.Chaos.History;
 
 namespace RaftCluster.Chaos.Runs;
 
-/// <summary>Asks every node what it is, again and again, and writes down what is new.</summary>
+/// <summary>Polls every node's status, and records each change.</summary>
 internal sealed class Watcher(IReadOnlyList<NodeProcess> nodes, Journal journal)
 {
     private static readonly TimeSpan _pace = TimeSpan.FromMilliseconds(200);
 
     private readonly Dictionary<string, NodeView?> _views = nodes.ToDictionary(node => node.Id, _ => (NodeView?)null);
 
-    /// <summary>What each node said last; null when it did not answer.</summary>
+    /// <summary>Each node's last status; null if it did not respond.</summary>
     public IReadOnlyDictionary<string, NodeView?> Views
     {
         get
@@ -22,7 +22,7 @@ internal sealed class Watcher(IReadOnlyList<NodeProcess> nodes, Journal journal)
         }
     }
 
-    /// <summary>Goes on until it is told to stop.</summary>
+    /// <summary>Runs until it is cancelled.</summary>
     public Task RunAsync(CancellationToken stop) => Task.WhenAll(nodes.Select(node => RunAsync(node, stop)));
 
     private async Task RunAsync(NodeProcess node, CancellationToken stop)

@@ -5,13 +5,13 @@ using RaftCluster.Chaos.Workloads;
 
 namespace RaftCluster.Chaos.Scenarios;
 
-/// <summary>Holds a cluster to what its clients were told, and its nodes to each other.</summary>
+/// <summary>Checks a cluster against the outcomes of its clients' writes, and its nodes against each other.</summary>
 /// <param name="program">The node's program.</param>
 /// <param name="group">The nodes.</param>
-/// <param name="recorder">What its clients were told.</param>
+/// <param name="recorder">The clients' writes and their outcomes.</param>
 /// <param name="chance">Decides which node is asked, and for which rows.</param>
 /// <param name="folder">Where the logs that were read are kept.</param>
-/// <param name="tell">Is told what is going on.</param>
+/// <param name="tell">Receives progress messages.</param>
 internal sealed class Audit(
     NodeProgram program,
     NodeGroup group,
@@ -26,9 +26,9 @@ internal sealed class Audit(
     private readonly List<Violation> _violations = [];
 
     /// <summary>
-    /// All rows and a sample of them one by one, linearizably, through one node; nobody writes meanwhile.
+    /// All rows and a sample of them one by one, linearizably, through one node; no client writes meanwhile.
     /// </summary>
-    /// <exception cref="HarnessException">The node doesn't answer.</exception>
+    /// <exception cref="HarnessException">The node does not respond.</exception>
     public async Task<IReadOnlyList<Violation>> RowsAsync(NodeProcess node)
     {
         using var reader = new Reader(node);
@@ -47,9 +47,10 @@ internal sealed class Audit(
         LogReader.ReadAllAsync(program, group, nodes, folder, when);
 
     /// <summary>
-    /// Everything, when all nodes run and nobody writes: rows, copies, then the logs of the stopped nodes.
+    /// Checks everything while all nodes run and no client writes: the rows, the replicas, and then the logs of the
+    /// stopped nodes.
     /// </summary>
-    /// <exception cref="HarnessException">A node doesn't answer.</exception>
+    /// <exception cref="HarnessException">A node does not respond.</exception>
     public async Task<IReadOnlyList<Violation>> EndAsync(CancellationToken stop)
     {
         if (await ConvergeAsync(stop) is { } applied)
@@ -102,7 +103,8 @@ internal sealed class Audit(
                     new Violation(
                         Promise.NodesAreEqual,
                         other.Key ?? "all rows",
-                        $"as on {group.Nodes[0].Id}: {(other.Key is null ? first.Items.Count : first.Items.GetValueOrDefault(other.Key))}",
+                        $"as on {group.Nodes[0].Id}: "
+                            + $"{(other.Key is null ? first.Items.Count : first.Items.GetValueOrDefault(other.Key))}",
                         $"on {node.Id}: {(other.Key is null ? view.Items.Count : other.Value)}"
                     )
                 );

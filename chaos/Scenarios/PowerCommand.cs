@@ -3,10 +3,10 @@ using System.CommandLine.Parsing;
 
 namespace RaftCluster.Chaos.Scenarios;
 
-/// <summary><c>power</c>: real losses of power under real writes.</summary>
+/// <summary>The command <c>power</c>, which cuts the power of the nodes' disks during writes.</summary>
 internal static class PowerCommand
 {
-    /// <summary>Makes it.</summary>
+    /// <summary>Creates it.</summary>
     public static Command Create()
     {
         var runs = Number("--runs", "How many runs, each with a new cluster.", 50, 1, 100_000);
@@ -45,8 +45,10 @@ internal static class PowerCommand
         };
         var command = new Command(
             "power",
-            "Cuts the power of nodes' disks under writes: what was not synced is gone. Then nothing that was acknowledged may be.\n\n"
-                + "Exit codes: 0 nothing was broken (of a mutant: it was caught), 1 the opposite, 2 usage, 3 this machine can't (it takes\n"
+            "Cuts the power of nodes' disks under writes: what was not synced is gone. "
+                + "Then nothing that was acknowledged may be.\n\n"
+                + "Exit codes: 0 nothing was broken (of a mutant: it was caught), 1 the opposite, 2 usage, "
+                + "3 this machine can't (it takes\n"
                 + "root, loop devices and ext4), 4 a run could not be judged."
         )
         {

@@ -3,20 +3,20 @@ namespace RaftCluster.Chaos.Scenarios;
 /// <summary>Whose power is cut.</summary>
 internal enum Victims
 {
-    /// <summary>One node's, while the others go on.</summary>
+    /// <summary>One node's, while the others continue.</summary>
     One,
 
     /// <summary>All nodes' at the same moment; then only a majority comes back at first.</summary>
     All,
 }
 
-/// <summary>What was asked for.</summary>
+/// <summary>The options of <c>chaos power</c>.</summary>
 internal sealed record PowerOptions
 {
     /// <summary>How many runs, each with a new cluster.</summary>
     public required int Runs { get; init; }
 
-    /// <summary>Decides everything that is left to chance, together with a run's number.</summary>
+    /// <summary>Seeds all random choices, together with a run's number.</summary>
     public required int Seed { get; init; }
 
     /// <summary>The number of the first run: with 1 run, the one to repeat.</summary>
@@ -28,7 +28,7 @@ internal sealed record PowerOptions
     /// <summary>Whose power is cut.</summary>
     public required Victims Victims { get; init; }
 
-    /// <summary>How long is written before the power goes, at most.</summary>
+    /// <summary>The maximum time of writing before the power cut.</summary>
     public required TimeSpan Writing { get; init; }
 
     /// <summary>How many writers.</summary>
@@ -46,6 +46,7 @@ internal sealed record PowerOptions
     /// <summary>The command line that repeats a run.</summary>
     public string Repeat(int run) =>
         $"dotnet run -c Release --project chaos -- power --seed {Seed} --first {run} --runs 1 --nodes {Nodes} "
-        + $"--victims {(Victims == Victims.All ? "all" : "one")} --seconds-of-writes {Writing.TotalSeconds} --writers {Writers}"
+        + $"--victims {(Victims == Victims.All ? "all" : "one")} --seconds-of-writes {Writing.TotalSeconds} --writers "
+        + $"{Writers}"
         + (NoSync ? " --mutant no-sync" : "");
 }

@@ -1,15 +1,14 @@
 namespace RaftCluster.Chaos.Scenarios;
 
-/// <summary>What a seed decides of a run.</summary>
+/// <summary>The plan of one power loss run, derived from a seed.</summary>
 /// <param name="Victims">The nodes whose power is cut, from 0.</param>
 /// <param name="First">Those that are started first afterwards.</param>
-/// <param name="Later">Those that are started when these have gone on for a while.</param>
-/// <param name="After">How long is written before.</param>
-/// <param name="Snapshot">
-/// How much of a snapshot a node that fell behind has when the power goes: 0 none yet, 1 all of it, so that it is being
-/// installed. Null when the log is not cut and nobody falls behind.
-/// </param>
-/// <param name="OfReceiver">Whether, of one victim, it is that node, and not whoever the victim is otherwise.</param>
+/// <param name="Later">Those that are started when these have run for a while.</param>
+/// <param name="After">How long the clients write before the power cut.</param>
+/// <param name="Snapshot">How much of a snapshot a lagging node has at the power cut: 0 is none yet, and 1 is all of
+/// it, so that it is being installed. Null if the log is not truncated and no node lags.</param>
+/// <param name="OfReceiver">With a single victim: whether it is the snapshot's receiver instead of the usual
+/// choice.</param>
 internal sealed record PowerPlan(
     IReadOnlyList<int> Victims,
     IReadOnlyList<int> First,
@@ -19,15 +18,15 @@ internal sealed record PowerPlan(
     bool OfReceiver
 )
 {
-    /// <summary>So often, the power goes when all of the snapshot is there.</summary>
+    /// <summary>The probability that the power is cut after the entire snapshot has arrived.</summary>
     private const double Whole = 0.4;
 
     private static readonly TimeSpan _least = TimeSpan.FromMilliseconds(50);
 
-    /// <summary>Makes one.</summary>
-    /// <param name="options">What was asked for.</param>
+    /// <summary>Creates one.</summary>
+    /// <param name="options">The options.</param>
     /// <param name="number">The run's number: in every second one a node is sent a snapshot.</param>
-    /// <param name="chance">Decides the rest.</param>
+    /// <param name="chance">The source of the other random choices.</param>
     public static PowerPlan Of(PowerOptions options, int number, Random chance)
     {
         var nodes = Enumerable.Range(0, options.Nodes).ToArray();

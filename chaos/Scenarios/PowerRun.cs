@@ -7,7 +7,9 @@ using RaftCluster.Chaos.Workloads;
 
 namespace RaftCluster.Chaos.Scenarios;
 
-/// <summary>One cluster, from its beginning, through a loss of power, to its end.</summary>
+/// <summary>
+/// One power loss run: it starts a cluster, cuts the power during writes, restarts the nodes, and checks the result.
+/// </summary>
 internal sealed class PowerRun
 {
     private const int WritesBefore = 20;
@@ -60,12 +62,12 @@ internal sealed class PowerRun
     private IEnumerable<NodeProcess> Victims => _victims.Select(at => _group.Nodes[at]);
 
     /// <summary>Does it.</summary>
-    /// <param name="options">What was asked for.</param>
+    /// <param name="options">The options.</param>
     /// <param name="program">The node's program.</param>
     /// <param name="preload">A library that is loaded into each node first; null for none.</param>
     /// <param name="number">The run's number.</param>
     /// <param name="folder">A folder of its own; removed when nothing is wrong.</param>
-    /// <param name="tell">Is told what is going on.</param>
+    /// <param name="tell">Receives progress messages.</param>
     /// <param name="stop">Ends it early.</param>
     public static async Task<RunResult> RunAsync(
         PowerOptions options,
@@ -137,7 +139,7 @@ internal sealed class PowerRun
                 $"an answer of {write.Node} that says what became of the write",
                 write.Outcome.ToString()!
             ));
-        // What is expected of a mutant is nothing to look into.
+        // A mutant's violations are expected, so there is nothing to investigate.
         var isKept = !_options.NoSync && (_violations.Count > 0 || _unjudged is not null || faults.Any());
         return new RunResult(
             _number,
@@ -152,7 +154,7 @@ internal sealed class PowerRun
         );
     }
 
-    /// <summary>Keeps what is needed to look into a fault; removes everything when there is none.</summary>
+    /// <summary>Keeps what is needed to investigate a violation, or removes everything if there is none.</summary>
     private async Task KeepAsync(RunResult result)
     {
         if (result.Folder is null)
@@ -185,7 +187,8 @@ internal sealed class PowerRun
             ?? throw new HarnessException($"the cluster did not start: {NodeProcess.Ends(_group.Nodes)}");
         if (_options.NoSync)
         {
-            // As the system does in time, so that there is a cluster at all that can forget something.
+            // Flush as the operating system eventually would, so that at least the cluster's creation survives the
+            // power cut.
             foreach (var volume in _group.Volumes)
             {
                 volume.SyncAll();
@@ -212,7 +215,7 @@ internal sealed class PowerRun
         }
     }
 
-    /// <summary>The node that is to fall behind; null for none. Where its power is to go, it is the victim.</summary>
+    /// <summary>The node that is to fall behind; null for none. If its power is to be cut, it is the victim.</summary>
     private NodeProcess? Late(NodeProcess leader)
     {
         if (_plan.Snapshot is null)
@@ -231,7 +234,8 @@ internal sealed class PowerRun
     }
 
     /// <summary>
-    /// Lets time pass until the power goes: so long, or until the straggler has so much of a snapshot.
+    /// Waits until the power cut is due: for the planned time, or until the straggler has the planned share of a
+    /// snapshot.
     /// </summary>
     private async Task WaitForTheMomentAsync(NodeProcess? late)
     {
@@ -269,7 +273,7 @@ internal sealed class PowerRun
         var up = _plan.First.Select(at => _group.Nodes[at]).ToList();
         _tell("checking rows");
         _violations.AddRange(await _audit.RowsAsync(up[_chance.Next(up.Count)]));
-        // What the others still have alone must give way to what the majority goes on with.
+        // Entries that only the other nodes have must be replaced by what the majority writes now.
         await using (var writers = await WriteAsync("b", WritesAfter))
         {
             await writers.FinishAsync();

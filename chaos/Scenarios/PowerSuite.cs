@@ -5,7 +5,7 @@ using Spectre.Console;
 
 namespace RaftCluster.Chaos.Scenarios;
 
-/// <summary>Many runs, and what they come to.</summary>
+/// <summary>Executes a series of power loss runs, and summarizes their results.</summary>
 internal static class PowerSuite
 {
     private const int MostShown = 5;
@@ -96,7 +96,8 @@ internal static class PowerSuite
         console.WriteLine(
             string.Create(
                 CultureInfo.InvariantCulture,
-                $"run {result.Number}: {verdict}, {result.Story}: {result.Acknowledged} acknowledged, {result.Refused} refused, "
+                $"run {result.Number}: {verdict}, {result.Story}: {result.Acknowledged} acknowledged, "
+                    + $"{result.Refused} refused, "
                     + $"{result.Unknown} unknown, {result.Lost} lost, {result.Duration.TotalSeconds:0.0} s"
             )
         );

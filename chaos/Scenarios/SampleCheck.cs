@@ -4,14 +4,16 @@ using RaftCluster.Chaos.Workloads;
 
 namespace RaftCluster.Chaos.Scenarios;
 
-/// <summary>Reads some rows one by one, now and as they were: another way through a node than a list.</summary>
+/// <summary>
+/// Reads some rows individually, at the current and at old revisions. This exercises a different code path than a list.
+/// </summary>
 internal static class SampleCheck
 {
     private const int Rows = 60;
     private const int OldRows = 40;
 
-    /// <summary>Holds single rows to the list, and old ones to the writes that made them.</summary>
-    /// <exception cref="HarnessException">The node doesn't answer.</exception>
+    /// <summary>Checks single rows against the list, and old versions against the writes that created them.</summary>
+    /// <exception cref="HarnessException">The node does not respond.</exception>
     public static async Task<IReadOnlyList<Violation>> JudgeAsync(
         Reader reader,
         IReadOnlyList<WriteOperation> operations,

@@ -3,13 +3,13 @@ using RaftCluster.Chaos.Cluster;
 namespace RaftCluster.Chaos.Scenarios;
 
 /// <summary>
-/// A node that was down for so long that the others have cut their logs behind what it has: when it is back, it is sent
-/// their rows. Logs that are cut often make that a matter of seconds.
+/// Makes a node fall so far behind that the others have truncated their logs past its position, and must send it a
+/// snapshot. With frequent truncation this takes seconds.
 /// </summary>
 internal static class Straggler
 {
     /// <summary>
-    /// The options that make every node cut its log often, and send its rows slowly enough to be met half-way.
+    /// The options that make every node truncate its log often, and send snapshots slowly enough to be interrupted.
     /// </summary>
     public static readonly IReadOnlyList<string> Options =
     [
@@ -21,7 +21,7 @@ internal static class Straggler
         "4MiB",
     ];
 
-    /// <summary>The most bytes of a value, so that logs fill.</summary>
+    /// <summary>The maximum size of a value in bytes, so that logs fill.</summary>
     public const int ValueBytes = 16_000;
 
     private static readonly TimeSpan _bound = TimeSpan.FromSeconds(60);
@@ -30,9 +30,9 @@ internal static class Straggler
     /// Kills a node and starts it again when the others can't bring it up to date from their logs any more.
     /// </summary>
     /// <param name="node">The node, which does not lead.</param>
-    /// <param name="others">The others; somebody writes through them meanwhile.</param>
-    /// <param name="stop">Ends the waiting.</param>
-    /// <exception cref="HarnessException">Their logs were not cut in time.</exception>
+    /// <param name="others">The other nodes. Clients must be writing through them meanwhile.</param>
+    /// <param name="stop">Cancels the wait.</param>
+    /// <exception cref="HarnessException">Their logs were not truncated in time.</exception>
     public static async Task FallBehindAsync(
         NodeProcess node,
         IReadOnlyList<NodeProcess> others,
@@ -60,7 +60,7 @@ internal static class Straggler
     /// <summary>Waits until it has that part of a snapshot.</summary>
     /// <param name="node">The node.</param>
     /// <param name="part">From 0 to 1.</param>
-    /// <param name="stop">Ends the waiting.</param>
+    /// <param name="stop">Cancels the wait.</param>
     /// <exception cref="HarnessException">None came in time.</exception>
     public static async Task ReceivesAsync(NodeProcess node, double part, CancellationToken stop)
     {
@@ -75,7 +75,7 @@ internal static class Straggler
                     var was = seen;
                     seen |= received is not null;
 
-                    // Seen once and gone: it was installed between two looks.
+                    // It was in progress and is gone, so it was installed between two polls.
                     return received >= part || (was && view is not null && received is null) ? view : null;
                 },
                 stop

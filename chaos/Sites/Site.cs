@@ -7,10 +7,10 @@ using RaftCluster.Chaos.Workloads;
 
 namespace RaftCluster.Chaos.Sites;
 
-/// <summary>One of the clusters that share tables, and the way of clients to it.</summary>
+/// <summary>One of the clusters that share tables, with the methods by which clients reach it.</summary>
 internal sealed class Site(string name, ChaosRun run, RunOptions options) : IAsyncDisposable
 {
-    /// <summary>How long a client waits for an answer.</summary>
+    /// <summary>How long a client waits for a response.</summary>
     public static readonly TimeSpan TimeLimit = TimeSpan.FromSeconds(4);
 
     /// <summary>Whether it is a cluster without other sites, whose name is only for messages.</summary>
@@ -34,7 +34,7 @@ internal sealed class Site(string name, ChaosRun run, RunOptions options) : IAsy
         : _isDestroyed ? []
         : run.Group.Nodes;
 
-    /// <summary>Rises when it goes back in time.</summary>
+    /// <summary>Incremented whenever the site is rolled back.</summary>
     public int Life { get; private set; }
 
     private string Backup => Path.Combine(options.Folder, "site.raftbackup");
@@ -82,8 +82,8 @@ internal sealed class Site(string name, ChaosRun run, RunOptions options) : IAsy
         }
     }
 
-    /// <summary>Sends a request until it is done.</summary>
-    /// <exception cref="HarnessException">It never was.</exception>
+    /// <summary>Sends a request, and retries until it succeeds.</summary>
+    /// <exception cref="HarnessException">It never succeeded.</exception>
     public async Task<JsonElement> InsistAsync(string method, string target, string? body = null)
     {
         SiteAnswer last = null!;
@@ -99,8 +99,8 @@ internal sealed class Site(string name, ChaosRun run, RunOptions options) : IAsy
         (await InsistAsync("GET", "/v1/kv?prefix=none")).GetProperty("revision").GetInt64();
 
     /// <summary>
-    /// Its revisions without the two that each comparison of a link takes. Those go on at rest, and on a slow machine
-    /// they leave no pause.
+    /// Its revisions, excluding the two that each comparison of a link creates. Comparisons continue when the site is
+    /// idle, and on a slow machine they leave no pause.
     /// </summary>
     public async Task<long> RevisionsBesideComparisonsAsync()
     {
@@ -264,15 +264,15 @@ internal sealed class Site(string name, ChaosRun run, RunOptions options) : IAsy
         _restored.Start();
         if (!IsAlone)
         {
-            // A restored site talks to the others once somebody says that it is that site.
+            // A restored site talks to the others only after an operator confirms its identity.
             _ = await InsistAsync("PUT", $"/v1/sites/{name}", """{"own":true}""");
         }
     }
 }
 
-/// <summary>The end of a request.</summary>
+/// <summary>The result of a request to a site.</summary>
 /// <param name="Fate">Whether it was done.</param>
-/// <param name="Http">The answer; null when none came.</param>
+/// <param name="Http">The response; null when none came.</param>
 internal sealed record SiteAnswer(Fate Fate, HttpAnswer? Http)
 {
     public JsonElement Json => JsonElement.Parse(Http!.Body);

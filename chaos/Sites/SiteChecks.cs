@@ -3,7 +3,7 @@ using RaftCluster.Chaos.Checks.Registers;
 
 namespace RaftCluster.Chaos.Sites;
 
-/// <summary>Holds what the sites show at rest against what their clients wrote and read.</summary>
+/// <summary>Checks the state of the idle sites against what their clients wrote and read.</summary>
 internal static class SiteChecks
 {
     public static IEnumerable<Violation> Of(SiteHistory history, IReadOnlyList<SitePicture> pictures)
@@ -45,7 +45,9 @@ internal static class SiteChecks
         ];
     }
 
-    /// <summary>Notes the writes that no site shows at rest, whatever their deleters were told.</summary>
+    /// <summary>
+    /// Records the writes that no idle site has, whatever outcome their deletes were reported to have.
+    /// </summary>
     public static void NoteGone(SiteHistory history, IReadOnlyList<SitePicture> pictures) =>
         history.Gone.UnionWith(
             history
@@ -79,8 +81,8 @@ internal static class SiteChecks
             ));
 
     /// <summary>
-    /// Each write is there, among the conflicts, or was replaced by a writer that had read it. A replaced one does not
-    /// come back.
+    /// Checks that each write is present, is among the conflicts, or was replaced by a writer that had read it. A
+    /// replaced write must not reappear.
     /// </summary>
     private static IEnumerable<Violation> OfVersions(List<SiteWrite> writes, SitePicture picture)
     {
@@ -199,7 +201,8 @@ internal static class SiteChecks
     }
 
     /// <summary>
-    /// A merged row that has ended has 1 for each site that made it anew, and nothing of its former life.
+    /// Checks that a deleted or expired merged row has 1 for each site that recreated it, and nothing of its earlier
+    /// contents.
     /// </summary>
     private static IEnumerable<Violation> OfLives(ILookup<string, SiteWrite> anew, SitePicture picture)
     {

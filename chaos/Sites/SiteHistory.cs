@@ -4,7 +4,7 @@ using RaftCluster.Chaos.Checks.Registers;
 
 namespace RaftCluster.Chaos.Sites;
 
-/// <summary>A client's knowledge of its write.</summary>
+/// <summary>The outcome of a write, as its client knows it.</summary>
 internal enum Fate
 {
     Done,
@@ -12,7 +12,7 @@ internal enum Fate
     Unknown,
 }
 
-/// <summary>A write at a site.</summary>
+/// <summary>One write at a site, with its outcome.</summary>
 /// <param name="Id">Its value, which no other write has; 0 for a delete.</param>
 /// <param name="Site">The site.</param>
 /// <param name="Table">The table.</param>
@@ -20,7 +20,7 @@ internal enum Fate
 /// <param name="Read">
 /// The writes that its client had read: the versions that it replaces, or the causes of a transaction.
 /// </param>
-/// <param name="Fate">The answer.</param>
+/// <param name="Fate">Its outcome.</param>
 /// <param name="Begin">When it was sent, in microseconds of the run.</param>
 internal sealed record SiteWrite(
     int Id,
@@ -32,7 +32,9 @@ internal sealed record SiteWrite(
     long Begin
 );
 
-/// <summary>All that the clients of all sites wrote and read. It has none of the product's stamps.</summary>
+/// <summary>
+/// Everything that the clients of all sites wrote and read. It is independent of the product's stamps.
+/// </summary>
 internal sealed class SiteHistory
 {
     private readonly long _begun = Stopwatch.GetTimestamp();
@@ -65,6 +67,9 @@ internal sealed class SiteHistory
 
     public void Add(SiteWrite write) => _writes.Enqueue(write);
 
-    /// <summary>A site was destroyed now, and nobody has seen its writes since a moment at the other sites.</summary>
+    /// <summary>
+    /// Records that a site was just destroyed, and that its writes since the given time were not seen at the other
+    /// sites.
+    /// </summary>
     public void Lose(string site, long since) => _losses.Add((site, since, Now));
 }

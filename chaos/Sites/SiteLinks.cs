@@ -4,8 +4,8 @@ using RaftCluster.Chaos.Network;
 namespace RaftCluster.Chaos.Sites;
 
 /// <summary>
-/// The network between the sites, and its faults. Each site reaches each node of each other site through a door of its
-/// own.
+/// The network between the sites, and its faults. Each site reaches each node of each other site through a separate
+/// proxy.
 /// </summary>
 internal sealed class SiteLinks : IDisposable
 {
@@ -27,7 +27,7 @@ internal sealed class SiteLinks : IDisposable
         }
     }
 
-    /// <summary>The faults that met some traffic.</summary>
+    /// <summary>The faults that affected some traffic.</summary>
     public List<string> Effective { get; } = [];
 
     /// <summary>Tells each site where the others are.</summary>
@@ -37,12 +37,14 @@ internal sealed class SiteLinks : IDisposable
                 link.From.InsistAsync(
                     "PUT",
                     $"/v1/sites/{link.To.Name}",
-                    $$"""{"urls":[{{string.Join(',', link.Doors.Select(static door => $"\"http://127.0.0.1:{door.Port}\""))}}]}"""
+                    "{\"urls\":["
+                        + string.Join(',', link.Doors.Select(static door => $"\"http://127.0.0.1:{door.Port}\""))
+                        + "]}"
                 )
             )
         );
 
-    /// <summary>Puts in one fault after the other.</summary>
+    /// <summary>Injects one fault after the other.</summary>
     public async Task DisturbAsync(Random chance, CancellationToken end)
     {
         for (var turn = 0; ; turn++)
@@ -78,7 +80,7 @@ internal sealed class SiteLinks : IDisposable
         }
     }
 
-    /// <summary>Cuts a site off while something is done. The answers that were on their way are lost.</summary>
+    /// <summary>Cuts a site off while something is done. The responses that were on their way are lost.</summary>
     public Task<bool> IsolateAsync(Site site, Func<Task> act) =>
         DuringAsync(
             (from, to) => from == site || to == site,

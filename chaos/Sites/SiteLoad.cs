@@ -4,7 +4,7 @@ using RaftCluster.Chaos.Cluster;
 
 namespace RaftCluster.Chaos.Sites;
 
-/// <summary>The clients of all sites.</summary>
+/// <summary>Runs the clients of all sites, and defines the tables that they write.</summary>
 internal sealed class SiteLoad(
     IReadOnlyList<Site> sites,
     IReadOnlyList<SiteWorker> workers,
@@ -21,7 +21,8 @@ internal sealed class SiteLoad(
     public const string Sums = "sums";
 
     /// <summary>
-    /// Its merged rows are deleted or expire, and are made anew. A row whose key ends with <see cref="Ended"/> says so.
+    /// Its merged rows are deleted or expire, and are made again. A row whose key ends with <see cref="Ended"/> says
+    /// so.
     /// </summary>
     public const string Lives = "lives",
         Ended = "-ended";
@@ -32,7 +33,7 @@ internal sealed class SiteLoad(
     /// <summary>The harness writes its rows, to see how far a link has come.</summary>
     public const string Marks = "marks";
 
-    /// <summary>One transaction of so many also puts its id into a map.</summary>
+    /// <summary>One in this many transactions also puts its id into a map.</summary>
     public const int MarkEach = 25;
 
     private const int StepsOfRegister = 24;
@@ -113,8 +114,8 @@ internal sealed class SiteLoad(
     /// </summary>
     private async Task DuelAsync(string table, Random chance)
     {
-        var key =
-            $"{(chance.Next(3) == 0 ? chance.Next(Volatile.Read(ref _duels) + 1) : Interlocked.Increment(ref _duels)) / Contested.Count}";
+        var duel = chance.Next(3) == 0 ? chance.Next(Volatile.Read(ref _duels) + 1) : Interlocked.Increment(ref _duels);
+        var key = $"{duel / Contested.Count}";
         for (var rounds = chance.Next(1, 4); rounds > 0; rounds--)
         {
             await Task.WhenAll(
@@ -154,8 +155,8 @@ internal sealed class SiteLoad(
     }
 
     /// <summary>
-    /// Puts a new row, or deletes one of any age at any site. Nobody writes it again, so old backups and folders have
-    /// rows that must not return.
+    /// Puts a new row, or deletes one of any age at any site. No client writes it again, so old backups and folders
+    /// have rows that must not return.
     /// </summary>
     private async Task PutOrDeleteAsync(Random chance)
     {
@@ -220,8 +221,9 @@ internal sealed class SiteLoad(
     }
 
     /// <summary>
-    /// Makes a merged row with 10, and deletes it or lets it expire. Then each site that has seen its end puts 1, all
-    /// at once. Or some sites patch a row that expires or is on a client's lease, and nobody makes it anew.
+    /// Creates a merged row with 10, and deletes it or lets it expire. Then each site that has seen it disappear puts
+    /// 1, all at once. Alternatively, some sites patch a row that expires or is on a client's lease, and none recreates
+    /// it.
     /// </summary>
     private async Task LiveAsync(Site site, Random chance)
     {

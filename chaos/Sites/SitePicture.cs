@@ -2,7 +2,7 @@ using System.Text.Json;
 
 namespace RaftCluster.Chaos.Sites;
 
-/// <summary>A value that a site shows.</summary>
+/// <summary>A row, a conflicting version or a map member, as a site returns it.</summary>
 /// <param name="Table">The table.</param>
 /// <param name="Key">The key.</param>
 /// <param name="State"><c>row</c>, <c>open</c> or <c>lost</c>; <c>mark</c> for a member of the map.</param>

@@ -4,8 +4,8 @@ using RaftCluster.Chaos.Cluster;
 namespace RaftCluster.Chaos.Sites;
 
 /// <summary>
-/// A site leaves two tables, the others delete rows and forget that, and the site shares its old rows again. It follows
-/// the advice of its link, as an operator would.
+/// A scenario in which a site stops sharing two tables, the others delete rows and purge the tombstones, and the site
+/// shares its old rows again. It follows the advice of its link, as an operator would.
 /// </summary>
 /// <param name="sites">All sites. The first one owns the tables.</param>
 /// <param name="returner">The one that leaves and returns.</param>
@@ -24,7 +24,7 @@ internal sealed class SiteReturn(IReadOnlyList<Site> sites, Site returner)
 
     private Site Owner => sites[0];
 
-    /// <summary>Does it.</summary>
+    /// <summary>Runs the scenario.</summary>
     /// <param name="forget">Waits until the others have forgotten their tombstones.</param>
     public async Task RunAsync(Func<Task> forget)
     {

@@ -4,7 +4,9 @@ using RaftCluster.Chaos.Cluster;
 
 namespace RaftCluster.Chaos.Sites;
 
-/// <summary>Takes the events of one site's subscription: those of the changes that began there, and no more.</summary>
+/// <summary>
+/// Consumes one site's subscription, which must deliver exactly the changes that originated at that site.
+/// </summary>
 internal sealed class SiteWorker(Site site)
 {
     private const string Path = "/v1/subscriptions/own";
@@ -15,10 +17,10 @@ internal sealed class SiteWorker(Site site)
 
     public Site Site => site;
 
-    /// <summary>Defines the subscription, before anybody writes.</summary>
+    /// <summary>Defines the subscription, before any client writes.</summary>
     public Task SubscribeAsync() => site.InsistAsync("PUT", Path, """{"claimFor":"3s","onFailure":"stop"}""");
 
-    /// <summary>Takes and settles one batch.</summary>
+    /// <summary>Claims and settles one batch.</summary>
     public async Task WorkAsync()
     {
         if (await site.SendAsync("POST", $"{Path}/take?most=1000") is not { Fate: Fate.Done, Json: var taken })
@@ -39,7 +41,7 @@ internal sealed class SiteWorker(Site site)
         }
     }
 
-    /// <summary>Takes what is left, once the sites are at rest, and judges all that it has seen.</summary>
+    /// <summary>Consumes the remaining events once the sites are idle, and checks all that it has seen.</summary>
     /// <param name="history">The writes.</param>
     /// <param name="home">The site at which the rows of <see cref="SiteLoad.Home"/> are written.</param>
     public async Task<List<Violation>> JudgeAsync(SiteHistory history, Site home)

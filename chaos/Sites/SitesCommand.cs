@@ -5,7 +5,7 @@ using Spectre.Console;
 
 namespace RaftCluster.Chaos.Sites;
 
-/// <summary><c>sites</c>: several clusters share tables under faults.</summary>
+/// <summary>The command <c>sites</c>, in which several clusters share tables under faults.</summary>
 internal static class SitesCommand
 {
     private static readonly string[] _mutants =
@@ -22,7 +22,7 @@ internal static class SitesCommand
         "keep-the-old-site-id",
     ];
 
-    /// <summary>Makes it.</summary>
+    /// <summary>Creates it.</summary>
     public static Command Create()
     {
         var clusters = new Option<int>("--clusters")

@@ -10,8 +10,8 @@ using Spectre.Console;
 namespace RaftCluster.Chaos.Sites;
 
 /// <summary>
-/// Sites under faults. Then the second one goes back in time in several ways, and the last one is lost. All come to
-/// rest and are judged after each act.
+/// Runs several sites under faults. Then the second site is rolled back in several ways, and the last one is destroyed.
+/// After each phase the sites become idle and are checked.
 /// </summary>
 internal sealed class SitesRun(IAnsiConsole console, RunOptions options, CancellationToken stop) : IAsyncDisposable
 {
@@ -32,8 +32,8 @@ internal sealed class SitesRun(IAnsiConsole console, RunOptions options, Cancell
 
     private List<Site> Alive => _sites.FindAll(static site => site.Nodes.Count > 0);
 
-    /// <summary>Runs the acts, up to the first that breaks a promise.</summary>
-    /// <exception cref="HarnessException">It could not be judged.</exception>
+    /// <summary>Runs the phases, and stops at the first violation.</summary>
+    /// <exception cref="HarnessException">The run could not be checked.</exception>
     public async Task<IReadOnlyList<Violation>> RunAsync(int clusters, IReadOnlyList<Fault> faults, bool skewsClocks)
     {
         for (var at = 0; at < clusters; at++)
@@ -159,7 +159,7 @@ internal sealed class SitesRun(IAnsiConsole console, RunOptions options, Cancell
             );
     }
 
-    /// <summary>A short run draws only a few of all faults, and must not go without these.</summary>
+    /// <summary>A short run draws only a few of all faults, and must always include these.</summary>
     private async Task DisturbMembersAsync(IReadOnlyList<Fault> faults)
     {
         var cluster = _sites[1].Run;
@@ -191,7 +191,9 @@ internal sealed class SitesRun(IAnsiConsole console, RunOptions options, Cancell
         }
     }
 
-    /// <summary>The restored site takes writes before it hears of all that happened since its backup.</summary>
+    /// <summary>
+    /// The restored site accepts writes before it learns of everything that happened since its backup.
+    /// </summary>
     private async Task ReplaceAsync(SiteLinks links, Func<Task> restore)
     {
         await DestroyAsync(_sites[1], await ReplicateAsync(_sites[1]));
@@ -282,7 +284,8 @@ internal sealed class SitesRun(IAnsiConsole console, RunOptions options, Cancell
             Path.Combine(options.Folder, "writes.txt"),
             _history
                 .Writes.Select(static write =>
-                    $"{write.Begin} {write.Site} {write.Table}/{write.Key} {write.Id} after [{string.Join(' ', write.Read)}] {write.Fate}"
+                    $"{write.Begin} {write.Site} {write.Table}/{write.Key} {write.Id} after "
+                    + $"[{string.Join(' ', write.Read)}] {write.Fate}"
                 )
                 .Concat(_history.Steps.Select(static step => $"{SiteLoad.Home}/{step.Key} {step.Step}")),
             stop
@@ -344,7 +347,7 @@ internal sealed class SitesRun(IAnsiConsole console, RunOptions options, Cancell
     }
 
     /// <summary>Waits until all links work, and no site has had a new revision for a while.</summary>
-    /// <returns>Null when that came to be; otherwise the last state.</returns>
+    /// <returns>Null on success; otherwise the last state.</returns>
     private async Task<string?> RestAsync(TimeSpan quiet)
     {
         var (last, changed) = ("", 0L);

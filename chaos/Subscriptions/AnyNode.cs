@@ -13,11 +13,11 @@ internal sealed class AnyNode(ClientWorld world, Random chance) : IDisposable
         .. world.Nodes.Select(node => new HttpConnection(node.Http, _timeLimit)),
     ];
 
-    /// <summary>What the last request that failed was told.</summary>
+    /// <summary>The response to the last failed request.</summary>
     public string LastFailure { get; private set; } = "";
 
     /// <summary>Sends a request to a path below <c>/v1/subscriptions/</c>.</summary>
-    /// <returns>The answer; null when there was none, or the node could not serve.</returns>
+    /// <returns>The response; null when there was none, or the node could not serve.</returns>
     public async Task<HttpAnswer?> SendAsync(string method, string path, string? body = null)
     {
         try

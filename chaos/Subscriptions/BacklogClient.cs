@@ -3,7 +3,7 @@ using RaftCluster.Chaos.Workloads;
 
 namespace RaftCluster.Chaos.Subscriptions;
 
-/// <summary>Begins new lists when nobody takes events any more, so that a recovery finds unfinished ones.</summary>
+/// <summary>Starts new lists after the consumers have stopped, so that a recovery finds unfinished events.</summary>
 internal sealed class BacklogClient(ClientWorld world, Random chance) : Client(world, chance, Workload.List)
 {
     private const int Lists = 5;

@@ -4,14 +4,14 @@ using RaftCluster.Chaos.History;
 namespace RaftCluster.Chaos.Subscriptions;
 
 /// <summary>
-/// Subscriptions deliver every change, under one id, in the order of its key, to one worker at a time.
+/// Checks that subscriptions deliver every change, under one id, in order per key, and to one worker at a time.
 /// </summary>
 internal static class DeliveryCheck
 {
     /// <summary>The keys that the subscriptions cover: lists, whose rows are written many times.</summary>
     public const string Prefix = "list/";
 
-    /// <summary>Judges all subscriptions of a history.</summary>
+    /// <summary>Checks all subscriptions of a history.</summary>
     public static IEnumerable<Violation> Judge(RunHistory history)
     {
         var changes = ChangesOf(history);
@@ -47,7 +47,7 @@ internal static class DeliveryCheck
     /// <summary>Only a low disk may drop held history within a run.</summary>
     public static bool MayLose(RunHistory history) => history.Faults.Exists(fault => fault.Fault == "disk-full");
 
-    /// <summary>Judges one subscription.</summary>
+    /// <summary>Checks one subscription.</summary>
     /// <param name="changes">The changes that it covers.</param>
     /// <param name="deliveries">What its workers or its receiver got.</param>
     /// <param name="progress">What the cluster said of it, in order; at least once.</param>
@@ -85,7 +85,7 @@ internal static class DeliveryCheck
             yield return new Broken("its history", "held", $"lost from revision {last.Next}");
         }
 
-        // A write with an unknown outcome can take effect behind all that the run has waited for.
+        // A write with an unknown outcome can take effect after everything that the run has waited for.
         var end = last is { Awaited: { } awaited, Lost: false } ? Math.Max(last.Next, awaited + 1) : last.Next;
         foreach (var change in changes.Where(change => change.Revision < end).OrderBy(change => change.Revision))
         {
@@ -116,8 +116,8 @@ internal static class DeliveryCheck
     }
 
     /// <summary>
-    /// A change comes only when its key's change before it is done, or right behind that one in a batch. A batch that
-    /// fails excuses no later attempt. A repeat may come behind newer changes.
+    /// A change is delivered only when the previous change of its key is done, or right after it in the same batch. A
+    /// failed batch excuses no later attempt. A duplicate may arrive after newer changes.
     /// </summary>
     private static IEnumerable<Broken> OutOfOrder(
         IEnumerable<(string Key, long Revision)> changes,

@@ -5,7 +5,7 @@ using RaftCluster.Chaos.History;
 
 namespace RaftCluster.Chaos.Subscriptions;
 
-/// <summary>A webhook's receiver on the loopback address. Until the run calms down, it fails some requests.</summary>
+/// <summary>A webhook receiver on the loopback address. It fails some requests until the run's calm phase.</summary>
 internal sealed class Receiver : IDisposable
 {
     /// <summary>The subscription.</summary>
@@ -54,7 +54,7 @@ internal sealed class Receiver : IDisposable
         return records;
     }
 
-    /// <summary>Goes on until it is told to stop.</summary>
+    /// <summary>Runs until it is cancelled.</summary>
     public async Task RunAsync(CancellationToken calm, CancellationToken stop)
     {
         List<Task> answering = [];
@@ -83,7 +83,7 @@ internal sealed class Receiver : IDisposable
     {
         try
         {
-            // The listener sends the status even when an answer is aborted, and it is 200 at first.
+            // The listener sends the status even when a response is aborted, and it is 200 at first.
             context.Response.StatusCode = 500;
             using var json = await JsonDocument.ParseAsync(context.Request.InputStream, default, stop).WaitAsync(stop);
             var begin = _journal.Now;

@@ -7,8 +7,9 @@ namespace RaftCluster.Chaos.Subscriptions;
 internal sealed record RestoredEvent(string Id, string Key, long Revision);
 
 /// <summary>
-/// After a restore or a recovery, a subscription is paused. It then delivers all that it had not finished at the
-/// restored revision and all that is new, under ids that no other history has. Finished events may come again.
+/// Checks a subscription after a restore or a recovery. It must be paused. Once resumed, it must deliver every event
+/// that was unfinished at the restored revision and every new one, under ids that no other history has. Finished events
+/// may be delivered again.
 /// </summary>
 /// <param name="history">The run.</param>
 /// <param name="name">The subscription.</param>
@@ -19,8 +20,8 @@ internal sealed class RestoreCheck(RunHistory history, string name, Operation sa
     /// <summary>The changes that must be delivered.</summary>
     public IReadOnlyList<(string Key, long Revision)> Owed { get; } = [.. Unfinished(history, name, save), added];
 
-    /// <summary>Judges the subscription.</summary>
-    /// <param name="state">Its state before anybody resumed it.</param>
+    /// <summary>Checks the subscription.</summary>
+    /// <param name="state">Its state before it was resumed.</param>
     /// <param name="events">All that it has delivered since.</param>
     /// <param name="earlierIds">The ids of the run, and of the clusters that were restored before.</param>
     public IEnumerable<Violation> Judge(
@@ -59,7 +60,7 @@ internal sealed class RestoreCheck(RunHistory history, string name, Operation sa
 
     private static IEnumerable<(string Key, long Revision)> Unfinished(RunHistory history, string name, Operation save)
     {
-        // Progress takes no revision, so it may count until some client has heard of a later one.
+        // Progress creates no revision, so it may be included until some client has seen a later revision.
         var left = history
             .Of(Workload.List)
             .Where(write => write is { Kind: OperationKind.Append, Outcome: Outcome.Ok })

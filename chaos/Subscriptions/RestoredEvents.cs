@@ -6,16 +6,16 @@ using RaftCluster.Chaos.Workloads;
 
 namespace RaftCluster.Chaos.Subscriptions;
 
-/// <summary>Sends a request to a restored cluster, and returns an answer that reports success.</summary>
+/// <summary>Sends a request to a restored cluster, and returns a response that reports success.</summary>
 internal delegate Task<HttpAnswer> RestoredRequest(string method, string target, string? body = null);
 
-/// <summary>Takes all events of the subscriptions in restored and recovered clusters, and has them judged.</summary>
+/// <summary>Consumes all events of the subscriptions in restored and recovered clusters, and checks them.</summary>
 /// <param name="context">The run.</param>
 internal sealed class RestoredEvents(FaultContext context)
 {
     private const string NewKey = $"{DeliveryCheck.Prefix}after-the-run";
 
-    /// <summary>A subscription that delivers nothing for so long has no more.</summary>
+    /// <summary>A subscription that delivers nothing for this long has no more events.</summary>
     private static readonly TimeSpan _bound = TimeSpan.FromSeconds(30);
 
     /// <summary>The ids that the clusters before this one have given.</summary>
@@ -33,7 +33,7 @@ internal sealed class RestoredEvents(FaultContext context)
             return;
         }
 
-        // A position that was taken from the undone future would pass over this change.
+        // A position that was carried over from the discarded history would skip this change.
         using var written = JsonDocument.Parse((await send("PUT", $"/v1/kv/{NewKey}", "1")).Body);
         var added = (NewKey, written.RootElement.GetProperty("revision").GetInt64());
         List<string> earlier = [.. _ids, .. history.Deliveries.Select(delivery => delivery.Id)];

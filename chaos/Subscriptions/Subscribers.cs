@@ -5,9 +5,9 @@ using RaftCluster.Chaos.Workloads;
 
 namespace RaftCluster.Chaos.Subscriptions;
 
-/// <summary>Two subscriptions to the lists: one with competing workers, and one with a webhook.</summary>
+/// <summary>Runs two subscriptions to the lists: one with competing workers, and one with a webhook.</summary>
 /// <param name="world">What all clients share.</param>
-/// <param name="chance">Decides what they do.</param>
+/// <param name="chance">The source of their random choices.</param>
 /// <param name="pushes">Whether the nodes can reach this process's loopback address.</param>
 internal sealed class Subscribers(ClientWorld world, Random chance, bool pushes) : IDisposable
 {
@@ -27,7 +27,7 @@ internal sealed class Subscribers(ClientWorld world, Random chance, bool pushes)
     private Task _watching = Task.CompletedTask;
     private Task _working = Task.CompletedTask;
 
-    /// <summary>Defines the subscriptions, before anybody writes, and lets everybody begin.</summary>
+    /// <summary>Defines the subscriptions before the first write, and starts the workers and the receiver.</summary>
     /// <exception cref="HarnessException">The cluster takes no definition.</exception>
     public async Task BeginAsync()
     {
@@ -113,7 +113,7 @@ internal sealed class Subscribers(ClientWorld world, Random chance, bool pushes)
         await client.LeaveAsync();
     }
 
-    /// <summary>Lets everybody finish what they are at.</summary>
+    /// <summary>Stops the workers and the receiver after their current work.</summary>
     public async Task EndAsync()
     {
         await _calm.CancelAsync();

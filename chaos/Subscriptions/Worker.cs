@@ -5,9 +5,9 @@ using RaftCluster.Chaos.Workloads;
 
 namespace RaftCluster.Chaos.Subscriptions;
 
-/// <summary>Takes events and settles them. Until the run calms down, it fails some and abandons a few.</summary>
+/// <summary>Claims events and settles them. Until the run's calm phase, it fails some and abandons a few.</summary>
 /// <param name="world">What all clients share.</param>
-/// <param name="chance">Decides what it does.</param>
+/// <param name="chance">The source of its random choices.</param>
 /// <param name="hold">How long it works on a batch. A slow worker holds its claim through elections.</param>
 internal sealed class Worker(ClientWorld world, Random chance, TimeSpan hold)
 {
@@ -19,7 +19,7 @@ internal sealed class Worker(ClientWorld world, Random chance, TimeSpan hold)
 
     private const int MostSettlements = 5;
 
-    /// <summary>Goes on until it is told to stop.</summary>
+    /// <summary>Runs until it is cancelled.</summary>
     public async Task RunAsync(CancellationToken calm, CancellationToken stop)
     {
         using var nodes = new AnyNode(world, chance);

@@ -5,8 +5,7 @@ using RaftCluster.Chaos.History;
 namespace RaftCluster.Chaos.Workloads;
 
 /// <summary>
-/// Puts elements at the end of a list that it shares: by a read, and a write on the condition that nothing came
-/// between.
+/// Appends elements to a shared list, with a read followed by a write on the condition that the list is unchanged.
 /// </summary>
 internal sealed class AppendClient(ClientWorld world, Random chance, Generation keys)
     : Client(world, chance, Workload.List)

@@ -3,7 +3,7 @@ using RaftCluster.Chaos.History;
 namespace RaftCluster.Chaos.Workloads;
 
 /// <summary>
-/// Reads everything when nobody writes any more, and writes it down as operations: the checks do the rest.
+/// Reads everything after the writes have stopped, and records the reads as operations for the checks to verify.
 /// </summary>
 internal sealed class Auditor(ClientWorld world) : IDisposable
 {
@@ -15,13 +15,13 @@ internal sealed class Auditor(ClientWorld world) : IDisposable
 
     private readonly List<HttpConnection> _connections = [.. world.Nodes.Select(node => new HttpConnection(node.Http))];
 
-    /// <summary>How many rows begin so.</summary>
-    /// <exception cref="HarnessException">A node doesn't answer as it should.</exception>
+    /// <summary>Counts the rows with a prefix.</summary>
+    /// <exception cref="HarnessException">A node does not respond as expected.</exception>
     public async Task<int> CountAsync(string prefix) =>
         Client.RowsOf(await GetAsync(0, $"/v1/kv?prefix={prefix}&limit=10")).Count;
 
     /// <summary>Reads the ledger, the accounts, the counters and every shared row, through every node.</summary>
-    /// <exception cref="HarnessException">A node doesn't answer as it should.</exception>
+    /// <exception cref="HarnessException">A node does not respond as expected.</exception>
     public async Task ReadAllAsync(int counters)
     {
         var keys = world
@@ -61,7 +61,7 @@ internal sealed class Auditor(ClientWorld world) : IDisposable
                 operation with
                 {
                     Result = answer.Status == 200 ? answer.Text : null,
-                    // A row without an entity tag must not pass for one that is gone.
+                    // A row without an entity tag must not be mistaken for a deleted one.
                     RowRevision =
                         answer.Status == 200
                             ? Client.RowRevisionOf(answer)

@@ -5,10 +5,10 @@ using RaftCluster.Chaos.History;
 
 namespace RaftCluster.Chaos.Workloads;
 
-/// <summary>Looks at all accounts, on any node, fresh or old, and moves amounts between two of them.</summary>
+/// <summary>Reads all accounts on any node, fresh or stale, and transfers amounts between two of them.</summary>
 internal sealed class BankClient(ClientWorld world, Random chance) : Client(world, chance, Workload.Bank)
 {
-    /// <summary>How every account's name begins.</summary>
+    /// <summary>The prefix of every account's name.</summary>
     public const string Prefix = "bank/";
 
     private const int Accounts = 8;

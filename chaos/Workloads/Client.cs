@@ -5,31 +5,34 @@ using RaftCluster.Chaos.History;
 
 namespace RaftCluster.Chaos.Workloads;
 
-/// <summary>What all clients share.</summary>
+/// <summary>The state that all clients share: the nodes and the journal.</summary>
 internal sealed class ClientWorld(IReadOnlyList<NodeProcess> nodes, Journal journal)
 {
     private int _processes;
 
-    /// <summary>The nodes that they ask.</summary>
+    /// <summary>The nodes that they use.</summary>
     public IReadOnlyList<NodeProcess> Nodes => nodes;
 
-    /// <summary>Where they write down what they did.</summary>
+    /// <summary>Where they record what they did.</summary>
     public Journal Journal => journal;
 
-    /// <summary>Whether the tables without a leader keep three copies among the nodes.</summary>
+    /// <summary>Whether the tables without a leader keep three replicas among the nodes.</summary>
     public bool IsPlaced { get; init; }
 
-    /// <summary>How many times as long as usual they rest between two operations.</summary>
+    /// <summary>The multiplier for their pause between two operations.</summary>
     public int Rest { get; init; } = 1;
 
-    /// <summary>A process that did nothing yet.</summary>
+    /// <summary>Allocates a new logical process number.</summary>
     public int NewProcess() => Interlocked.Increment(ref _processes);
 }
 
-/// <summary>A client that does one thing at a time, each at another node, and writes down what came of it.</summary>
+/// <summary>
+/// The base class of workload clients. A client sends one request at a time, each to another node, and records the
+/// outcome.
+/// </summary>
 internal abstract class Client : IDisposable
 {
-    /// <summary>How long nodes are to try.</summary>
+    /// <summary>The timeout that requests give the nodes.</summary>
     protected const string Wait = "2s";
 
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(4);
@@ -39,7 +42,7 @@ internal abstract class Client : IDisposable
     private readonly HttpConnection[] _connections;
 
     /// <param name="world">What all clients share.</param>
-    /// <param name="chance">Decides what it does.</param>
+    /// <param name="chance">The source of its random choices.</param>
     /// <param name="workload">The workload it belongs to.</param>
     protected Client(ClientWorld world, Random chance, string workload)
     {
@@ -48,32 +51,32 @@ internal abstract class Client : IDisposable
         Process = world.NewProcess();
     }
 
-    /// <summary>Decides what it does.</summary>
+    /// <summary>The source of its random choices.</summary>
     protected Random Chance { get; }
 
     /// <summary>The workload it belongs to.</summary>
     protected string WorkloadName { get; }
 
-    /// <summary>Who it is now.</summary>
+    /// <summary>Its current logical process number.</summary>
     protected int Process { get; private set; }
 
     /// <summary>Its session, when it has one.</summary>
     protected int? Session { get; init; }
 
-    /// <summary>The number of the one node that it asks; null for any.</summary>
+    /// <summary>The number of the one node that it uses; null for any.</summary>
     protected int? Only { get; init; }
 
-    /// <summary>The most that it rests between two operations, in milliseconds.</summary>
+    /// <summary>The maximum pause between two operations, in milliseconds.</summary>
     protected virtual int MostRest => 40;
 
-    /// <summary>How long nodes are to try; null where the target says so itself.</summary>
+    /// <summary>The timeout for the nodes, unless the target specifies one itself.</summary>
     private static (string, string)[] WaitOf(string target) =>
         target.Contains("wait=", StringComparison.Ordinal) ? [] : [("Raft-Wait", Wait)];
 
     /// <summary>The microseconds since the run began.</summary>
     protected long Now => _world.Journal.Now;
 
-    /// <summary>Goes on until it is told to stop, and finishes what it is at.</summary>
+    /// <summary>Runs until it is cancelled, and finishes its current operation.</summary>
     public async Task RunAsync(CancellationToken stop)
     {
         while (!stop.IsCancellationRequested)
@@ -86,13 +89,13 @@ internal abstract class Client : IDisposable
     /// <inheritdoc/>
     public void Dispose() => Array.ForEach(_connections, connection => connection.Dispose());
 
-    /// <summary>Does the next thing.</summary>
+    /// <summary>Performs the next operation.</summary>
     protected abstract Task StepAsync(CancellationToken stop);
 
-    /// <summary>A value that nobody else writes.</summary>
+    /// <summary>Generates a unique value.</summary>
     protected string NewValue() => string.Create(CultureInfo.InvariantCulture, $"{Process}.{Now}");
 
-    /// <summary>What is about to be done.</summary>
+    /// <summary>Creates the record of an operation that is about to be sent.</summary>
     protected Operation Ask(OperationKind kind, string key) =>
         new()
         {
@@ -107,16 +110,15 @@ internal abstract class Client : IDisposable
             Outcome = Outcome.Unknown,
         };
 
-    /// <summary>Does it, at any node, and writes down what came of it.</summary>
-    /// <param name="asked">What.</param>
+    /// <summary>Sends the operation to any node, and records its outcome.</summary>
+    /// <param name="asked">The operation.</param>
     /// <param name="method">The method.</param>
     /// <param name="target">The target.</param>
     /// <param name="body">The body; null for none.</param>
-    /// <param name="read">
-    /// Takes what an answer says; null when it says that it was not done, as its problem does.
-    /// </param>
+    /// <param name="read">Parses a response. It returns null if the response is a problem that reports the operation as
+    /// not done.</param>
     /// <param name="headers">Further headers.</param>
-    /// <returns>What was written down, and the answer; null when there was none.</returns>
+    /// <returns>What was recorded, and the response; null when there was none.</returns>
     protected async Task<(Operation Done, HttpAnswer? Answer)> DoAsync(
         Operation asked,
         string method,
@@ -151,14 +153,14 @@ internal abstract class Client : IDisposable
         return (done, answer);
     }
 
-    /// <summary>The revision that an answer shows or made.</summary>
+    /// <summary>The revision that a response shows or made.</summary>
     public static long RevisionOf(HttpAnswer answer) => Number(answer.Headers["Raft-Revision"]);
 
     /// <summary>The row's revision, by its entity tag; null for no row.</summary>
     public static long? RowRevisionOf(HttpAnswer answer) =>
         answer.Status == 200 && answer.Headers.TryGetValue("ETag", out var tag) ? Number(tag.Trim('"')) : null;
 
-    /// <summary>A member of an answer's object.</summary>
+    /// <summary>A member of a response's object.</summary>
     protected static long NumberOf(HttpAnswer answer, string member)
     {
         using var json = JsonDocument.Parse(answer.Body);
@@ -227,9 +229,9 @@ internal abstract class Client : IDisposable
         );
 
     /// <summary>Does it as one item of a batch, among puts that nobody reads.</summary>
-    /// <param name="asked">What.</param>
+    /// <param name="asked">The operation.</param>
     /// <param name="item">The item.</param>
-    /// <param name="read">Takes what the item's own answer says, when it says that it was done.</param>
+    /// <param name="read">Parses the item's response if it reports success.</param>
     protected async Task<Operation> DoInBatchAsync(
         Operation asked,
         string item,
@@ -342,7 +344,7 @@ internal abstract class Client : IDisposable
         (string, string)[] headers
     )
     {
-        // Without an answer a read says nothing, and a write may have been done.
+        // Without a response, a read gives no information, and a write may have been applied.
         var lost = asked.Consistency is null ? Outcome.Unknown : Outcome.Failed;
         try
         {
@@ -366,7 +368,7 @@ internal abstract class Client : IDisposable
             Error = $"{answer.Status} {answer.Text}",
         };
 
-    /// <summary>What became of a write that was refused, by what its problem says.</summary>
+    /// <summary>The outcome of a rejected write, according to its problem response.</summary>
     private static Outcome OutcomeOf(string? said) =>
         said switch
         {
@@ -375,7 +377,7 @@ internal abstract class Client : IDisposable
             _ => Outcome.Dishonest,
         };
 
-    /// <summary>A freshness as the header has it.</summary>
+    /// <summary>A consistency level as it is written in the header.</summary>
     protected static string NameOf(Consistency consistency) =>
         consistency switch
         {

@@ -4,8 +4,8 @@ using RaftCluster.Chaos.History;
 namespace RaftCluster.Chaos.Workloads;
 
 /// <summary>
-/// Adds one to a counter under a name, again and again under the same name until it is answered, and sometimes after
-/// that.
+/// Increments a counter under an idempotency key. It retries with the same key until it gets a response, and sometimes
+/// after that.
 /// </summary>
 internal sealed class CounterClient(ClientWorld world, Random chance, string key)
     : Client(world, chance, Workload.Counter)
@@ -46,7 +46,7 @@ internal sealed class CounterClient(ClientWorld world, Random chance, string key
         var add = Ask(OperationKind.Add, key) with { Value = "1", IdempotencyKey = name };
         if (name[^1] % 2 == 0)
         {
-            // The same name, the same request: half of the names are of batches.
+            // The same key must always mean the same request. Half of the keys are used in batches.
             return (
                 await DoInBatchAsync(
                     add,

@@ -7,7 +7,8 @@ using RaftCluster.Chaos.History;
 namespace RaftCluster.Chaos.Workloads;
 
 /// <summary>
-/// Follows the change feed from the beginning, a batch at a time, each from any node, and goes on where it was.
+/// Follows the change feed from the start. It reads one batch at a time from any node, and resumes at its last
+/// position.
 /// </summary>
 internal sealed class FeedConsumer : IDisposable
 {
@@ -20,7 +21,7 @@ internal sealed class FeedConsumer : IDisposable
     private int _number;
 
     /// <param name="world">What all clients share.</param>
-    /// <param name="chance">Decides whom it asks.</param>
+    /// <param name="chance">Chooses the nodes to read from.</param>
     public FeedConsumer(ClientWorld world, Random chance)
     {
         (_world, _chance, _number) = (world, chance, world.NewProcess());
@@ -30,7 +31,7 @@ internal sealed class FeedConsumer : IDisposable
     /// <summary>The first revision that it has not got yet.</summary>
     public long Next { get; private set; } = 1;
 
-    /// <summary>Goes on until it is told to stop.</summary>
+    /// <summary>Runs until it is cancelled.</summary>
     public async Task RunAsync(CancellationToken stop)
     {
         while (!stop.IsCancellationRequested)
@@ -61,7 +62,7 @@ internal sealed class FeedConsumer : IDisposable
     /// <inheritdoc/>
     public void Dispose() => Array.ForEach(_connections, connection => connection.Dispose());
 
-    /// <summary>What was compacted away is not there: somebody else begins behind it.</summary>
+    /// <summary>The requested revisions were compacted, so a new consumer starts after them.</summary>
     private void Refused(HttpAnswer answer)
     {
         if (answer.Status == 410)

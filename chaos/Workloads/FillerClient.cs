@@ -2,7 +2,7 @@ using RaftCluster.Chaos.History;
 
 namespace RaftCluster.Chaos.Workloads;
 
-/// <summary>Writes one very long row over and over, so that logs are cut soon.</summary>
+/// <summary>Writes one very long row repeatedly, so that logs are truncated soon.</summary>
 internal sealed class FillerClient(ClientWorld world, Random chance) : Client(world, chance, Workload.Filler)
 {
     private const string Key = $"{LedgerClient.FillerPrefix}fault";

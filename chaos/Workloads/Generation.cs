@@ -1,10 +1,10 @@
 namespace RaftCluster.Chaos.Workloads;
 
 /// <summary>
-/// The name of a row that a few clients share, and leave for a new one after so many operations, or so many of unknown
-/// outcome: each of these is under way for ever, and checking would take for ever, too.
+/// The name of a row that a few clients share. They switch to a new row after a number of operations, or of unknown
+/// outcomes. An operation with an unknown outcome stays pending forever, so too many would make the check intractable.
 /// </summary>
-/// <param name="prefix">How it begins.</param>
+/// <param name="prefix">The prefix of the name.</param>
 /// <param name="mostOperations">After how many operations.</param>
 internal sealed class Generation(string prefix, int mostOperations)
 {

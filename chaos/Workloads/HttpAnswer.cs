@@ -3,7 +3,7 @@ using System.Text.Json;
 
 namespace RaftCluster.Chaos.Workloads;
 
-/// <summary>An HTTP answer, whole.</summary>
+/// <summary>A complete HTTP response.</summary>
 /// <param name="Status">Its status.</param>
 /// <param name="Headers">Its headers, by their names in any case.</param>
 /// <param name="Body">Its body.</param>
@@ -12,7 +12,9 @@ internal sealed record HttpAnswer(int Status, IReadOnlyDictionary<string, string
     /// <summary>The body as text.</summary>
     public string Text => Encoding.UTF8.GetString(Body);
 
-    /// <summary>What a problem says became of the write; null when it says nothing, or is none.</summary>
+    /// <summary>
+    /// The write's outcome according to a problem response; null if it has none, or is not a problem.
+    /// </summary>
     public string? Outcome
     {
         get

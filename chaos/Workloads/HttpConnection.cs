@@ -6,14 +6,14 @@ using System.Text;
 namespace RaftCluster.Chaos.Workloads;
 
 /// <summary>
-/// HTTP/1.1 on a socket, one request at a time. Nothing is retried, followed or remembered, and it is known whether
-/// anything was sent: a client library's kindness could hide the very fault that is looked for.
+/// A minimal HTTP/1.1 client that sends one request at a time. It has no retries, redirects or caches, and knows
+/// whether anything was sent. A client library's conveniences could hide the very bugs that the harness looks for.
 /// </summary>
 /// <param name="url">Where to.</param>
-/// <param name="timeLimit">How long an answer may take; null for <see cref="Hang"/>.</param>
+/// <param name="timeLimit">How long a response may take; null for <see cref="Hang"/>.</param>
 internal sealed class HttpConnection(Uri url, TimeSpan? timeLimit = null) : IDisposable
 {
-    /// <summary>Far above any wait that is asked for: who reaches it has hung.</summary>
+    /// <summary>Far above any requested timeout, so a request that takes this long has hung.</summary>
     public static readonly TimeSpan Hang = TimeSpan.FromSeconds(30);
 
     private readonly TimeSpan _timeLimit = timeLimit ?? Hang;
@@ -26,17 +26,16 @@ internal sealed class HttpConnection(Uri url, TimeSpan? timeLimit = null) : IDis
     private int _to;
 
     /// <summary>
-    /// Sends a request and reads the answer. After any exception the next request has a new connection.
+    /// Sends a request and reads the response. After any exception the next request has a new connection.
     /// </summary>
     /// <param name="method">The method.</param>
     /// <param name="target">The target, encoded.</param>
     /// <param name="body">The body, as text; null for none.</param>
     /// <param name="headers">Further headers.</param>
-    /// <exception cref="NotSentException">No connection came about.</exception>
-    /// <exception cref="IOException">
-    /// The connection broke, or what came is no answer: what became of the request is unknown.
-    /// </exception>
-    /// <exception cref="TimeoutException">No answer came: likewise.</exception>
+    /// <exception cref="NotSentException">No connection could be established.</exception>
+    /// <exception cref="IOException">The connection broke, or the response is malformed. The request's outcome is
+    /// unknown.</exception>
+    /// <exception cref="TimeoutException">No response arrived. The request's outcome is unknown.</exception>
     public async Task<HttpAnswer> SendAsync(
         string method,
         string target,

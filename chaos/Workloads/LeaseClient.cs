@@ -5,11 +5,11 @@ using RaftCluster.Chaos.History;
 namespace RaftCluster.Chaos.Workloads;
 
 /// <summary>
-/// Puts a row on a lease, keeps it alive for a while, looks whether the row is there, and lets the lease end.
+/// Puts a row on a lease, keeps it alive for a while, checks whether the row is there, and lets the lease end.
 /// </summary>
 internal sealed class LeaseClient(ClientWorld world, Random chance, int number) : Client(world, chance, Workload.Lease)
 {
-    /// <summary>How every row's name begins.</summary>
+    /// <summary>The prefix of every row's name.</summary>
     public const string Prefix = "leased/";
 
     private const int TtlMs = 2_000;

@@ -3,14 +3,14 @@ using RaftCluster.Chaos.History;
 
 namespace RaftCluster.Chaos.Workloads;
 
-/// <summary>Writes rows that nobody wrote before, and long ones over and over, so that logs grow.</summary>
+/// <summary>Writes new rows once each, and overwrites large rows repeatedly so that the logs grow.</summary>
 internal sealed class LedgerClient(ClientWorld world, Random chance, int number)
     : Client(world, chance, Workload.Ledger)
 {
-    /// <summary>How every row's name begins.</summary>
+    /// <summary>The prefix of every row's name.</summary>
     public const string Prefix = "ledger/";
 
-    /// <summary>How the name of a long row begins.</summary>
+    /// <summary>The prefix of a large row's name.</summary>
     public const string FillerPrefix = "filler/";
 
     private const char Filled = '/';
@@ -18,10 +18,10 @@ internal sealed class LedgerClient(ClientWorld world, Random chance, int number)
 
     private int _rows;
 
-    /// <summary>A value without what fills it: the history keeps that alone, which no other write has.</summary>
+    /// <summary>A value without its padding. The history stores only this part, which is unique.</summary>
     public static string Short(string value) => value.Split(Filled)[0];
 
-    /// <summary>A value, and so many bytes after it that don't compress away.</summary>
+    /// <summary>A value followed by the given number of incompressible bytes.</summary>
     public static string Long(string? value, Random chance, int bytes) =>
         $"{value}{Filled}{chance.GetString("abcdefghijklmnopqrstuvwxyz234567", bytes)}";
 

@@ -5,8 +5,8 @@ using RaftCluster.Chaos.History;
 namespace RaftCluster.Chaos.Workloads;
 
 /// <summary>
-/// Takes a lock, reads a counter and writes it under the lock's fence, and gives the lock back; sometimes it forgets
-/// to, or goes on after its time.
+/// Acquires a lock, reads a counter, writes it under the lock's fence, and releases the lock. Sometimes it omits the
+/// release, or continues after its time is up.
 /// </summary>
 internal sealed class LockClient(ClientWorld world, Random chance, int number) : Client(world, chance, Workload.Lock)
 {
@@ -39,7 +39,7 @@ internal sealed class LockClient(ClientWorld world, Random chance, int number) :
 
             if (Chance.Next(12) == 0)
             {
-                // As a holder does whose machine stood still.
+                // Simulates a lock holder whose machine was paused.
                 await Until.PassedAsync(_tooLong, stop);
             }
 

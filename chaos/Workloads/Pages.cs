@@ -4,13 +4,14 @@ using RaftCluster.Chaos.History;
 namespace RaftCluster.Chaos.Workloads;
 
 /// <summary>
-/// All rows of a prefix, page by page: one picture, for each page goes on at the revision of the first.
+/// Reads all rows of a prefix page by page. They form one snapshot, because every page is read at the revision of the
+/// first.
 /// </summary>
 internal static class Pages
 {
     /// <summary>Reads them.</summary>
     /// <param name="get">Gets a target.</param>
-    /// <param name="prefix">How the rows' names begin.</param>
+    /// <param name="prefix">The prefix of the rows' names.</param>
     public static async Task<(IReadOnlyList<ListedRow> Rows, long Revision)> ReadAsync(
         Func<string, Task<HttpAnswer>> get,
         string prefix

@@ -19,7 +19,7 @@ internal sealed class Reader(NodeProcess node) : IDisposable
     private readonly HttpConnection _connection = new(node.Http);
 
     /// <summary>All rows, at one revision.</summary>
-    /// <exception cref="HarnessException">The node doesn't answer as it should.</exception>
+    /// <exception cref="HarnessException">The node does not respond as expected.</exception>
     public async Task<Picture> AllAsync()
     {
         var rows = new Dictionary<string, Row>();
@@ -53,11 +53,11 @@ internal sealed class Reader(NodeProcess node) : IDisposable
         return new Picture(revision, rows);
     }
 
-    /// <summary>One row: another way through the node than a list.</summary>
+    /// <summary>Reads one row, which exercises a different code path than a list.</summary>
     /// <param name="key">Its key.</param>
     /// <param name="revision">As it was at this revision; null for as it is.</param>
     /// <returns>Null when it is not there.</returns>
-    /// <exception cref="HarnessException">The node doesn't answer as it should.</exception>
+    /// <exception cref="HarnessException">The node does not respond as expected.</exception>
     public async Task<Row?> RowAsync(string key, long? revision = null)
     {
         var query = revision is { } at ? string.Create(CultureInfo.InvariantCulture, $"?rev={at}") : "";

@@ -4,7 +4,7 @@ using RaftCluster.Chaos.History;
 
 namespace RaftCluster.Chaos.Workloads;
 
-/// <summary>Reads, writes, deletes and compares rows that it shares with at most five others.</summary>
+/// <summary>Reads, writes, deletes and compare-and-sets rows that it shares with at most five other clients.</summary>
 internal sealed class RegisterClient(ClientWorld world, Random chance, IReadOnlyList<Generation> keys)
     : Client(world, chance, Workload.Register)
 {
@@ -42,9 +42,7 @@ internal sealed class RegisterClient(ClientWorld world, Random chance, IReadOnly
         );
     }
 
-    /// <summary>
-    /// By the entity tag that was seen: no two writes have the same value, so that it stands for the value.
-    /// </summary>
+    /// <summary>Compares by the entity tag that was read. Values are unique, so the tag identifies the value.</summary>
     private async Task<Operation> CompareAsync(string key)
     {
         var (value, revision) = _seen.GetValueOrDefault(key);

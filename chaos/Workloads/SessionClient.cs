@@ -2,9 +2,7 @@ using RaftCluster.Chaos.History;
 
 namespace RaftCluster.Chaos.Workloads;
 
-/// <summary>
-/// Goes from node to node with the token of its last answer, writing and reading rows that it shares.
-/// </summary>
+/// <summary>Writes and reads shared rows on changing nodes, sending the session token of its last response.</summary>
 internal sealed class SessionClient : Client
 {
     private readonly Generation _keys;

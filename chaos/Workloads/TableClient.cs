@@ -4,11 +4,11 @@ using RaftCluster.Chaos.History;
 namespace RaftCluster.Chaos.Workloads;
 
 /// <summary>
-/// Rows of a table with typed columns, shared by a few clients, each of which patches one column and nobody else does:
-/// so every column is known by itself, and a patch that takes another's with it shows.
+/// A client of a table with typed columns. A few clients share a row, and each is the only writer of one column. So
+/// each column can be checked independently, and a patch that overwrites another column is detected.
 /// </summary>
 /// <param name="world">What all clients share.</param>
-/// <param name="chance">Decides what it does.</param>
+/// <param name="chance">The source of its random choices.</param>
 /// <param name="rows">The row that is shared now.</param>
 /// <param name="column">The column that is its own.</param>
 internal sealed class TableClient(ClientWorld world, Random chance, Generation rows, string column)
@@ -29,7 +29,7 @@ internal sealed class TableClient(ClientWorld world, Random chance, Generation r
     private int _number;
 
     /// <summary>Defines the table.</summary>
-    /// <exception cref="HarnessException">No node does it, though nothing is broken yet.</exception>
+    /// <exception cref="HarnessException">No node accepted the definition, although no fault is active yet.</exception>
     public static async Task DefineAsync(ClientWorld world)
     {
         if (!await DefineAsync(world, Path, Definition))
@@ -40,7 +40,7 @@ internal sealed class TableClient(ClientWorld world, Random chance, Generation r
 
     /// <summary>Defines a table.</summary>
     /// <returns>Whether the program knows such tables: an older one may not.</returns>
-    /// <exception cref="HarnessException">No node does it, though nothing is broken yet.</exception>
+    /// <exception cref="HarnessException">No node accepted the definition, although no fault is active yet.</exception>
     public static async Task<bool> DefineAsync(ClientWorld world, string path, string definition)
     {
         using var connection = new HttpConnection(world.Nodes[0].Http, _timeLimit);

@@ -7,8 +7,8 @@ using RaftCluster.Chaos.History;
 namespace RaftCluster.Chaos.Workloads;
 
 /// <summary>
-/// Clients that write through all nodes for as long as they are let: most of them new keys, some of them a few keys
-/// over and over. No write is ever repeated, and no two have the same value.
+/// Clients that write through all nodes until they are stopped. Most write new keys, and some overwrite a few keys
+/// repeatedly. No write is retried, and all values are unique.
 /// </summary>
 internal sealed class Writers : IAsyncDisposable
 {
@@ -17,7 +17,7 @@ internal sealed class Writers : IAsyncDisposable
     private const int FillerBytes = 1 << 16;
 
     /// <summary>
-    /// What a client does before it goes on to another node, so that nodes that are down don't fill the history.
+    /// The pause before a client tries another node, so that nodes that are down don't fill the history.
     /// </summary>
     private static readonly TimeSpan _afterRefusal = TimeSpan.FromMilliseconds(25);
 
@@ -55,11 +55,11 @@ internal sealed class Writers : IAsyncDisposable
     }
 
     /// <summary>Starts them.</summary>
-    /// <param name="nodes">The nodes they ask.</param>
+    /// <param name="nodes">The nodes they use.</param>
     /// <param name="recorder">Where they note what they did.</param>
     /// <param name="prefix">A name that no earlier writers had.</param>
     /// <param name="count">How many.</param>
-    /// <param name="mostBytes">The most bytes of a value.</param>
+    /// <param name="mostBytes">The maximum size of a value in bytes.</param>
     /// <param name="chance">Decides what they write, and through whom.</param>
     public static Writers Start(
         IReadOnlyList<NodeProcess> nodes,
@@ -70,7 +70,7 @@ internal sealed class Writers : IAsyncDisposable
         Random chance
     ) => new(nodes, recorder, prefix, count, mostBytes, chance);
 
-    /// <summary>Waits for so many more acknowledged writes.</summary>
+    /// <summary>Waits for the given number of further acknowledged writes.</summary>
     /// <returns>Whether they came.</returns>
     public async Task<bool> ProgressAsync(int more, TimeSpan bound, CancellationToken stop)
     {
@@ -83,7 +83,7 @@ internal sealed class Writers : IAsyncDisposable
             is not null;
     }
 
-    /// <summary>Lets them finish what they are at, and no more.</summary>
+    /// <summary>Stops the writers after their current writes.</summary>
     public async Task FinishAsync()
     {
         await _end.CancelAsync();
@@ -97,7 +97,7 @@ internal sealed class Writers : IAsyncDisposable
         _end.Dispose();
     }
 
-    /// <summary>Whether the key is one that is written over and over.</summary>
+    /// <summary>Whether the key is one that is written repeatedly.</summary>
     public static bool IsShared(string key) => key.StartsWith("shared/", StringComparison.Ordinal);
 
     private async Task WriteAsync(int number, Random chance)
@@ -115,7 +115,7 @@ internal sealed class Writers : IAsyncDisposable
                     : $"own/{name}";
                 var length = chance.Next(_mostBytes);
 
-                // Nothing that a store could make small.
+                // The value is incompressible.
                 var value = string.Concat(name, "/", _filler.AsSpan(chance.Next(FillerBytes - length), length));
                 var begun = Stopwatch.GetTimestamp();
                 var outcome = await OutcomeAsync(connections[at], key, value);

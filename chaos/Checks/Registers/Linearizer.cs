@@ -2,32 +2,32 @@ using System.Numerics;
 
 namespace RaftCluster.Chaos.Checks.Registers;
 
-/// <summary>What came of judging a register.</summary>
+/// <summary>The result of checking one register for linearizability.</summary>
 internal abstract record Linearity
 {
     private Linearity() { }
 
-    /// <summary>The steps can be put in an order.</summary>
+    /// <summary>The steps have a valid order.</summary>
     public sealed record Sound : Linearity;
 
-    /// <summary>They can't.</summary>
-    /// <param name="At">The first step, by its end, that fits nowhere any more.</param>
+    /// <summary>The steps have no valid order.</summary>
+    /// <param name="At">The first step, by end time, that can't be placed in any order.</param>
     public sealed record Broken(int At) : Linearity;
 
-    /// <summary>Too much is open to tell.</summary>
-    /// <param name="Why">What there is too much of.</param>
+    /// <summary>Too much is pending to decide.</summary>
+    /// <param name="Why">The limit that was exceeded.</param>
     public sealed record Undecided(string Why) : Linearity;
 }
 
 /// <summary>
-/// Looks for an order of the steps of one register in which each happens at one moment between its begin and its end:
-/// Wing and Gong's search, with Lowe's just-in-time rule: a step is put in its place no sooner than somebody's end
-/// forces it. So all that has to be remembered are the values that are possible after what has ended, each with the set
-/// of steps under way that have happened already.
+/// Searches for an order of one register's steps in which each takes effect at one instant between its start and its
+/// end. It is Wing and Gong's search with Lowe's just-in-time rule: a step is linearized only when the end of some step
+/// forces it. So the search only tracks the values that are possible after the completed steps, each with the set of
+/// pending steps that have already taken effect.
 /// </summary>
 internal sealed class Linearizer
 {
-    /// <summary>Steps under way at a time, the open ones included.</summary>
+    /// <summary>The maximum number of concurrent steps, including those with an unknown outcome.</summary>
     public const int MostUnderWay = 64;
 
     private const int MostStates = 1 << 20;
@@ -40,7 +40,7 @@ internal sealed class Linearizer
 
     private Linearizer(IReadOnlyList<RegisterStep> steps) => (_steps, _places) = (steps, new int[steps.Count]);
 
-    /// <summary>Judges.</summary>
+    /// <summary>Checks whether the steps are linearizable.</summary>
     /// <param name="steps">The steps, in any order.</param>
     public static Linearity Judge(IReadOnlyList<RegisterStep> steps) => new Linearizer(steps).Judge();
 
@@ -82,7 +82,8 @@ internal sealed class Linearizer
     }
 
     /// <summary>
-    /// Begins and ends in the order of time. At the same time begins come first: such steps may have met.
+    /// The starts and ends of the steps, sorted by time. At equal times starts come first, because such steps may have
+    /// overlapped.
     /// </summary>
     private IEnumerable<(int Step, bool IsEnd)> Moments() =>
         Enumerable
@@ -99,7 +100,7 @@ internal sealed class Linearizer
             .Select(moment => (moment.At, moment.IsEnd));
 
     /// <summary>
-    /// All states in which the step of a place has happened, with no more steps before it than it takes.
+    /// All states in which the step in a slot has taken effect, preceded by no more steps than necessary.
     /// </summary>
     private HashSet<State> After(int place)
     {
@@ -138,8 +139,8 @@ internal sealed class Linearizer
     }
 
     /// <summary>
-    /// Open steps that do the same stand for each other, so only the first of them is tried: otherwise a few lost
-    /// writes of one value would make more states than can be kept.
+    /// Equivalent steps with an unknown outcome are interchangeable, so only the first is tried. Otherwise a few lost
+    /// writes of one value would produce too many states to store.
     /// </summary>
     private bool IsFirstOfItsKind(int place, State state)
     {
@@ -161,7 +162,7 @@ internal sealed class Linearizer
         return true;
     }
 
-    /// <summary>An open step that has happened in every state needs no place any more.</summary>
+    /// <summary>Frees the slot of each step with an unknown outcome that has taken effect in every state.</summary>
     private void ForgetWhatHappened()
     {
         var everywhere = _states.Aggregate(_taken, (common, state) => common & state.Happened);
@@ -182,6 +183,6 @@ internal sealed class Linearizer
     }
 
     /// <param name="Value">What the register holds.</param>
-    /// <param name="Happened">The places of steps under way that have happened.</param>
+    /// <param name="Happened">The slots of the pending steps that have taken effect.</param>
     private readonly record struct State(int Value, ulong Happened);
 }

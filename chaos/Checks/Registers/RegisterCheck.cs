@@ -2,14 +2,13 @@ using RaftCluster.Chaos.History;
 
 namespace RaftCluster.Chaos.Checks.Registers;
 
-/// <summary>Linearizability of rows that are read, written and compared, one row at a time.</summary>
+/// <summary>Checks the linearizability of reads, writes and compare-and-sets, one row at a time.</summary>
 internal static class RegisterCheck
 {
-    /// <summary>Judges every row.</summary>
-    /// <param name="operations">
-    /// Reads, writes and compare-and-sets. Reads that ask for less than linearizable say nothing here.
-    /// </param>
-    /// <param name="undecided">Is told what could not be judged.</param>
+    /// <summary>Checks every row.</summary>
+    /// <param name="operations">Reads, writes and compare-and-sets. Reads with a weaker consistency than linearizable
+    /// are ignored.</param>
+    /// <param name="undecided">Receives what could not be decided.</param>
     public static IEnumerable<Violation> Judge(IEnumerable<Operation> operations, Action<string> undecided)
     {
         foreach (var key in operations.Where(IsJudged).GroupBy(operation => operation.Key))
@@ -38,7 +37,7 @@ internal static class RegisterCheck
         }
     }
 
-    /// <summary>Whether a few operations of one row can be put in an order.</summary>
+    /// <summary>Whether some operations on one row have no valid order.</summary>
     public static bool IsBroken(IReadOnlyList<Operation> operations) => JudgeOne(operations) is Linearity.Broken;
 
     private static Linearity JudgeOne(IReadOnlyList<Operation> operations)
@@ -52,8 +51,8 @@ internal static class RegisterCheck
     }
 
     /// <summary>
-    /// What failed did nothing and says nothing, except a comparison that did not hold. A read without an answer
-    /// likewise.
+    /// A failed operation had no effect and is ignored, unless it is a failed comparison. A read without a response is
+    /// ignored too.
     /// </summary>
     private static bool IsJudged(Operation operation) =>
         operation.Kind switch
@@ -64,7 +63,7 @@ internal static class RegisterCheck
             _ => false,
         };
 
-    /// <summary>Whether a compare-and-set failed for what it found; then the answer says at which revision.</summary>
+    /// <summary>Whether a compare-and-set failed its comparison. The response then has the revision.</summary>
     public static bool IsMismatch(Operation operation) =>
         operation is { Kind: OperationKind.CompareAndSet, Outcome: Outcome.Failed, Revision: not null };
 

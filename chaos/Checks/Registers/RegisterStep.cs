@@ -1,6 +1,6 @@
 namespace RaftCluster.Chaos.Checks.Registers;
 
-/// <summary>What a step asks of a register.</summary>
+/// <summary>The kind of an operation on a register.</summary>
 internal enum StepKind
 {
     /// <summary>The register holds <see cref="RegisterStep.Before"/>.</summary>
@@ -19,22 +19,22 @@ internal enum StepKind
 }
 
 /// <summary>
-/// One operation on one register, with values as numbers; 0 is no row, which every register holds first.
+/// One operation on one register. Values are numbers; 0 means no row, which is every register's initial value.
 /// </summary>
-/// <param name="Kind">What it asks.</param>
-/// <param name="Before">What it finds.</param>
-/// <param name="After">What it leaves.</param>
+/// <param name="Kind">The kind of operation.</param>
+/// <param name="Before">The value that it observes.</param>
+/// <param name="After">The value that it writes.</param>
 /// <param name="Begin">When it was sent.</param>
-/// <param name="End">When it had happened; <see cref="long.MaxValue"/> when nobody knows whether it ever does.</param>
+/// <param name="End">When it had taken effect; <see cref="long.MaxValue"/> if its outcome is unknown.</param>
 internal readonly record struct RegisterStep(StepKind Kind, int Before, int After, long Begin, long End)
 {
     /// <summary>Whether it may never happen.</summary>
     public bool IsOpen => End == long.MaxValue;
 
-    /// <summary>What it leaves of a value.</summary>
+    /// <summary>Applies the step to a value.</summary>
     /// <param name="value">The value.</param>
-    /// <param name="next">What it leaves.</param>
-    /// <returns>Whether it can happen to that value.</returns>
+    /// <param name="next">The resulting value.</param>
+    /// <returns>Whether the step is possible with that value.</returns>
     public bool TryApply(int value, out int next)
     {
         (next, var can) = Kind switch

@@ -3,14 +3,14 @@ using RaftCluster.Chaos.History;
 namespace RaftCluster.Chaos.Checks.Registers;
 
 /// <summary>
-/// The fewest operations that still show that a row is not linearizable. Only what can't make a sound history unsound
-/// is left out: reads; comparisons that did not hold; and, once there are none of those, all writes of a value with
-/// everybody who saw it.
+/// Shrinks a non-linearizable history of one row to the fewest operations that still show the violation. It removes
+/// only operations whose absence can't invalidate a valid history: reads, failed comparisons and, once those are gone,
+/// all writes of a value together with the operations that observed it.
 /// </summary>
 internal static class Smallest
 {
-    /// <summary>Tries.</summary>
-    /// <param name="operations">Operations of one row that can't be put in an order.</param>
+    /// <summary>Shrinks the history.</summary>
+    /// <param name="operations">Operations of one row that have no valid order.</param>
     public static IReadOnlyList<Operation> Of(IReadOnlyList<Operation> operations)
     {
         var left = operations.ToList();
@@ -23,8 +23,7 @@ internal static class Smallest
             var same in operations.Where(operation => !IsOnlyALook(operation)).GroupBy(operation => operation.Value)
         )
         {
-            // A compare-and-set that expected the value would lose its footing, and one that made it its place; then
-            // they stay.
+            // Keep them if a compare-and-set expected or wrote the value: removing them would invalidate it.
             var seen = left.Where(other => Sees(other, same.Key)).ToList();
             if (
                 !left.Any(RegisterCheck.IsMismatch)

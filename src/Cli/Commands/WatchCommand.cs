@@ -131,7 +131,8 @@ internal static class WatchCommand
                 lines.AppendLine(
                     string.Create(
                         CultureInfo.InvariantCulture,
-                        $"{change.Revision}\t{NameOf(row.Kind)}\t{row.Table}\t{RowText.Escaped(row.Key)}\t{RowText.Field(value)}"
+                        $"{change.Revision}\t{NameOf(row.Kind)}\t{row.Table}\t{RowText.Escaped(row.Key)}\t"
+                            + $"{RowText.Field(value)}"
                     )
                 );
             }

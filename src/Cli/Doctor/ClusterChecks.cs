@@ -323,12 +323,14 @@ internal static class ClusterChecks
             var values = nodes.Where(node => node.Report is not null).GroupBy(node => of(node.Report!)).ToList();
             if (values.Count > 1)
             {
+                var groups = values.Select(group =>
+                    $"{group.Key} at {string.Join(", ", group.Select(node => node.Name))}"
+                );
                 yield return new Finding(
                     Severity.Warning,
                     "settings",
                     null,
-                    $"{name} differs: "
-                        + $"{string.Join("; ", values.Select(group => $"{group.Key} at {string.Join(", ", group.Select(node => node.Name))}"))}",
+                    $"{name} differs: {string.Join("; ", groups)}",
                     "Start all nodes with the same value: only the leader's counts."
                 );
             }

@@ -239,11 +239,14 @@ internal static class NodeChecks
         }
 
         var reach = history.OldestAt is { } oldest ? report.Now - oldest : TimeSpan.Zero;
+        var revisionLimit = report.KeepRevisions is { } max
+            ? string.Create(CultureInfo.InvariantCulture, $", at most {max} revisions")
+            : "";
         var message =
             $"reaches {Durations.Short(reach > TimeSpan.Zero ? reach : TimeSpan.Zero)} back, "
             + $"to revision {history.OldestRevision} of {history.Revision}; kept for "
             + $"{(report.KeepHistoryMs is { } age ? Durations.Short(TimeSpan.FromMilliseconds(age)) : "ever")}"
-            + $"{(report.KeepRevisions is { } max ? string.Create(CultureInfo.InvariantCulture, $", at most {max} revisions") : "")}";
+            + $"{revisionLimit}";
         if (report is { KeepHistoryMs: null, KeepRevisions: null })
         {
             yield return new Finding(

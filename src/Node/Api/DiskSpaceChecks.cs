@@ -46,9 +46,9 @@ internal static class DiskSpaceChecks
             );
         }
 
+        var fullDisks = string.Join(" and ", full.Select(disk => $"{disk.Node} ({ByteSize.Format(disk.Free)} left)"));
         return Full(
-            $"the disks of "
-                + $"{string.Join(" and ", full.Select(disk => $"{disk.Node} ({ByteSize.Format(disk.Free)} left)"))} are below their reserves, "
+            $"the disks of {fullDisks} are below their reserves, "
                 + $"which leaves no majority of voters with free space; nothing was done: {Advice}",
             full
         );

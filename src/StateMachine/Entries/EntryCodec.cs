@@ -12,7 +12,8 @@ namespace RaftCluster.StateMachine;
 ///   several operations (4) = kind:u8, see <see cref="TransactionCodec"/>
 ///   framed (5)             = kind:u8, see <see cref="TransactionFrame"/>, then kind:u8 of what is framed and its rest
 /// and in a later format:
-///   later (6)              = kind:u8, the oldest format that has what follows:u8, then kind:u8 of another one and its rest
+///   later (6)              = kind:u8, the oldest format that has what follows:u8,
+///                            then kind:u8 of another one and its rest
 ///   clear (7)              = kind:u8, see <see cref="ClearingCodec"/>; in format 4
 /// command     = kind:u8, table length:u8, table, …
 ///   put (1)          = precondition, key length:u16, key, content type length:u8, content type, value (to the end)

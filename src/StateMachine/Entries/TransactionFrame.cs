@@ -5,7 +5,8 @@ namespace RaftCluster.StateMachine;
 /// <summary>
 /// The idempotency key and the fences that wrap a transaction. They are checked in this order, before it runs.
 /// <code>
-/// frame = flags:u8 (1 a key follows), [key length:u16, key, request hash:16 bytes (big-endian), kept for in ms:i64, kept at most:u32],
+/// frame = flags:u8 (1 a key follows),
+///         [key length:u16, key, request hash:16 bytes (big-endian), kept for in ms:i64, kept at most:u32],
 ///         count:u8, (lock name length:u16, lock name, fence:i64) × count
 /// </code>
 /// The wrapped transaction follows, starting with its kind and without a length prefix.

@@ -2,7 +2,10 @@ namespace RaftCluster.StateMachine.Idempotency;
 
 /// <summary>
 /// An outcome that is stored under an idempotency key:
-/// <code>record = format:u8 (1), time:i64 (little-endian), request hash:16 bytes (big-endian), outcome (see <see cref="OutcomeCodec"/>)</code>
+/// <code>
+/// record = format:u8 (1), time:i64 (little-endian), request hash:16 bytes (big-endian),
+///          outcome (see <see cref="OutcomeCodec"/>)
+/// </code>
 /// </summary>
 /// <param name="Time">The time of its entry, in microseconds since 1970 (UTC).</param>
 /// <param name="RequestHash">The hash of the request.</param>

@@ -8,7 +8,8 @@ namespace RaftCluster.StateMachine.Leases;
 /// <summary>
 /// A lease, as stored in its row of <see cref="SystemTables.Leases"/>. The same lease always gives the same bytes:
 /// <code>{"ttl":10000,"implicit":false,"created":1700000000000000,"owner":"…","on":["kv/app/"]}</code>
-/// The owner and the limits are left out when there are none, and <c>large</c> when it is not true. The row's key is the id in decimal.
+/// The owner and the limits are left out when there are none, and <c>large</c> when it is not true. The row's key is
+/// the id in decimal.
 /// </summary>
 /// <param name="TtlMs">How long it lasts without a keep-alive, in milliseconds.</param>
 /// <param name="Implicit">Whether a put created it. Such a lease ends with its last row.</param>

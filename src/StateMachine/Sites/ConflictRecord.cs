@@ -13,8 +13,8 @@ namespace RaftCluster.StateMachine.Sites;
 /// {"key64":"…","state":"lost","noted":1700000000000001,"time":1700000000000000,"site":"0011223344556677","value":{…}}
 /// </code>
 /// <c>time</c> and <c>site</c> are the lost version's stamp, and <c>noted</c> is when it lost. A delete has no value.
-/// The optional <c>to</c> lists its winners: for each site, the time of the earliest write that it lost to. The optional
-/// <c>from</c> is the site from whose copy of the table it came.
+/// The optional <c>to</c> lists its winners: for each site, the time of the earliest write that it lost to. The
+/// optional <c>from</c> is the site from whose copy of the table it came.
 /// </summary>
 public static class ConflictRecord
 {

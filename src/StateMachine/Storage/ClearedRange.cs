@@ -1,8 +1,9 @@
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// A range whose rows a <see cref="Clearing"/> has removed at once. They remain in <see cref="Family.Rows"/>, hidden from
-/// readers, until <see cref="Settlement"/> has moved them to the history. It is stored in <see cref="Family.Meta"/>:
+/// A range whose rows a <see cref="Clearing"/> has removed at once. They remain in <see cref="Family.Rows"/>, hidden
+/// from readers, until <see cref="Settlement"/> has moved them to the history. It is stored in
+/// <see cref="Family.Meta"/>:
 /// <code>
 /// key    = "cleared:", revision:u64 (big-endian)
 /// record = format:u8 (1), from, to, next, each length:u16 and a row's key with its table, bytes:i64

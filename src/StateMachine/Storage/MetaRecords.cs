@@ -8,7 +8,8 @@ namespace RaftCluster.StateMachine.Storage;
 /// "format"  = the store's format:u8 (2; 3 since rows were first removed together; 4 since the first subscription)
 /// "applied" = format:u8 (1), index:i64, term:i64, revision:i64, time:i64, state hash:16 bytes (big-endian)
 /// "floor"   = format:u8 (1), oldest revision that can be read:i64
-/// "keys"    = format:u8 (1), outcomes kept under idempotency keys:i64, the bytes of their records:i64; none before the first one
+/// "keys"    = format:u8 (1), outcomes kept under idempotency keys:i64, the bytes of their records:i64;
+///             none before the first one
 /// "size:", table name = format:u8 (1), rows:i64, bytes of their keys and values:i64
 /// "cleared:", revision:u64 = see <see cref="ClearedRange"/>
 /// "count:", "tally:" = see <see cref="CountRun"/>

@@ -6,7 +6,8 @@ namespace RaftCluster.StateMachine.Storage;
 /// One version of a row as it is stored, the same in <see cref="Family.Rows"/> and <see cref="Family.History"/>:
 /// <code>
 /// record    = format:u8 (1), flags:u8, revision:i64, [lease:i64], rest
-/// rest      = created:i64, version:i64, content type length:u8, content type, value (to the end); nothing of a tombstone
+/// rest      = created:i64, version:i64, content type length:u8, content type, value (to the end);
+///             omitted in a tombstone
 /// flags     = 0x01 tombstone, 0x02 a lease follows the revision
 /// </code>
 /// Other flags are reserved for fields that follow the revision and the lease, in the order of their flags: 0x04

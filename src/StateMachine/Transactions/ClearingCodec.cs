@@ -3,7 +3,8 @@ namespace RaftCluster.StateMachine;
 /// <summary>
 /// Encodes and decodes a clearing, which follows its kind in an entry. Numbers are little-endian.
 /// <code>
-/// clearing = table, start, end, revision:i64, rows:i64, bytes:i64 (what the range held at that revision), transaction (see <see cref="TransactionCodec"/>)
+/// clearing = table, start, end, revision:i64, rows:i64, bytes:i64 (what the range held at that revision),
+///            transaction (see <see cref="TransactionCodec"/>)
 /// </code>
 /// </summary>
 internal static class ClearingCodec

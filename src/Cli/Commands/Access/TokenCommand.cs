@@ -83,10 +83,8 @@ internal static class TokenCommand
                 { } list
             )
             {
-                result.AddError(
-                    $"--on takes one limit at a time: write "
-                        + $"{string.Join(' ', list.Split(',', StringSplitOptions.RemoveEmptyEntries).Select(rows => $"--on '{rows}'"))}."
-                );
+                var repeated = list.Split(',', StringSplitOptions.RemoveEmptyEntries).Select(rows => $"--on '{rows}'");
+                result.AddError($"--on takes one limit at a time: write {string.Join(' ', repeated)}.");
             }
         });
         command.SetAction(

@@ -157,7 +157,8 @@ internal static class LeaseCommand
                         string.Create(
                             CultureInfo.InvariantCulture,
                             $"lease {lease.Id}: {left} left of "
-                                + $"{lease.TimeToLive.TotalSeconds:0.###}s{(lease.Owner is null ? "" : $", of '{RowText.Escaped(lease.Owner)}'")}"
+                                + $"{lease.TimeToLive.TotalSeconds:0.###}s"
+                                + $"{(lease.Owner is null ? "" : $", of '{RowText.Escaped(lease.Owner)}'")}"
                         )
                     );
                     var list = new ListOutput(context, "rows", "table", "key");

@@ -10,7 +10,8 @@ namespace RaftCluster.Node.Api;
 /// <summary>
 /// Reads the changes of a merged row: a merge patch, or a list of steps.
 /// <code>
-/// [{"op":"add","column":"stock","by":-1},{"op":"addElement","column":"tags","value":"sale"},{"op":"patch","value":{…}}]
+/// [{"op":"add","column":"stock","by":-1},{"op":"addElement","column":"tags","value":"sale"},
+///  {"op":"patch","value":{…}}]
 /// </code>
 /// </summary>
 internal static class RowSteps

@@ -10,7 +10,8 @@ namespace RaftCluster.Node.Api;
 /// the revision, so that all pages show the same state, and is valid only for its own query. It is base64url of
 /// <code>
 /// format:u8 (1), revision:i64, query:u64 (its hash), key (to the check), check:48 bits
-/// format:u8 (2), revision:i64, query:u64 (its hash), hash of the key:128 bits, the key's first 1,000 bytes, check:48 bits
+/// format:u8 (2), revision:i64, query:u64 (its hash), hash of the key:128 bits, the key's first 1,000 bytes,
+///     check:48 bits
 /// </code>
 /// Format 2 is for keys of more than 1,024 bytes, which do not fit into a URL; format 1 is for all others.
 /// Numbers are big-endian. The check is the upper part of the XxHash3 of the bytes before it.

@@ -5,7 +5,8 @@ using System.IO.Hashing;
 namespace RaftCluster.Node.Core.Consistency;
 
 /// <summary>
-/// How far a client has seen: <c>Raft-Session</c>. Opaque to clients, so that it can change; 36 characters of base64url over
+/// The newest position that a client has seen, sent as <c>Raft-Session</c>. It is opaque to clients, so that it can
+/// change. It is 36 characters of base64url over
 /// <code>
 /// format:u8 (1), cluster id:u64, epoch:u32, revision:i64, check:48 bits
 /// </code>

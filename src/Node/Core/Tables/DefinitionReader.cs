@@ -9,10 +9,11 @@ namespace RaftCluster.Node.Core.Tables;
 /// <summary>
 /// Reads a table's definition:
 /// <code>
-/// {"columns":[{"name":"age","type":"number","nullable":true,"default":0}],"key":"given","maxRows":1000,"maxBytes":1048576}
+/// {"columns":[{"name":"age","type":"number","nullable":true,"default":0}],"key":"given",
+///  "maxRows":1000,"maxBytes":1048576}
 /// </code>
-/// Every member is optional. By default rows are any JSON objects, callers choose the keys, and columns are not nullable
-/// and have no default. A default is <c>"now"</c>, <c>"uuid"</c> or a constant. An object whose only member is
+/// Every member is optional. By default rows are any JSON objects, callers choose the keys, and columns are not
+/// nullable and have no default. A default is <c>"now"</c>, <c>"uuid"</c> or a constant. An object whose only member is
 /// <c>constant</c> wraps a constant, which may then be one of those two words. For <c>kv</c>, only the quota can be
 /// defined.
 /// </summary>

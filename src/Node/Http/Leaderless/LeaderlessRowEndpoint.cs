@@ -243,7 +243,8 @@ internal static class LeaderlessRowEndpoint
         }
 
         return call.EndJsonAsync(
-            $"{{\"revision\":{row.Revision},\"version\":{row.Version}{key},\"created\":{row.Created}{ExpiryJson(row)}{SumsJson(written)}}}"
+            $"{{\"revision\":{row.Revision},\"version\":{row.Version}{key},\"created\":{row.Created}{ExpiryJson(row)}"
+                + $"{SumsJson(written)}}}"
         );
     }
 

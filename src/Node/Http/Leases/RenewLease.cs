@@ -21,7 +21,8 @@ internal static class RenewLease
     {
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
         return call.EndJsonAsync(
-            $"{{{ExactJson.OfId("id", lease.Id)},\"ttl\":\"{Duration.Format(lease.Ttl)}\",\"remainingMs\":{(long)lease.Remaining.TotalMilliseconds}}}"
+            $"{{{ExactJson.OfId("id", lease.Id)},\"ttl\":\"{Duration.Format(lease.Ttl)}\","
+                + $"\"remainingMs\":{(long)lease.Remaining.TotalMilliseconds}}}"
         );
     }
 }

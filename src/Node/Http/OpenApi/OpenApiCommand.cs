@@ -9,7 +9,8 @@ internal static class OpenApiCommand
         if (arguments is ["--help" or "-h"])
         {
             output.Write(
-                "raftcluster-node openapi: prints the HTTP API as OpenAPI 3.1\n\nUsage: raftcluster-node openapi > openapi.json\n"u8
+                "raftcluster-node openapi: prints the HTTP API as OpenAPI 3.1\n\n"u8
+                    + "Usage: raftcluster-node openapi > openapi.json\n"u8
             );
             return ExitCode.Ok;
         }

@@ -146,7 +146,8 @@ internal static class ResultResponses
         RowResponses.SetWritten(call, created.Revision, created.Version);
         call.Response.Headers.Location = $"/v1/tables/{created.Table}/rows/{created.Key}";
         return call.EndJsonAsync(
-            $"{{\"revision\":{created.Revision},\"version\":{created.Version},\"key\":\"{created.Key}\"{RowResponses.Lease(created.Lease)}}}"
+            $"{{\"revision\":{created.Revision},\"version\":{created.Version},"
+                + $"\"key\":\"{created.Key}\"{RowResponses.Lease(created.Lease)}}}"
         );
     }
 
@@ -155,7 +156,8 @@ internal static class ResultResponses
         call.SetHeaders(StatusCodes.Status201Created, lease.Revision);
         call.Response.Headers.Location = $"{LeasePath.Root}{lease.Id}";
         return call.EndJsonAsync(
-            $"{{{ExactJson.OfId("id", lease.Id)},\"ttl\":\"{LeasePath.FormatTtl(lease.TtlMs)}\",\"revision\":{lease.Revision}}}"
+            $"{{{ExactJson.OfId("id", lease.Id)},\"ttl\":\"{LeasePath.FormatTtl(lease.TtlMs)}\","
+                + $"\"revision\":{lease.Revision}}}"
         );
     }
 

@@ -15,37 +15,38 @@ internal static class ReplicationSeries
     );
     public static readonly SeriesDefinition LeaderlessIncomplete = _all.Gauge(
         "raftcluster_leaderless_incomplete_tables",
-        "Tables without a leader whose replica here lacks rows that it acknowledged: "
-            + "the others are filling it, and it serves no reads."
+        "Tables without a leader whose local replica lacks rows that it acknowledged. Such a replica serves "
+            + "no reads while the others refill it."
     );
     public static readonly SeriesDefinition LeaderlessWaiting = _all.Gauge(
         "raftcluster_leaderless_waiting_rows",
-        "Hints: rows that the node has yet to bring to a replica which did not respond.",
+        "Hints: rows that the node has yet to deliver to a replica that did not respond.",
         Series.Members,
         "peer"
     );
     public static readonly SeriesDefinition LeaderlessRepairs = _all.Counter(
         "raftcluster_leaderless_repairs_total",
-        "Rows of tables without a leader that were brought to replicas which lacked them, by what found them.",
+        "Rows of tables without a leader that were sent to replicas that lacked them, by cause of the repair.",
         3,
         "cause"
     );
     public static readonly SeriesDefinition LeaderlessRequests = _all.Counter(
         "raftcluster_leaderless_requests_total",
-        "Requests for a row of a table without a leader: done, sloppy (on fewer disks than w), "
+        "Requests for a row of a table without a leader, by result: done, sloppy (on fewer disks than w), "
             + "too-few-copies, unknown or refused.",
         5,
         "result"
     );
     public static readonly SeriesDefinition LeaderlessSpread = _all.Histogram(
         "raftcluster_leaderless_spread_seconds",
-        "From a write's first disk to its last, for writes that every replica accepted: "
-            + "for this long a read with r=1 may be stale.",
+        "Time between the first and the last replica storing a write, for writes that every replica accepted."
+            + " A read with r=1 may be stale for this long.",
         StorageSeries.SyncBuckets
     );
     public static readonly SeriesDefinition LeaderlessCompared = _all.Gauge(
         "raftcluster_leaderless_comparison_age_seconds",
-        "Time since the node last compared its replicas with another voter's to the end, or since it began to try.",
+        "Time since the node last completed a comparison of its replicas with another voter's, or since its "
+            + "first attempt.",
         Series.Members,
         "peer"
     );
@@ -55,34 +56,34 @@ internal static class ReplicationSeries
     );
     public static readonly SeriesDefinition LeaderlessUnreadable = _all.Counter(
         "raftcluster_leaderless_unreadable_total",
-        "How often a request or a sweep met a stored row that can't be read. Lists leave such a row out; a put or a "
+        "Times that a request or a sweep found an unreadable stored row. Lists omit such a row; a put or a "
             + "delete replaces it."
     );
     public static readonly SeriesDefinition LeaderlessLostFiles = _all.Gauge(
         "raftcluster_leaderless_lost_files",
-        "Files in the node's data folder with acknowledged rows that no table shows: the node has set them aside."
+        "Files that the node has set aside in its data folder, with acknowledged rows that are in no table."
     );
     public static readonly SeriesDefinition LeaderlessForgotten = _all.Counter(
         "raftcluster_leaderless_forgotten_total",
-        "Deleted and expired rows that the node's replica forgot after every member had them."
+        "Tombstones of deleted and expired rows that the local replica purged after every member had them."
     );
 
     // Placed tables.
     public static readonly SeriesDefinition PlacementPartitions = _all.Gauge(
         "raftcluster_placement_partitions",
-        "Partitions of placed tables that the node holds."
+        "Partitions of placed tables that the node owns."
     );
     public static readonly SeriesDefinition PlacementMoving = _all.Gauge(
         "raftcluster_placement_moving_partitions",
-        "Partitions that move now, in the whole cluster."
+        "Partitions that are currently moving, across the cluster."
     );
     public static readonly SeriesDefinition PlacementDegraded = _all.Gauge(
         "raftcluster_placement_degraded_partitions",
-        "Partitions with an owner whose disk is lost or whose member is removed, in the whole cluster."
+        "Partitions with an owner that lost its disk or was removed, across the cluster."
     );
     public static readonly SeriesDefinition PlacementHintedRows = _all.Gauge(
         "raftcluster_placement_stray_partitions",
-        "Partitions of which the node has rows to hand to their owners."
+        "Partitions for which the node has hinted rows to deliver to their owners."
     );
     public static readonly SeriesDefinition PlacementFilled = _all.Counter(
         "raftcluster_placement_filled_total",
@@ -96,7 +97,7 @@ internal static class ReplicationSeries
     // Clusters that share tables, and conflicts.
     public static readonly SeriesDefinition SiteLag = _all.Gauge(
         "raftcluster_site_lag_seconds",
-        "For how long something of another site has been missing here; leader only.",
+        "Replication lag: how long changes of another site have been missing here; leader only.",
         Sites,
         "site"
     );
@@ -108,7 +109,7 @@ internal static class ReplicationSeries
     );
     public static readonly SeriesDefinition SiteBacklogUse = _all.Gauge(
         "raftcluster_site_backlog_ratio",
-        "The age of the oldest revision that another site has not confirmed, as a part of --site-backlog; leader only.",
+        "Age of the oldest revision that another site has not confirmed, as a fraction of --site-backlog; leader only.",
         Sites,
         "site"
     );
@@ -120,7 +121,7 @@ internal static class ReplicationSeries
     );
     public static readonly SeriesDefinition SiteWaiting = _all.Gauge(
         "raftcluster_site_waiting",
-        "1 while the link to another site waits, by why; leader only.",
+        "1 while the link to another site is waiting, by reason; leader only.",
         Sites,
         "site",
         "reason"
@@ -134,8 +135,7 @@ internal static class ReplicationSeries
     );
     public static readonly SeriesDefinition ConflictsFound = _all.Counter(
         "raftcluster_conflicts_total",
-        "Versions of rows whose writers did not know of each other, as the node saw them, "
-            + "by what the table does with them.",
+        "Concurrently written row versions that the node detected, by the table's conflict strategy.",
         5,
         "strategy"
     );
@@ -145,7 +145,7 @@ internal static class ReplicationSeries
     );
     public static readonly SeriesDefinition ConflictsLost = _all.Gauge(
         "raftcluster_conflicts_lost",
-        "Versions of rows of shared tables that lost, and are kept."
+        "Retained row versions of shared tables that lost a conflict."
     );
 
     /// <summary>All of them, in the order of this file.</summary>

@@ -43,14 +43,14 @@ internal static class Series
     // The node's identity and state.
     public static readonly SeriesDefinition BuildInfo = Gauge(
         "raftcluster_build_info",
-        "1; the labels say which version runs, on which runtime.",
+        "Always 1. The labels give the node's version and runtime.",
         1,
         "version",
         "runtime"
     );
     public static readonly SeriesDefinition NodeInfo = Gauge(
         "raftcluster_node_info",
-        "1; the labels say which node of which cluster and epoch responds.",
+        "Always 1. The labels identify the node, its cluster and the epoch.",
         1,
         "node",
         "cluster",
@@ -65,7 +65,7 @@ internal static class Series
     );
     public static readonly SeriesDefinition Rebuilding = Gauge(
         "raftcluster_rebuilding",
-        "1 while the node's disk lost what it had and is being filled from the others."
+        "1 while the node is being rebuilt from the other members after it lost its data."
     );
     public static readonly SeriesDefinition Drained = Gauge(
         "raftcluster_drained",
@@ -87,44 +87,44 @@ internal static class Series
     );
     public static readonly SeriesDefinition LeaderChanges = Counter(
         "raftcluster_leader_changes_total",
-        "Times that another member than before came to lead, as the node saw it."
+        "Number of leader changes that this node has seen."
     );
     public static readonly SeriesDefinition Elections = Counter(
         "raftcluster_elections_total",
-        "Times that the node stood for election."
+        "Number of elections in which this node was a candidate."
     );
-    public static readonly SeriesDefinition Term = Gauge("raftcluster_term", "The node's term.");
+    public static readonly SeriesDefinition Term = Gauge("raftcluster_term", "The node's current Raft term.");
     public static readonly SeriesDefinition Voters = Gauge(
         "raftcluster_voters",
-        "Members with a vote, as the node has it."
+        "Number of voting members in this node's configuration."
     );
     public static readonly SeriesDefinition Learners = Gauge(
         "raftcluster_learners",
-        "Members without a vote, as the node has it."
+        "Number of non-voting members in this node's configuration."
     );
     public static readonly SeriesDefinition VotersInContact = Gauge(
         "raftcluster_voters_in_contact",
-        "Voters that responded to the leader within an election timeout, itself among them; leader only."
+        "Voters that responded to the leader within an election timeout, including the leader; leader only."
     );
     public static readonly SeriesDefinition CommitIndex = Gauge(
         "raftcluster_commit_index",
-        "The last entry that is known to be committed."
+        "Index of the last entry that is known to be committed."
     );
     public static readonly SeriesDefinition AppliedIndex = Gauge(
         "raftcluster_applied_index",
-        "The last entry that is applied to the rows."
+        "Index of the last applied entry."
     );
     public static readonly SeriesDefinition FirstIndex = Gauge(
         "raftcluster_log_first_index",
-        "The first entry that the log holds."
+        "Index of the first entry in the log."
     );
     public static readonly SeriesDefinition LastIndex = Gauge(
         "raftcluster_log_last_index",
-        "The last entry of the log."
+        "Index of the last entry in the log."
     );
     public static readonly SeriesDefinition SyncedIndex = Gauge(
         "raftcluster_log_synced_index",
-        "The last entry that is on the node's disk."
+        "Index of the last entry that is synced to the node's disk."
     );
     public static readonly SeriesDefinition Revision = Gauge(
         "raftcluster_revision",
@@ -136,41 +136,41 @@ internal static class Series
     );
     public static readonly SeriesDefinition Proposals = Counter(
         "raftcluster_proposals_total",
-        "Writes that were proposed to this node as leader, by how that ended.",
+        "Writes proposed to this node as leader, by outcome.",
         7,
         "outcome"
     );
     public static readonly SeriesDefinition ProposalsPending = Gauge(
         "raftcluster_proposals_pending",
-        "Writes that wait to be put into an entry."
+        "Proposed writes that are waiting to be appended to the log."
     );
     public static readonly SeriesDefinition ProposalBytesPending = Gauge(
         "raftcluster_proposals_pending_bytes",
-        "The bytes of the writes that wait to be put into an entry."
+        "Size of the proposed writes that are waiting to be appended to the log."
     );
     public static readonly SeriesDefinition CommitDuration = Histogram(
         "raftcluster_commit_duration_seconds",
-        "From an entry's place in the leader's log to its commit, "
-            + "disks and network of a majority included; leader only.",
+        "Time from appending an entry to the leader's log to its commit, including a majority's disk and "
+            + "network latency; leader only.",
         _diskBuckets
     );
     public static readonly SeriesDefinition ApplyDuration = Histogram(
         "raftcluster_apply_duration_seconds",
-        "How long an entry took to be applied to the rows.",
+        "Time taken to apply an entry to the state machine.",
         _quickBuckets
     );
 
     // The other members.
     public static readonly SeriesDefinition PeerRoundTrip = Histogram(
         "raftcluster_peer_round_trip_seconds",
-        "How long a member took to respond to a heartbeat; leader only.",
+        "Round-trip time of heartbeats to a member; leader only.",
         _quickBuckets,
         Members,
         "peer"
     );
     public static readonly SeriesDefinition PeerLastContact = Gauge(
         "raftcluster_peer_last_contact_seconds",
-        "Time since a member last responded to the leader, or, on a follower, since the leader last spoke.",
+        "Time since a member last responded to the leader or, on a follower, since the leader's last message.",
         Members,
         "peer"
     );
@@ -182,13 +182,13 @@ internal static class Series
     );
     public static readonly SeriesDefinition FollowerLagBytes = Gauge(
         "raftcluster_follower_lag_bytes",
-        "The bytes of those entries in the leader's log; leader only.",
+        "Size of the entries that are not known to be on a member's disk; leader only.",
         Members,
         "peer"
     );
     public static readonly SeriesDefinition FollowerLagSeconds = Gauge(
         "raftcluster_follower_lag_seconds",
-        "How long ago the first of those entries was made, 0 for none; leader only.",
+        "Age of the oldest entry that is not known to be on a member's disk, or 0 if there is none; leader only.",
         Members,
         "peer"
     );
@@ -196,17 +196,17 @@ internal static class Series
     // Snapshots.
     public static readonly SeriesDefinition SnapshotsTaken = Counter(
         "raftcluster_snapshots_taken_total",
-        "Times that the rows were brought to disk and the log cut behind them."
+        "Number of snapshots taken. Each flushes the rows to disk and truncates the log."
     );
     public static readonly SeriesDefinition SnapshotsSent = Counter(
         "raftcluster_snapshots_sent_total",
-        "Snapshots for other members, by how that ended; one that broke off continues where it ended.",
+        "Snapshot transfers to other members, by result. An interrupted transfer resumes where it stopped.",
         2,
         "result"
     );
     public static readonly SeriesDefinition SnapshotsReceived = Counter(
         "raftcluster_snapshots_received_total",
-        "Snapshots that arrived complete, by whether they could be installed.",
+        "Snapshots received completely, by the result of their installation.",
         2,
         "result"
     );
@@ -216,19 +216,19 @@ internal static class Series
     );
     public static readonly SeriesDefinition SnapshotDuration = Histogram(
         "raftcluster_snapshot_send_duration_seconds",
-        "From the beginning of a snapshot to its installation by the receiver.",
+        "Time from the start of a snapshot to its installation by the receiver.",
         _transferBuckets
     );
     public static readonly SeriesDefinition TransferDone = Gauge(
         "raftcluster_snapshot_transfer_done_bytes",
-        "How far a snapshot has come that is on its way now; peer is who gets it, direction is send or receive.",
+        "Bytes transferred of a snapshot in progress; peer is the receiver, and direction is send or receive.",
         Members,
         "peer",
         "direction"
     );
     public static readonly SeriesDefinition TransferSize = Gauge(
         "raftcluster_snapshot_transfer_size_bytes",
-        "How large a snapshot is that is on its way now.",
+        "Total size of a snapshot that is being transferred.",
         Members,
         "peer",
         "direction"
@@ -237,17 +237,17 @@ internal static class Series
     // Divergence.
     public static readonly SeriesDefinition StateCheckIndex = Gauge(
         "raftcluster_state_check_index",
-        "The entry that state_check_hash is about: the last multiple of 1024 that was applied since the start."
+        "The index that state_check_hash refers to: the last multiple of 1024 applied since the node started."
     );
     public static readonly SeriesDefinition StateCheckHash = Gauge(
         "raftcluster_state_check_hash",
-        "The upper 48 bits of the hash of all changes up to that entry: "
-            + "nodes with the same index must have the same hash."
+        "The upper 48 bits of the hash of all changes up to state_check_index. Nodes with the same index must"
+            + " have the same hash."
     );
     public static readonly SeriesDefinition StatesCompared = Counter(
         "raftcluster_state_comparisons_total",
-        "Times that the node's state hash was compared with its leader's at the same entry and was the "
-            + "same; a difference stops the node."
+        "Successful comparisons of the node's state hash with the leader's at the same entry. A mismatch "
+            + "stops the node."
     );
 
     // Reads.
@@ -267,19 +267,19 @@ internal static class Series
     );
     public static readonly SeriesDefinition ReadStaleness = Histogram(
         "raftcluster_read_staleness_seconds",
-        "How far behind at most a read was that the node served by itself; "
-            + "a linearizable one is not behind and not counted.",
+        "Upper bound on the staleness of reads that the node served locally. Linearizable reads are never "
+            + "stale and are not counted.",
         _stalenessBuckets,
         ConsistencyLevels,
         "consistency"
     );
     public static readonly SeriesDefinition Staleness = Gauge(
         "raftcluster_staleness_seconds",
-        "How far behind the leader this replica is at most, now."
+        "Current upper bound on how far this replica lags behind the leader."
     );
     public static readonly SeriesDefinition Forwards = Counter(
         "raftcluster_forwarded_requests_total",
-        "Requests that were forwarded to the leader, by what became of them.",
+        "Requests forwarded to the leader, by result.",
         3,
         "result"
     );
@@ -287,26 +287,26 @@ internal static class Series
     // The change feed.
     public static readonly SeriesDefinition FeedReaders = Gauge(
         "raftcluster_feed_readers",
-        "Readers of the change feed on this node, by where they are: in the rows, catching up, or at the end.",
+        "Change feed readers on this node, by state: reading the initial rows, catching up, or up to date.",
         3,
         "state"
     );
     public static readonly SeriesDefinition FeedReadersLimit = Gauge(
         "raftcluster_feed_readers_limit",
-        "How many readers of the change feed there may be."
+        "Maximum number of change feed readers."
     );
     public static readonly SeriesDefinition FeedLagRevisions = Gauge(
         "raftcluster_feed_reader_lag_revisions",
-        "How many revisions the reader that is furthest behind has not looked at."
+        "Number of revisions by which the slowest change feed reader lags."
     );
     public static readonly SeriesDefinition FeedLagSeconds = Gauge(
         "raftcluster_feed_reader_lag_seconds",
-        "How long ago the first of those revisions was made."
+        "Age of the oldest revision that the slowest change feed reader has not processed."
     );
     public static readonly SeriesDefinition FeedClosed = Counter(
         "raftcluster_feed_readers_closed_total",
-        "Readers of the change feed that the node closed, by why: too slow, behind the retained history, "
-            + "the node stops, or the token holds no longer.",
+        "Change feed readers that the node closed, by reason: too slow, behind the retained history, node "
+            + "shutdown, or a token that is no longer valid.",
         4,
         "reason"
     );
@@ -314,34 +314,34 @@ internal static class Series
     // State that is stored for clients.
     public static readonly SeriesDefinition Tables = Gauge(
         "raftcluster_tables",
-        "Tables that have rows or ever had, the system's own among them."
+        "Number of tables that have or ever had rows, including system tables."
     );
-    public static readonly SeriesDefinition Leases = Gauge("raftcluster_leases", "Leases that have not ended.");
+    public static readonly SeriesDefinition Leases = Gauge("raftcluster_leases", "Number of active leases.");
     public static readonly SeriesDefinition Locks = Gauge("raftcluster_locks", "Locks that are held, or have guards.");
     public static readonly SeriesDefinition IdempotencyKeys = Gauge(
         "raftcluster_idempotency_keys",
-        "Outcomes of writes that are kept under their idempotency keys."
+        "Number of write outcomes stored under idempotency keys."
     );
     public static readonly SeriesDefinition IdempotencyBytes = Gauge(
         "raftcluster_idempotency_keys_bytes",
-        "The bytes of those outcomes."
+        "Size of the write outcomes stored under idempotency keys."
     );
     public static readonly SeriesDefinition IdempotencyLimit = Gauge(
         "raftcluster_idempotency_keys_limit",
-        "How many such outcomes are kept at most."
+        "Maximum number of write outcomes stored under idempotency keys."
     );
 
     // The node's certificate.
     public static readonly SeriesDefinition CertificateExpiry = Gauge(
         "raftcluster_certificate_expiry_timestamp_seconds",
-        "Until when the node's certificate holds, in seconds since 1970; missing without --tls-cert."
+        "Expiry time of the node's certificate, in seconds since the Unix epoch; missing without --tls-cert."
     );
 
     // HTTP.
     private const int RoutesAndVerbs = 96;
     public static readonly SeriesDefinition HttpRequests = Counter(
         "raftcluster_http_requests_total",
-        "Requests that were completed, by route, method and status; 499 when the client left before.",
+        "Completed HTTP requests, by route, method and status; 499 if the client disconnected first.",
         8 * RoutesAndVerbs,
         "route",
         "method",
@@ -349,7 +349,7 @@ internal static class Series
     );
     public static readonly SeriesDefinition HttpDuration = Histogram(
         "raftcluster_http_request_duration_seconds",
-        "How long a request took to complete. The change feed, which has no end, is not in it.",
+        "Duration of HTTP requests, excluding change feed streams.",
         _requestBuckets,
         RoutesAndVerbs,
         "route",
@@ -357,7 +357,7 @@ internal static class Series
     );
     public static readonly SeriesDefinition HttpInFlight = Gauge(
         "raftcluster_http_requests_in_flight",
-        "Requests that are in progress, readers of the change feed among them."
+        "HTTP requests in progress, including change feed streams."
     );
 
     // Connections.
@@ -369,45 +369,44 @@ internal static class Series
     );
     public static readonly SeriesDefinition ConnectionsLimit = Gauge(
         "raftcluster_connections_limit",
-        "How many there may be: then idle ones are closed for new ones.",
+        "Maximum number of connections, by port. At the limit, idle connections are closed to admit new ones.",
         2,
         "port"
     );
     public static readonly SeriesDefinition ConnectionsClosed = Counter(
         "raftcluster_connections_closed_total",
-        "Connections that were closed because there were too many: idle ones for new ones, "
-            + "or new ones that were rejected.",
+        "Connections closed at the connection limit: idle ones that were evicted, and new ones that were rejected.",
         4,
         "port",
         "reason"
     );
     public static readonly SeriesDefinition OpenFilesLimit = Gauge(
         "raftcluster_open_files_limit",
-        "How many files and connections the process may have open; process_open_handles says how many it has."
+        "Maximum number of open files and connections of the process. The current number is process_open_handles."
     );
 
     // Budgets.
     public static readonly SeriesDefinition BudgetBytes = Gauge(
         "raftcluster_budget_used_bytes",
-        "Memory that is reserved, by pool; memory is the root of all.",
+        "Reserved memory, by pool. The root pool is named memory.",
         MemoryPools,
         "pool"
     );
     public static readonly SeriesDefinition BudgetMaximumBytes = Gauge(
         "raftcluster_budget_maximum_bytes",
-        "The most memory that a pool may have.",
+        "Maximum memory that can be reserved, by pool.",
         MemoryPools,
         "pool"
     );
     public static readonly SeriesDefinition BudgetFiles = Gauge(
         "raftcluster_budget_used_files",
-        "Open files that are reserved, by pool; files is the root of all.",
+        "Reserved open files, by pool. The root pool is named files.",
         FilePools,
         "pool"
     );
     public static readonly SeriesDefinition BudgetMaximumFiles = Gauge(
         "raftcluster_budget_maximum_files",
-        "The most open files that a pool may have.",
+        "Maximum number of open files that can be reserved, by pool.",
         FilePools,
         "pool"
     );
@@ -427,25 +426,25 @@ internal static class Series
     // The runtime, in addition to the Prometheus library's own metrics.
     public static readonly SeriesDefinition GcPause = Counter(
         "raftcluster_runtime_gc_pause_seconds_total",
-        "How long all threads stood still for garbage collections."
+        "Total time that all threads were paused for garbage collection."
     );
     public static readonly SeriesDefinition Allocated = Counter(
         "raftcluster_runtime_allocated_bytes_total",
-        "Bytes of objects that were made."
+        "Total bytes allocated on the managed heap."
     );
     public static readonly SeriesDefinition HeapSize = Gauge(
         "raftcluster_runtime_heap_size_bytes",
-        "The heap after the last collection, by generation.",
+        "Heap size after the last garbage collection, by generation.",
         5,
         "generation"
     );
     public static readonly SeriesDefinition PoolThreads = Gauge(
         "raftcluster_runtime_pool_threads",
-        "Threads of the thread pool."
+        "Number of threads in the thread pool."
     );
     public static readonly SeriesDefinition PoolQueue = Gauge(
         "raftcluster_runtime_pool_queue_length",
-        "Work that waits for a thread of the pool."
+        "Number of work items queued for the thread pool."
     );
     public static readonly SeriesDefinition LockContentions = Counter(
         "raftcluster_runtime_lock_contentions_total",
@@ -453,7 +452,7 @@ internal static class Series
     );
     public static readonly SeriesDefinition TaskFailures = Counter(
         "raftcluster_background_task_failures_total",
-        "Unexpected exceptions in background work. The log names each."
+        "Unexpected exceptions in background tasks. Each one is logged."
     );
 
     /// <summary>

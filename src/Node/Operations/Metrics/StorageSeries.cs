@@ -11,7 +11,7 @@ internal static class StorageSeries
     // The log on the disk.
     public static readonly SeriesDefinition LogSyncDuration = _all.Histogram(
         "raftcluster_log_sync_duration_seconds",
-        "How long it took to write and fdatasync what waited for the log.",
+        "Time taken to write and fdatasync the pending log records.",
         SyncBuckets
     );
     public static readonly SeriesDefinition LogWritten = _all.Counter(
@@ -20,7 +20,7 @@ internal static class StorageSeries
     );
     public static readonly SeriesDefinition LogSize = _all.Gauge(
         "raftcluster_log_size_bytes",
-        "The bytes of the log's records on disk."
+        "Size of the log's records on disk."
     );
 
     // RocksDB.
@@ -33,49 +33,49 @@ internal static class StorageSeries
     );
     public static readonly SeriesDefinition StoreMemory = _all.Gauge(
         "raftcluster_rocksdb_memtables_bytes",
-        "Bytes that are in memory alone, by column family; the log has them on the disk.",
+        "Size of the memtables, by column family. Their data is on disk only in the Raft log.",
         Families,
         "family"
     );
     public static readonly SeriesDefinition StoreKeys = _all.Gauge(
         "raftcluster_rocksdb_keys",
-        "About how many keys there are, by column family.",
+        "Estimated number of keys, by column family.",
         Families,
         "family"
     );
     public static readonly SeriesDefinition StoreLevel0 = _all.Gauge(
         "raftcluster_rocksdb_level0_files",
-        "Files of the newest level, by column family.",
+        "Number of level 0 files, by column family.",
         Families,
         "family"
     );
     public static readonly SeriesDefinition StorePending = _all.Gauge(
         "raftcluster_rocksdb_pending_compaction_bytes",
-        "About how many bytes have to be rewritten before all is in order, by column family.",
+        "Estimated bytes pending compaction, by column family.",
         Families,
         "family"
     );
     public static readonly SeriesDefinition StoreCompactions = _all.Gauge(
         "raftcluster_rocksdb_running_compactions",
-        "Rewrites of files that run now."
+        "Number of running compactions."
     );
     public static readonly SeriesDefinition StoreFlushes = _all.Gauge(
         "raftcluster_rocksdb_running_flushes",
-        "Memory that is being written out now."
+        "Number of running memtable flushes."
     );
     public static readonly SeriesDefinition StoreStalls = _all.Counter(
         "raftcluster_rocksdb_stalls_total",
-        "Times that writes were slowed down or stopped, by which.",
+        "Write stalls, by kind: writes were either delayed or stopped.",
         2,
         "kind"
     );
     public static readonly SeriesDefinition StoreStopped = _all.Gauge(
         "raftcluster_rocksdb_write_stopped",
-        "1 while writes are stopped until memory is written out or files are rewritten."
+        "1 while writes are stopped until a flush or a compaction completes."
     );
     public static readonly SeriesDefinition StoreDelayed = _all.Gauge(
         "raftcluster_rocksdb_delayed_write_rate_bytes",
-        "To how many bytes a second writes are slowed down; 0 when they are not."
+        "The rate to which writes are throttled, in bytes per second; 0 when they are not throttled."
     );
     public static readonly SeriesDefinition UnsettledRanges = _all.Gauge(
         "raftcluster_range_deletes_pending",
@@ -83,15 +83,15 @@ internal static class StorageSeries
     );
     public static readonly SeriesDefinition StoreCache = _all.Gauge(
         "raftcluster_rocksdb_block_cache_bytes",
-        "Bytes of files that are kept in memory."
+        "Memory used by the block cache."
     );
     public static readonly SeriesDefinition StoreCacheLimit = _all.Gauge(
         "raftcluster_rocksdb_block_cache_capacity_bytes",
-        "How many bytes of files may be kept in memory."
+        "Capacity of the block cache."
     );
     public static readonly SeriesDefinition StoreReaders = _all.Gauge(
         "raftcluster_rocksdb_table_readers_bytes",
-        "Bytes of memory for indexes and filters beside the cache."
+        "Memory used by indexes and filters outside the block cache."
     );
     public static readonly SeriesDefinition StoreErrors = _all.Counter(
         "raftcluster_rocksdb_background_errors_total",
@@ -105,23 +105,24 @@ internal static class StorageSeries
     );
     public static readonly SeriesDefinition DiskFree = _all.Gauge(
         "raftcluster_disk_free_bytes",
-        "The free bytes that the node can use."
+        "Free disk space available to the node."
     );
     public static readonly SeriesDefinition DiskReserve = _all.Gauge(
         "raftcluster_disk_reserve_bytes",
-        "How many bytes of it are to stay free."
+        "Disk space that the node keeps free as a reserve."
     );
     public static readonly SeriesDefinition DiskWorking = _all.Gauge(
         "raftcluster_disk_working_bytes",
-        "How many bytes the store needs beside the reserve, to rewrite its files."
+        "Disk space that the store needs for compactions, in addition to the reserve."
     );
     public static readonly SeriesDefinition DiskLow = _all.Gauge(
         "raftcluster_disk_low",
-        "1 while there is less free than both: only writes that free space are accepted."
+        "1 while free disk space is below the reserve plus the working space. Only writes that free space are"
+            + " accepted then."
     );
     public static readonly SeriesDefinition DiskUsage = _all.Gauge(
         "raftcluster_disk_usage_bytes",
-        "The bytes of the data folder, by kind.",
+        "Disk space used by the data folder, by kind.",
         8,
         "kind"
     );
@@ -129,31 +130,31 @@ internal static class StorageSeries
     // Scheduled backups.
     public static readonly SeriesDefinition BackupInterval = _all.Gauge(
         "raftcluster_backup_interval_seconds",
-        "How long from one backup to the next; missing without scheduled backups."
+        "Interval between scheduled backups; missing without scheduled backups."
     );
     public static readonly SeriesDefinition BackupTime = _all.Gauge(
         "raftcluster_backup_last_success_timestamp_seconds",
-        "When the newest backup was made, in seconds since 1970."
+        "Time of the latest backup, in seconds since the Unix epoch."
     );
     public static readonly SeriesDefinition BackupSize = _all.Gauge(
         "raftcluster_backup_last_size_bytes",
-        "How large the newest backup is."
+        "Size of the latest backup."
     );
     public static readonly SeriesDefinition BackupRevision = _all.Gauge(
         "raftcluster_backup_last_revision",
-        "Up to which revision the newest backup goes."
+        "The last revision that the latest backup contains."
     );
     public static readonly SeriesDefinition BackupFailing = _all.Gauge(
         "raftcluster_backup_failing",
-        "1 when the last try failed; missing without scheduled backups."
+        "1 when the last backup attempt failed; missing without scheduled backups."
     );
     public static readonly SeriesDefinition ArchiveInterval = _all.Gauge(
         "raftcluster_archive_interval_seconds",
-        "How often new revisions are saved; missing without --archive-every."
+        "Interval at which new revisions are archived; missing without --archive-every."
     );
     public static readonly SeriesDefinition ArchiveLag = _all.Gauge(
         "raftcluster_archive_lag_seconds",
-        "The age of the last moment at which the archive had everything; missing without --archive-every."
+        "Time since the archive was last up to date; missing without --archive-every."
     );
 
     /// <summary>All of them, in the order of this file.</summary>

@@ -41,7 +41,8 @@ internal sealed class TextDump(TextWriter writer) : IDump
             LogEntryKind.Command when !entry.Payload.IsEmpty => malformed ?? EntryText.Of(entry.Payload.Span),
             _ => "",
         };
-        return $"{entry.Index, 10}  {entry.Term, 4}  {Kinds.Name(entry.Kind), -13}  {entry.Payload.Length, 8}  {content}".TrimEnd();
+        var kindName = Kinds.Name(entry.Kind);
+        return $"{entry.Index, 10}  {entry.Term, 4}  {kindName, -13}  {entry.Payload.Length, 8}  {content}".TrimEnd();
     }
 
     private static string Of(Replaced? replaced) =>

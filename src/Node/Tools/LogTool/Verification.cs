@@ -69,10 +69,11 @@ internal sealed class Verification
         }
 
         writer.WriteLine($"records   {_totals.Records}, by which {_totals.Replaced} entries were replaced");
+        var afterEntry =
+            _checker.LastIndex == 0 ? "" : $" after entry {_checker.LastIndex} of term {_checker.LastTerm}";
         writer.WriteLine(
             _checker.FirstIndex == 0
-                ? $"entries   "
-                    + $"none{(_checker.LastIndex == 0 ? "" : $" after entry {_checker.LastIndex} of term {_checker.LastTerm}")}"
+                ? $"entries   none{afterEntry}"
                 : $"entries   {_checker.FirstIndex} of term "
                     + $"{_checker.FirstTerm?.ToString(System.Globalization.CultureInfo.InvariantCulture) ?? "?"} "
                     + $"to {_checker.LastIndex} of term {_checker.LastTerm}"

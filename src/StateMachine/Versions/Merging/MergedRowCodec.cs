@@ -18,7 +18,8 @@ namespace RaftCluster.StateMachine.Versions.Merging;
 ///   sum (1)             = count:u16, (origin:u64, number:i64, length:u16, part) × count
 ///   set (2) and map (3) = count:u32, (length:u32, item, count:u16, (stamp, length:u32, JSON) × count) × count
 /// </code>
-/// A row without a list of columns may have any members. So a column count or a name length of 65,535 is followed by the true one as u32.
+/// A row without a list of columns may have any members. So a column count or a name length of 65,535 is followed by
+/// the true one as u32.
 /// </summary>
 internal static class MergedRowCodec
 {

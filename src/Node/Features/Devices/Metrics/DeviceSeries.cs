@@ -9,7 +9,7 @@ internal static class DeviceSeries
 
     public static readonly SeriesDefinition UploadWrites = _all.Counter(
         "raftcluster_upload_writes_total",
-        "Writes that devices uploaded while this node led, by outcome: applied, or the code of the refusal.",
+        "Writes that devices uploaded while this node was the leader, by outcome: applied, or the rejection code.",
         10,
         "outcome"
     );

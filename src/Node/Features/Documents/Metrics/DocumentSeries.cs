@@ -9,17 +9,17 @@ internal static class DocumentSeries
 
     public static readonly SeriesDefinition DocumentEditors = _all.Gauge(
         "raftcluster_document_editors",
-        "Editors in the rooms of this node. Only the leader has rooms."
+        "Editors connected to the open documents (rooms) on this node. Only the leader has rooms."
     );
 
     public static readonly SeriesDefinition DocumentFolds = _all.Counter(
         "raftcluster_document_folds_total",
-        "How often an editor's state replaced rows of a document."
+        "Number of folds, in which an editor's state replaced rows of a document."
     );
 
     public static readonly SeriesDefinition DocumentBadUpdates = _all.Counter(
         "raftcluster_document_bad_updates_total",
-        "Damaged messages of editors, and rows of documents that were skipped because they are no updates."
+        "Malformed messages from editors, and document rows that were skipped because they are not valid updates."
     );
 
     /// <summary>All of them, in the order of this file.</summary>

@@ -12,7 +12,7 @@ internal static class EtcdCallSeries
 
     public static readonly SeriesDefinition Requests = _all.Counter(
         "raftcluster_etcd_requests_total",
-        "Calls of etcd's clients that ended, by method and gRPC's status code; Canceled when the client left before.",
+        "Completed etcd calls, by method and gRPC status code; Canceled if the client disconnected first.",
         4 * Methods,
         "method",
         "code"
@@ -20,8 +20,7 @@ internal static class EtcdCallSeries
 
     public static readonly SeriesDefinition Duration = _all.Histogram(
         "raftcluster_etcd_request_duration_seconds",
-        "How long a call of an etcd client took to complete. "
-            + "Streams, which last as long as their clients like, are not in it.",
+        "Duration of etcd calls, excluding streams.",
         Series.RequestBuckets,
         Methods,
         "method"
@@ -29,14 +28,14 @@ internal static class EtcdCallSeries
 
     public static readonly SeriesDefinition Streams = _all.Gauge(
         "raftcluster_etcd_streams",
-        "Streams of etcd's clients that are open, by method.",
+        "Open streams of etcd clients, by method.",
         Methods,
         "method"
     );
 
     public static readonly SeriesDefinition Watches = _all.Gauge(
         "raftcluster_etcd_watches",
-        "Watches of etcd's clients. Each stream may have many."
+        "Open watches of etcd clients. One stream can carry many watches."
     );
 
     /// <summary>All of them, in the order of this file.</summary>

@@ -15,10 +15,14 @@ internal static class EtcdSeries
     private static readonly double[] _trips = Prometheus.Histogram.ExponentialBuckets(0.0001, 2, 16);
     private static readonly double[] _calls = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
 
-    public static readonly SeriesDefinition Id = Gauge("etcd_server_id", "1, with the member's id.", "server_id");
+    public static readonly SeriesDefinition Id = Gauge(
+        "etcd_server_id",
+        "Always 1. The label is the member's id.",
+        "server_id"
+    );
     public static readonly SeriesDefinition Version = Gauge(
         "etcd_server_version",
-        "1, with the version that etcd's clients are told.",
+        "Always 1. The label is the version that is reported to etcd clients.",
         "server_version"
     );
     public static readonly SeriesDefinition HasLeader = Gauge(
@@ -32,7 +36,7 @@ internal static class EtcdSeries
     );
     public static readonly SeriesDefinition LeaderChanges = Counter(
         "etcd_server_leader_changes_seen_total",
-        "Times that another member came to lead."
+        "Number of leader changes seen."
     );
     public static readonly SeriesDefinition Committed = Gauge(
         "etcd_server_proposals_committed_total",
@@ -44,7 +48,7 @@ internal static class EtcdSeries
     );
     public static readonly SeriesDefinition Pending = Gauge(
         "etcd_server_proposals_pending",
-        "Proposals that are in no entry yet."
+        "Proposals that are waiting to be appended to the log."
     );
     public static readonly SeriesDefinition Failed = Counter(
         "etcd_server_proposals_failed_total",
@@ -58,9 +62,12 @@ internal static class EtcdSeries
     public static readonly SeriesDefinition Size = Gauge("etcd_mvcc_db_total_size_in_bytes", "The size of the store.");
     public static readonly SeriesDefinition SizeInUse = Gauge(
         "etcd_mvcc_db_total_size_in_use_in_bytes",
-        "The size of the store again: it needs no defragmenting."
+        "Equal to the size of the store, which needs no defragmentation."
     );
-    public static readonly SeriesDefinition Keys = Gauge("etcd_debugging_mvcc_keys_total", "Rows of kv.");
+    public static readonly SeriesDefinition Keys = Gauge(
+        "etcd_debugging_mvcc_keys_total",
+        "Number of rows in the table kv."
+    );
     public static readonly SeriesDefinition Watches = Gauge(
         "etcd_debugging_mvcc_watcher_total",
         "Watches on this node."
@@ -84,7 +91,7 @@ internal static class EtcdSeries
     );
     public static readonly SeriesDefinition PeerFailures = Counter(
         "etcd_network_peer_sent_failures_total",
-        "Heartbeat intervals in which a member gave this leader no response.",
+        "Heartbeat intervals in which a member did not respond to this leader.",
         "To"
     );
     public static readonly SeriesDefinition PeerSent = Counter(
@@ -104,22 +111,26 @@ internal static class EtcdSeries
         "Bytes of messages received from gRPC clients."
     );
 
-    public static readonly SeriesDefinition Started = Counter("grpc_server_started_total", "Calls that began.", _call);
+    public static readonly SeriesDefinition Started = Counter(
+        "grpc_server_started_total",
+        "Number of gRPC calls started.",
+        _call
+    );
     public static readonly SeriesDefinition Handled = Counter(
         "grpc_server_handled_total",
-        "Calls that ended.",
+        "Number of gRPC calls completed.",
         [.. _call, "grpc_code"]
     );
     public static readonly SeriesDefinition Handling = Histogram(
         "grpc_server_handling_seconds",
-        "How long a call with one response took.",
+        "Duration of gRPC calls with a single response.",
         _calls,
         _call
     );
 
     public static readonly SeriesDefinition Memory = Gauge(
         "process_resident_memory_bytes",
-        "The memory that the process holds."
+        "Resident memory size in bytes."
     );
 
     /// <summary>All of them.</summary>

@@ -19,7 +19,7 @@ internal static class SubscriptionSeries
 
     public static readonly SeriesDefinition Lag = _all.Gauge(
         "raftcluster_subscription_lag_seconds",
-        "The age of the oldest event that a subscription has not finished; leader only.",
+        "Age of a subscription's oldest unfinished event; leader only.",
         Subscriptions,
         "subscription"
     );
@@ -33,7 +33,7 @@ internal static class SubscriptionSeries
 
     public static readonly SeriesDefinition Failing = _all.Gauge(
         "raftcluster_subscription_failing_seconds",
-        "For how long every attempt of a subscription has failed; leader only.",
+        "Time for which all delivery attempts of a subscription have been failing; leader only.",
         Subscriptions,
         "subscription"
     );
@@ -54,7 +54,7 @@ internal static class SubscriptionSeries
 
     public static readonly SeriesDefinition HoldUse = _all.Gauge(
         "raftcluster_subscription_hold_ratio",
-        "The age of the history that is held for a subscription, as a part of its hold; leader only.",
+        "Age of a subscription's held history, as a fraction of its hold setting; leader only.",
         Subscriptions,
         "subscription"
     );
