@@ -13,6 +13,10 @@ namespace RaftCluster.Node.Consensus;
 /// </summary>
 /// <param name="local">This machine's clocks.</param>
 /// <param name="limit">How far the clocks of two nodes may differ.</param>
+/// <remarks>
+/// All private numbers are in ticks. An offset is a time of day minus the monotonic clock, so it stays constant while a
+/// clock runs normally, and changes by an hour when that clock is set an hour ahead.
+/// </remarks>
 public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvider
 {
     /// <summary>How long a sample of another node's clock stays valid.</summary>
@@ -35,9 +39,15 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
     private readonly Lock _gate = new();
     private readonly Dictionary<string, Sample> _others = new(StringComparer.Ordinal);
     private readonly long _limit = limit.Ticks;
+
+    // The offset of cluster time, and the monotonic time at which it was last chosen.
     private long _offset = WallOffset(local, out _);
     private long _readAt = MonotonicTicks(local);
+
+    // A jump that is not followed yet: the offset that it leads to, and when it was first seen.
     private (long Ahead, long Since)? _jump;
+
+    // The part of the machine's suspension time that has already explained a jump.
     private long _slept;
 
     // The lowest offset since Advanced was last raised.

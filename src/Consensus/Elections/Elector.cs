@@ -35,6 +35,8 @@ internal sealed partial class Elector(
 
     // The lock guards the rules, their polls, and the fields below.
     private readonly Lock _gate = new();
+
+    // Null before the start and after the disposal, when no step may be taken.
     private ITimer? _timer;
     private Poll? _currentPoll;
     private (long Term, TaskCompletionSource<string[]> Votes)? _election;
@@ -159,6 +161,7 @@ internal sealed partial class Elector(
                 }
             }
 
+            // Retry only if the library has neither voted nor adopted the candidate's term (see MaxTries).
             if (vote.Value || raft.Term >= request.Term || tries == MaxTries)
             {
                 return Reply(vote.Term, vote.Value);
@@ -257,6 +260,8 @@ internal sealed partial class Elector(
                         Announce(poll.Kind == PollKind.PreVote, view);
                         _currentPoll = poll;
                         return poll;
+
+                    // A pre-vote was announced when it was sent. A roll call is announced only now that it is won.
                     case Step.Campaign { ClearedBy: var poll } when _campaigning.IsCompleted:
                         Announce(poll.Kind == PollKind.RollCall, view);
                         _campaigning = StartChange(() => raft.CampaignAsync(poll.Request.Term, _stopping.Token));

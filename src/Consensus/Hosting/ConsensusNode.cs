@@ -66,14 +66,16 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
     {
         get
         {
-            // Read in this order: a node that has a write also has the configurations before it.
-            var isSettled = _parts.Revisions.Reached > 0 || LedTerm != 0;
+            // The origin is the random number that a new cluster draws, and session tokens use it only if it was logged
+            // before the first write. A node with a write, or a leader, would have that configuration by now. Read in
+            // this order: a node that has a write also has the configurations before it.
+            var wouldKnowOrigin = _parts.Revisions.Reached > 0 || LedTerm != 0;
             if (Core.Callers.Current is { OriginPrecedesWrites: true } configuration)
             {
                 return configuration.Origin;
             }
 
-            return isSettled ? 0UL : null;
+            return wouldKnowOrigin ? 0UL : null;
         }
     }
 

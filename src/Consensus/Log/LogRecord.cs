@@ -42,6 +42,8 @@ internal readonly record struct LogRecord(int Length, uint Synced, byte Kind, lo
     /// </summary>
     public void Write(Span<byte> target, ReadOnlySpan<byte> payload, ulong salt, long offset)
     {
+        // The header's fields, with their offsets: checksum of the record (0), checksum of the header (8), length (12),
+        // synced (16), kind (20), three zeros (21), index (24), term (32), previous term (40).
         var seed = Seed(salt, offset);
         BinaryPrimitives.WriteInt32LittleEndian(target[12..], Length);
         BinaryPrimitives.WriteUInt32LittleEndian(target[16..], Synced);

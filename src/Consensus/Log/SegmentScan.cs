@@ -38,6 +38,8 @@ internal sealed class SegmentScan(IDiskFile file, ulong salt)
     public TailKind ClassifyTail(long offset)
     {
         var kind = TailKind.Empty;
+
+        // Records start at multiples of 8. Skip the zeros, and try each remaining offset for an intact header.
         for (var at = offset; _window.FirstNonZero(at) is { } found; at += 8)
         {
             kind = TailKind.Torn;

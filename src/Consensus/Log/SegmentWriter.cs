@@ -21,12 +21,18 @@ internal sealed class SegmentWriter
     private readonly Action<TimeSpan, long>? _onSynced;
     private readonly SyncMarker? _syncMarker;
     private Segment _active;
+
+    // Offsets in the active segment: where its records end, including the buffered ones, and how far they are synced.
     private long _end;
     private long _synced;
     private long _lastIndex;
     private long _lastTerm;
+
+    // Where this writer started in the active segment, and its syncs since. They give the average size of a sync.
     private long _startOffset;
     private long _syncs;
+
+    // The bytes written since the last call of Sync.
     private long _unreportedBytes;
 
     /// <param name="factory">Makes segments.</param>
@@ -120,6 +126,8 @@ internal sealed class SegmentWriter
         _unreportedBytes = 0;
         _synced = _active.End = _end;
         _syncs++;
+
+        // The segment is half full, so have the next one's file prepared in the background.
         if (_end > _active.Size / 2)
         {
             _factory.PrepareAhead(zeroed: (_end - _startOffset) / _syncs < SmallSync);
@@ -162,6 +170,7 @@ internal sealed class SegmentWriter
         return _active;
     }
 
+    /// <summary>Syncs the full segment, and continues in a new one with space for at least so many bytes.</summary>
     private void Roll(int size)
     {
         Flush();

@@ -48,6 +48,9 @@ public sealed partial class SegmentedLog
 
             var segment = _index.Find(next);
             Invariant.Holds(segment is not null, "what is not in memory is in a segment");
+
+            // The run stays within this segment, and stops before the entries that are in memory. Its bytes end where
+            // the record after it starts, or with the segment.
             var until = Math.Min(Math.Min(last, segment.Last), _recent.First - 1);
             var start = segment.OffsetOf(next);
             var end = segment.End;
@@ -63,13 +66,15 @@ public sealed partial class SegmentedLog
 
                 var offset = segment.OffsetOf(index);
                 offsets.Add(offset);
-                if (offset - start - (long)LogRecord.HeaderBytes * offsets.Count > budget)
+                var payloadBytesBefore = offset - start - (long)LogRecord.HeaderBytes * offsets.Count;
+                if (payloadBytesBefore > budget)
                 {
                     end = index < segment.Last ? segment.OffsetOf(index + 1) : end;
                     break;
                 }
             }
 
+            // The file is read outside the lock, so keep it open even if the segment is dropped meanwhile.
             segment.Retain();
             return new DiskRun(segment, next, offsets.ToArray(), end);
         }

@@ -14,13 +14,19 @@ public sealed partial class SegmentedLog
     private readonly List<SyncWaiter> _synced = [];
     private List<Pending> _batch = [];
 
-    // Guarded by the lock, like the fields in SegmentedLog.cs.
+    // These fields are guarded by the lock, like those in SegmentedLog.cs. The first two say whether the writer thread
+    // sleeps, and whether it does so without a timeout, so that only a pulse wakes it.
     private bool _writerWaits;
     private bool _waitsForPulse;
     private bool _callerIsWriting;
     private bool _stopping;
+
+    // Whether DropBefore has work for the writer thread, and the highest index that it was given; 0 for none.
     private bool _dropRequested;
     private long _dropBefore;
+
+    // How many batches were taken, and that count when the last sync mark was written. A sync mark is a record which
+    // says that everything before it is on disk.
     private long _batches;
     private long _markedAfter = -1;
 
@@ -62,6 +68,7 @@ public sealed partial class SegmentedLog
                 RemoveDropped();
             }
 
+            // A clean stop. The mark lets the next start tell damage in the last batch from a torn write.
             if (_failure is null)
             {
                 _writer.Mark();
@@ -103,6 +110,7 @@ public sealed partial class SegmentedLog
             // The writer thread may have postponed a removal of segments, so request it again.
             _dropRequested |= _dropBefore > 0 && _index.HasBefore(_dropBefore);
 
+            // A writer thread that sleeps without a timeout would never write the mark for this batch.
             if (_waitsForPulse || HasWork)
             {
                 Monitor.Pulse(_gate);
@@ -157,7 +165,8 @@ public sealed partial class SegmentedLog
                 _waitsForPulse = _callerIsWriting || _markedAfter == batches;
                 var woken = Monitor.Wait(_gate, _waitsForPulse ? Timeout.InfiniteTimeSpan : _options.MarkAfter);
                 _writerWaits = _waitsForPulse = false;
-                if (!woken && !_callerIsWriting && !HasWork && _batches == batches)
+                var stayedIdle = !woken && !_callerIsWriting && !HasWork && _batches == batches;
+                if (stayedIdle)
                 {
                     work = Work.Mark;
                     reset = null;

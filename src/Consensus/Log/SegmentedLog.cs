@@ -8,6 +8,10 @@ namespace RaftCluster.Node.Consensus.Log;
 /// The Raft log in append-only files of checksummed records. Appenders put entries into memory and return; one thread
 /// writes all that has gathered and syncs it once. The files' format is in docs/internals/formats/log.md.
 /// </summary>
+/// <remarks>
+/// This part opens the log, and appends and truncates in memory. SegmentedLog.Writing.cs has the writer thread,
+/// SegmentedLog.Reading.cs the reads, and SegmentedLog.Anew.cs the reset after a snapshot.
+/// </remarks>
 public sealed partial class SegmentedLog : IRaftLog
 {
     private readonly SegmentedLogOptions _options;
@@ -250,6 +254,10 @@ public sealed partial class SegmentedLog : IRaftLog
         Invariant.Holds(length <= LogRecord.MaximumLength, "an entry fits into a record");
     }
 
+    /// <summary>
+    /// Waits until an index is on disk; false if it was truncated. With <c>onWriter</c>, the caller continues on the
+    /// thread that has synced it. Called under the lock.
+    /// </summary>
     private ValueTask<bool> WaitForSync(long index, bool onWriter)
     {
         if (index > _lastIndex)

@@ -32,6 +32,8 @@ internal static class VoteFile
 
     public static void Write(Span<byte> target, in Vote vote, long offset)
     {
+        // The fields, with their offsets: magic (0), version (8), length of the name (12), sequence (16), term (24),
+        // name (32), checksum (96). The checksum is seeded with the copy's offset in the file.
         target[..CopyBytes].Clear();
         Magic.CopyTo(target);
         BinaryPrimitives.WriteInt32LittleEndian(target[8..], Version);

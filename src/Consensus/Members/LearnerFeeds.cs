@@ -30,10 +30,11 @@ internal sealed class LearnerFeeds(
     private readonly CancellationTokenSource _stopping = new();
     private readonly Lock _gate = new();
 
-    // Both guarded by the gate.
+    // The running feeds, and the former members with the timestamps of their removal. Both guarded by the gate.
     private readonly Dictionary<PeerMember, Task> _running = [];
     private ImmutableDictionary<PeerMember, long> _leaving = ImmutableDictionary<PeerMember, long>.Empty;
 
+    // Completed and replaced at a commit, but only while some feed waits for it. The counter says how many do.
     private TaskCompletionSource _commit = NewSignal();
     private int _waiting;
 
@@ -95,6 +96,7 @@ internal sealed class LearnerFeeds(
     {
         foreach (var (peer, since) in _leaving)
         {
+            // Only a leader notifies, and not itself. A name that is still in the table has only changed its address.
             if (
                 !raft.IsLeading
                 || !peer.IsRemote
@@ -143,6 +145,7 @@ internal sealed class LearnerFeeds(
                 if (fed != LearnerProgress.Behind)
                 {
                     // The next commit wakes the feed. Otherwise it sends heartbeats as often as the library does.
+                    // A learner that can't receive entries now waits even if more is committed already.
                     await WaitAsync(fed == LearnerProgress.CaughtUp ? committed : long.MaxValue).ConfigureAwait(false);
                 }
             }

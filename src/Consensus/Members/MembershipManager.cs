@@ -19,6 +19,8 @@ internal sealed partial class MembershipManager(
 ) : IAsyncDisposable
 {
     private readonly CancellationTokenSource _stopping = new();
+
+    // For each learner that is close behind: the timestamp since which it is, and the log's last index at that moment.
     private readonly Dictionary<string, (long At, long Last)> _caughtUpSince = new(StringComparer.Ordinal);
     private Task _running = Task.CompletedTask;
 

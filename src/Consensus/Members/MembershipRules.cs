@@ -117,6 +117,7 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
         return (change, existing) switch
         {
             (MemberChange.Raise raise, _) => DecideRaise(view, raise),
+            // The node takes the place of the placeholder that was added for its address.
             (MemberChange.Add add, null) when FindPlaceholder(view, add.Member) is { } placeholder => DecideAddition(
                 view with
                 {
@@ -191,6 +192,7 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
             return new MembershipDecision.Nothing();
         }
 
+        // All members must be able to apply the version. Undecided allows no new format, so it needs no reports.
         if (version <= Math.Max(view.CommonStateVersion, ClusterConfiguration.Undecided))
         {
             // A new cluster draws a random origin, which distinguishes its history from others; the lowest bit records

@@ -70,13 +70,13 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
 
         // 3. The replicas are not ready: reject the change. If the member has responded during this call, remember that
         // it is leaving, so that a later restart does not make it count as dead.
-        var now = view();
-        var responds = rules.Responds(now, change.Id);
+        var current = view();
+        var responds = rules.Responds(current, change.Id);
         if (
             change is MemberChange.Remove
             && (
                 IsLeaving(handler, change)
-                || (responds && now.HealthOf(change.Id).LastContact < time.GetElapsedTime(started))
+                || (responds && current.HealthOf(change.Id).LastContact < time.GetElapsedTime(started))
             )
         )
         {
@@ -85,7 +85,7 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
 
         var rejection = new MembershipResponse.Rejected(
             wait.IsFinal ? MembershipRejection.WouldLoseQuorum : MembershipRejection.ChangeInProgress,
-            isDead || responds || wait.IsFinal ? wait.Why : DescribeSilence(handler, change, now)
+            isDead || responds || wait.IsFinal ? wait.Why : DescribeSilence(handler, change, current)
         );
         return new ReplicaVerdict(rejection, Warning: null);
     }
@@ -109,6 +109,10 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
         $"{id} did not respond, and was removed without a hand-over. Writes to tables without a leader that only {id} "
         + "has, such as those with w=1, are lost";
 
+    /// <summary>
+    /// Asks the replicas to prepare, and returns why the change must wait, or null. A member that is removed first
+    /// transfers its partitions. Then a change of the voters is prepared, or a live learner delivers its rows.
+    /// </summary>
     private static async ValueTask<RemovalWait?> PrepareAsync(
         IReplicaHandler handler,
         MemberChange change,
@@ -146,6 +150,7 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
     {
         if (change is MemberChange.Remove { IsDead: true })
         {
+            // The operator has declared it dead, which holds unless it responds.
             return !rules.Responds(view, change.Id);
         }
 
@@ -154,13 +159,18 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
             return false;
         }
 
-        // A member that only loses its vote keeps its rows, and delivers them later.
+        // It has been silent long enough. That suffices if no rows are at stake: a member that only loses its vote
+        // keeps its rows, and delivers them later. Otherwise its address must not accept connections either, because a
+        // paused process is silent too.
         return change is not MemberChange.Remove
             || !handler.HasTables
             || view.Current.Find(change.Id) is not { } member
             || !await IsListening(member.Member.Peer).ConfigureAwait(false);
     }
 
+    /// <summary>
+    /// Whether the member has begun to hand its rows over, or has responded during a recent attempt to remove it.
+    /// </summary>
     private bool IsLeaving(IReplicaHandler handler, MemberChange change) =>
         change is MemberChange.Remove
         && (

@@ -12,7 +12,7 @@ namespace RaftCluster.Node.Consensus.Raft;
 /// <summary>
 /// A cluster member as the Raft library sees it: this node itself, or a remote node behind a link. It turns the
 /// library's calls into requests, and tracks the member's match index and health. A round is one pass of the library's
-/// replication to all voters; learners are fed outside the rounds.
+/// replication to all voters; learners are fed outside the rounds. PeerMember.Appends.cs sends the single requests.
 /// </summary>
 internal sealed partial class PeerMember(
     Member member,
@@ -28,6 +28,8 @@ internal sealed partial class PeerMember(
     private readonly AsyncLock _voting = new();
     private IRaftClusterMember.ReplicationState _state;
     private RaftNode? _node;
+
+    // For a learner: the last entry that it is thought to have, and the term in which that was learned.
     private (long Term, long Index) _feeding;
     private long _contactAt;
     private PeerDiskSpace? _diskSpace;
@@ -122,6 +124,7 @@ internal sealed partial class PeerMember(
         CancellationToken token
     )
     {
+        // No request is sent here. The candidate polls all voters once, and this reports the member's part of that.
         var voters = await Candidate!.CollectVotesAsync(term).WaitAsync(token).ConfigureAwait(false);
         var isYes = voters.Contains(member.Id);
         if (isYes)
@@ -212,6 +215,8 @@ internal sealed partial class PeerMember(
     {
         // Continue after the entry that the learner is thought to have. In a new term, assume that it is up to date.
         var previous = _feeding.Term == term ? _feeding.Index : committed;
+
+        // The floor is the entry before the log's first one. Only its term is still known.
         var floor = log.FirstIndex - 1;
         // That entry was compacted, so the learner may need a snapshot.
         if (previous < floor || log.TermAt(previous) is not { } previousTerm)
@@ -262,6 +267,7 @@ internal sealed partial class PeerMember(
         }
         else if (reply.Term <= term)
         {
+            // The member accepts this leader's term but lacks the entry, so only a snapshot can help.
             _match.Forget(term);
             Snapshots!.StartIfIdle(term);
 #if CHAOS
@@ -298,6 +304,7 @@ internal sealed partial class PeerMember(
             previousTerm = knownTerm;
         }
 
+        // Each pass sends the chunk after previousIndex. A rejection may move that index back, but only once.
         var hasBackedUp = false;
         var wasCalled = false;
         while (true)
@@ -358,6 +365,7 @@ internal sealed partial class PeerMember(
                 return Reply(reply.Term, (HeartbeatResult)reply.Response, reply.LastIndex);
             }
 
+            // The member has stored the chunk.
             if (entries.Count > 0)
             {
                 previousIndex = entries[^1].Index;
@@ -400,6 +408,7 @@ internal sealed partial class PeerMember(
         }
     }
 
+    /// <summary>Raises the match index, unless the member has lost its term and must not count for commits.</summary>
     private void RaiseMatch(long term, long index, in AppendReply reply)
     {
         if (reply.Recovery == RecoveryStage.TermUnknown)
@@ -412,6 +421,10 @@ internal sealed partial class PeerMember(
         }
     }
 
+    /// <summary>
+    /// Sends a request, and records whether the member responded. With <c>isTimed</c>, which is for heartbeats and
+    /// pre-votes, it also records the round-trip time.
+    /// </summary>
     private async Task<TReply> CallAsync<TRequest, TReply>(
         Func<TRequest, CancellationToken, ValueTask<TReply>> call,
         TRequest request,

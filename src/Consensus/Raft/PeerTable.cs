@@ -71,6 +71,7 @@ internal sealed class PeerTable(Func<Member, PeerMember>? make = null) : IReadOn
         foreach (var voter in voters)
         {
             // Skip the fullest disks, as long as they are a minority: commits do not need them.
+            // For example, with 1, 5 and 9 GB free, the result is the voter with 5 GB.
             if (
                 voter.DiskSpace is { } space
                 && CountWithAtMost(space) > (voters.Length - 1) / 2
@@ -89,7 +90,7 @@ internal sealed class PeerTable(Func<Member, PeerMember>? make = null) : IReadOn
             var count = 0;
             foreach (var other in voters)
             {
-                count += other.DiskSpace is { } theirs && !HasLess(space, theirs) ? 1 : 0;
+                count += other.DiskSpace is { } otherSpace && !HasLess(space, otherSpace) ? 1 : 0;
             }
 
             return count;

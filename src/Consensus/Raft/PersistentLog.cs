@@ -34,7 +34,9 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
     private PersistentLog()
         : base(null!, null!) { }
 
-    /// <summary>Wraps a log and a vote.</summary>
+    /// <summary>
+    /// Wraps a log and a vote. It runs no constructor and no field initializer, so it sets the fields itself.
+    /// </summary>
     public static PersistentLog Create(
         string self,
         IRaftLog log,
@@ -136,12 +138,14 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
 
     Task IAuditTrail.InitializeAsync(CancellationToken token) => Task.CompletedTask;
 
+    // Despite its name, the library asks whether the candidate may get the vote: none is cast yet, or it has it.
     bool IPersistentState.IsVotedFor(in ClusterMemberId id)
     {
         var vote = _votes.VotedFor.Span;
         return vote.IsEmpty || vote.SequenceEqual(CandidateName);
     }
 
+    // Starts this node's own election: the next term, with a vote for itself.
     ValueTask<long> IPersistentState.IncrementTermAsync(ClusterMemberId member, CancellationToken token)
     {
         BeforeElection?.Invoke();
@@ -230,6 +234,8 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
                 return ValueTask.FromResult(proposed.Index);
             }
 
+            // The library appends an empty entry when it considers an election won, so this is where the win is
+            // checked.
             Invariant.Holds(entry is EmptyLogEntry, "the library appends nothing but a leader's first entry");
             if (!_quorum.IsElected(entry.Term))
             {
@@ -321,6 +327,7 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
         CancellationToken token
     )
     {
+        // The library reads for three purposes: to learn an entry's term, to send a snapshot, and to send entries.
         if (reader.LogEntryMetadataOnly)
         {
             // A leader with a longer log also asks this of a follower. A missing entry has term 0.

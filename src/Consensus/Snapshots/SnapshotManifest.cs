@@ -24,6 +24,7 @@ internal sealed record SnapshotManifest(
     ConfigurationAt Configuration
 )
 {
+    // The id; the index, term, revision and time; the state hash; the number of files.
     private const int FixedLength = 16 + (4 * 8) + 16 + 8;
     private const int MaximumName = 128;
 
@@ -42,6 +43,9 @@ internal sealed record SnapshotManifest(
     {
         var names = Files.Select(file => Encoding.UTF8.GetBytes(file.Name)).ToArray();
         var configuration = ConfigurationCodec.Encode(Configuration.Configuration);
+
+        // After the fixed part comes each file (its name's length, name and size), and then the configuration (index,
+        // term, length and bytes).
         var bytes = new byte[FixedLength + names.Sum(name => 1 + name.Length + 8) + 8 + 8 + 4 + configuration.Length];
         BinaryPrimitives.WriteUInt128BigEndian(bytes, Id);
         BinaryPrimitives.WriteInt64LittleEndian(bytes.AsSpan(16), Position.Index);
@@ -88,6 +92,7 @@ internal sealed record SnapshotManifest(
 
         var files = ImmutableArray.CreateBuilder<SnapshotFile>((int)count);
         var names = new HashSet<string>(StringComparer.OrdinalIgnoreCase); // Some file systems ignore case.
+        // Keeps the sum of the files' lengths from overflowing.
         var remaining = long.MaxValue;
         for (var at = 0; at < count; at++)
         {

@@ -14,6 +14,10 @@ namespace RaftCluster.Node.Consensus.Snapshots;
 /// that are being sent. It also records the phase of a rebuild in the <see cref="StorePointer"/>. A folder that no
 /// pointer names was left by a crash, and is removed at the next start.
 /// </summary>
+/// <remarks>
+/// The pointer is the file that names the folder in use. A rebuild refills a node that has lost data from the others.
+/// After damage, its phases are Clearing (the log is set aside), CatchingUp and None.
+/// </remarks>
 internal sealed class StoreFolders
 {
     /// <summary>The name prefix of copies that are being sent.</summary>
@@ -28,6 +32,8 @@ internal sealed class StoreFolders
     private readonly IDisk _disk;
     private readonly string _data;
     private readonly Lock _pointerLock = new();
+
+    // The names of replaced row folders that still have readers. It is also the lock for deleting row folders.
     private readonly HashSet<string> _stillRead = [];
 
     private StoreFolders(IDisk disk, string data, StorePointer pointer)
@@ -168,6 +174,8 @@ internal sealed class StoreFolders
     public void BeginRebuild(string reason)
     {
         DiscardIncoming();
+
+        // In the phase Clearing, the folder that is set aside belongs to this rebuild, which a crash interrupted.
         if (Pointer.Phase != RebuildPhase.Clearing)
         {
             foreach (var earlier in Names(AsidePrefix))
@@ -358,6 +366,7 @@ internal sealed class StoreFolders
         var folder = Encoding.ASCII.GetString(bytes.AsSpan(9, bytes[8]));
         try
         {
+            // If the pointer names that folder, the snapshot was installed, and only this file was left by a crash.
             return folder == Pointer.Folder
                 ? null
                 : IncomingSnapshot.Open(

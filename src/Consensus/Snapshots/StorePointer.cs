@@ -89,6 +89,9 @@ internal sealed record StorePointer(string Folder, long Index, long Term, Rebuil
     {
         var folder = Encoding.UTF8.GetBytes(Folder);
         var reason = Encoding.UTF8.GetBytes(Reason.Length > MaximumReason ? Reason[..MaximumReason] : Reason);
+
+        // The layout: magic (8 bytes), version (4), phase (1), index (8), term (8), the folder's length (1) and name,
+        // the reason's length (4) and text, checksum (8). Without the two texts, that is 42 bytes.
         var bytes = new byte[8 + 4 + 1 + 8 + 8 + 1 + folder.Length + 4 + reason.Length + 8];
         Magic.CopyTo(bytes);
         BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(8), Version);

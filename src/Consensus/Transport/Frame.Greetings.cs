@@ -19,6 +19,10 @@ internal static partial class Frame
     /// <param name="StateVersion">The newest entry format that the caller can apply.</param>
     /// <param name="Lineage">What the caller knows of its history.</param>
     /// <param name="Testimony">What the caller knows of the other node's log.</param>
+    /// <remarks>
+    /// The lineage lets two nodes detect that they have different histories. The testimony lets the receiver detect
+    /// that its folder was rolled back.
+    /// </remarks>
     public readonly record struct HelloBody(
         ProtocolRange Protocols,
         ulong ClusterId,
@@ -53,6 +57,9 @@ internal static partial class Frame
         var from = Encoding.UTF8.GetBytes(hello.From);
         var to = Encoding.UTF8.GetBytes(hello.To);
         var trailer = TrailerOf(hello.Lineage, hello.Testimony);
+
+        // The layout: magic (4 bytes), newest protocol (2), cluster id (8), channel (1), clock (8), both names with
+        // their lengths (1 each), configuration (8), oldest protocol (2), state version (2), lineage (24), trailer.
         var length = 4 + 2 + 8 + 1 + 8 + 1 + from.Length + 1 + to.Length + 8 + 2 + 2 + 24 + (8 * trailer.Length);
         var frame = Head(FrameKind.Hello, length, out var body);
         BinaryPrimitives.WriteUInt32LittleEndian(body, Magic);

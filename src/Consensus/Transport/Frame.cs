@@ -63,7 +63,10 @@ internal static partial class Frame
     /// <summary>The bytes of one entry beside its payload.</summary>
     public const int EntryHeadLength = 8 + 1 + 4;
 
+    // The checksum, the term, the snapshot's id, the file's number and the offset.
     private const int ChunkHeadLength = 8 + 8 + 16 + 8 + 8;
+
+    // The term, previous index, previous term, commit index, index of the state and number of entries; the state hash.
     private const int AppendHeadLength = (6 * 8) + 16;
 
     /// <summary>Builds the frame that tells the caller that it was removed from the cluster.</summary>
@@ -319,6 +322,7 @@ internal static partial class Frame
 
     public static void WriteHead(Span<byte> frame, FrameKind kind, int bodyLength)
     {
+        // The length includes the byte of the kind.
         BinaryPrimitives.WriteInt32LittleEndian(frame, bodyLength + 1);
         frame[4] = (byte)kind;
     }

@@ -79,6 +79,8 @@ internal sealed partial class PeerConnection(
                 while (socket is null)
                 {
                     await Connect().WaitAsync(expiry.Token).ConfigureAwait(false);
+
+                    // The time for connecting does not count against the request.
                     expiry.CancelAfter(limit);
                     expiry.Token.ThrowIfCancellationRequested();
                     socket = Volatile.Read(ref _socket);
@@ -98,6 +100,7 @@ internal sealed partial class PeerConnection(
             }
             catch (Exception lost)
             {
+                // The response may still arrive, and the next request would take it for its own.
                 if (sent)
                 {
                     Close();
@@ -108,6 +111,8 @@ internal sealed partial class PeerConnection(
                     throw;
                 }
 
+                // A timeout or a broken connection. IsSent tells the caller whether the request may have been carried
+                // out.
                 if (
                     lost
                     is OperationCanceledException
@@ -250,6 +255,9 @@ internal sealed partial class PeerConnection(
             var sentAt = clocks.Timestamp;
             await connecting.SendAsync(Frame.Hello(hello), token).ConfigureAwait(false);
             var (kind, body) = await ReceiveAsync(connecting, token).ConfigureAwait(false);
+
+            // A rejection is logged once for each reason. One that reports this node's removal also names the index of
+            // that configuration.
             if (kind != FrameKind.Welcome)
             {
                 var (removedBy, rejection) =
@@ -297,6 +305,7 @@ internal sealed partial class PeerConnection(
             received += await ReceiveSomeAsync(from, _reply.AsMemory(received), token).ConfigureAwait(false);
         }
 
+        // The length in the head includes the byte of the kind, which follows it.
         var length = BinaryPrimitives.ReadInt32LittleEndian(_reply) - 1;
         if (length < 0 || length > Frame.MaximumLength)
         {

@@ -23,16 +23,31 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
     private static readonly TimeSpan _betweenRollCalls = TimeSpan.FromMilliseconds(20);
 
     private readonly TimeSpan _slot = SlotOf(timeout);
+
+    // The open round of requests to the voters; null for none.
     private Poll? _poll;
     private Clearance? _clearance;
+
+    // When the leader was found to have ended, and the last contact at that moment. Any later contact voids it.
     private (TimeSpan At, TimeSpan? LastContactAt)? _leaderGone;
+
+    // The term in which this node was last elected, and the last moment at which it led.
     private (long Term, TimeSpan At)? _lastLed;
+
+    // The last leader contact that Observe has seen.
     private TimeSpan? _lastContactAt;
+
+    // Three reasons not to start a pre-vote before some time: this node's own election has just started or was won
+    // (electing), it backs off after a lost poll (paused), or it has agreed to another candidate (delayed).
     private TimeSpan _electingUntil;
     private TimeSpan _pausedUntil;
     private TimeSpan _delayedUntil;
+
+    // The polls that were lost since the last leader contact.
     private int _failures;
     private bool _leads;
+
+    // Whether some candidate's log had entries, which shows that the cluster exists already.
     private bool _knowsOfEntries;
 
     /// <summary>Whether the node leaves leading to the others, for maintenance.</summary>
@@ -80,8 +95,10 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
             return new Step.Wait(_electingUntil - now);
         }
 
+        // A silent leader is forgotten once this node's campaign is due and has failed, or is not allowed.
         var dueAt = DueAt(view);
-        if (view.KnowsLeader && now >= dueAt && _poll is null && (_failures > 0 || !MayCampaign(view, now)))
+        var namesSilentLeader = view.KnowsLeader && now >= dueAt;
+        if (namesSilentLeader && _poll is null && (_failures > 0 || !MayCampaign(view, now)))
         {
             return new Step.ForgetLeader();
         }
@@ -99,6 +116,8 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
             return VoteVerdict.Refuse;
         }
 
+        // Other nodes have reported a committed entry that the candidate lacks, or a term in which this node may have
+        // voted before its folder was rolled back.
         if (view.Floor?.Admits(request) == false)
         {
             return VoteVerdict.Refuse;
@@ -243,7 +262,8 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
     {
         // When a whole cluster starts, the first voter need not wait for the timeout. It holds a roll call: a pre-vote
         // in which all voters must agree.
-        var isRollCall = now < dueAt && view.Voters[0] == self && view.LastContactAt is null && _lastLed is null;
+        var neverKnewLeader = view.LastContactAt is null && _lastLed is null;
+        var isRollCall = now < dueAt && view.Voters[0] == self && neverKnewLeader;
         if (now < dueAt && !(isRollCall && MayCampaign(view, now)))
         {
             return new Step.Wait(dueAt - now);
@@ -272,7 +292,8 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
         {
             // The poll is still open. Forget the silent leader one slot after the poll began, so that voters that hang
             // do not keep client requests going to that leader.
-            var forgetAt = poll.Deadline - (timeout * 2) + _slot;
+            var pollStartedAt = poll.Deadline - (timeout * 2);
+            var forgetAt = pollStartedAt + _slot;
             if (view.KnowsLeader)
             {
                 return now < forgetAt ? new Step.Wait(forgetAt - now) : new Step.ForgetLeader();
@@ -310,6 +331,7 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
         // has not done that.
         if (poll.Kind == PollKind.Vote && poll.Majority > 2)
         {
+            // The first of the votes is this node's own.
             _poll = new Poll(PollKind.Confirmation, poll.Request, self, poll.Votes[1..], poll.Majority)
             {
                 Deadline = poll.Deadline,
@@ -364,6 +386,7 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
 
                 // Give a voter that has the cluster's entries the time to say so, even if it is distant or slow.
                 PollKind.RollCall or PollKind.PreVote when view.Disk == DiskState.New => now + (timeout * 2),
+                // Times count from the node's start, so this is the end of its first election timeout.
                 PollKind.RollCall => timeout,
                 _ => default,
             },

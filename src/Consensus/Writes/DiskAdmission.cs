@@ -14,6 +14,10 @@ namespace RaftCluster.Node.Consensus.Writes;
 /// <param name="majority">
 /// The voter with the least space in the majority with the most; null when none has reported.
 /// </param>
+/// <remarks>
+/// A cost is the disk space in bytes that applying a transaction needs (<see cref="EntryCost"/>). The reserve, the
+/// working space and the margin are explained at <see cref="DiskSpace"/>.
+/// </remarks>
 internal sealed class DiskAdmission(
     string self,
     IStateMachine store,
@@ -88,18 +92,21 @@ internal sealed class DiskAdmission(
         for (var at = 0; at < waiting.Length; at++)
         {
             var transaction = EntryReader.ReadStandalone(waiting[at].Transaction.Span);
+
+            // A low disk accepts nothing that may add data, whatever it costs.
             if (disk.IsLow && Growth.MayGrowUserTables(transaction))
             {
                 waiting[at].Rejection = new Proposal.NoSpace(disk.Node, disk.Free, MaxCost: null);
                 continue;
             }
 
+            // The first accepted transaction has the limit of one that is alone. Later ones are added to its estimate,
+            // and the sum must also stay within the limit for a shared entry.
             var maxCost = accepted is null
                 ? disk.MaxCostFor(transaction)
                 : Math.Min(disk.MaxTogether, disk.MaxCostFor(transaction));
-            var cost =
-                accepted
-                ?? new EntryCost(rows, Math.Max(maxCost, disk.MaxTogether), disk.IsLow ? 0 : disk.MaxTogether / 4);
+            var toleratedOverestimate = disk.IsLow ? 0 : disk.MaxTogether / 4;
+            var cost = accepted ?? new EntryCost(rows, Math.Max(maxCost, disk.MaxTogether), toleratedOverestimate);
             cost.Add(transaction);
             if (cost.Bytes <= maxCost)
             {
@@ -107,10 +114,12 @@ internal sealed class DiskAdmission(
             }
             else if (accepted is null)
             {
+                // It does not fit even alone.
                 waiting[at].Rejection = new Proposal.NoSpace(disk.Node, disk.Free, maxCost);
             }
             else
             {
+                // It may fit alone, so it waits for the next entry.
                 return at;
             }
         }
@@ -145,7 +154,10 @@ internal sealed class DiskAdmission(
         };
     }
 
-    /// <summary>The disk that an entry must fit on.</summary>
+    /// <summary>
+    /// The disk that an entry must fit on. <c>Node</c>, <c>Free</c> and <c>IsLow</c> describe the tighter disk, and
+    /// <c>Local</c> is always this node's. <c>Unwritten</c> is the bytes of rows that are still in memory only.
+    /// </summary>
     private readonly record struct Disk(string Node, long Free, DiskSpace Local, bool IsLow, long Unwritten)
     {
         /// <summary>
@@ -162,8 +174,13 @@ internal sealed class DiskAdmission(
         public long MaxTogether =>
             Math.Max((Left - Local.Working - Local.Reserve) / 4, Math.Min(MaxAlone, AlwaysAllowedBytes));
 
+        /// <summary>The bytes that stay free above the margin, once the rows in memory are flushed.</summary>
         private long Left => Math.Max(0, Free - Unwritten - Local.Margin);
 
+        /// <summary>
+        /// The limit for one transaction: <see cref="MaxAlone"/>, lowered for the end of leases on a low disk, and
+        /// raised for a small write.
+        /// </summary>
         public long MaxCostFor(in TransactionView transaction)
         {
             var maxCost = MaxAlone;
@@ -174,6 +191,8 @@ internal sealed class DiskAdmission(
                 maxCost = Math.Clamp((Free - Unwritten - (Local.Reserve / 2)) / 2, 0, maxCost);
             }
 
+            // A small write passes as long as files can still be rewritten. Below that, only a write to system tables
+            // does, unless it ends leases.
             var allowsSmallWrite =
                 maxCost < SmallWriteBytes
                 && (

@@ -21,6 +21,10 @@ namespace RaftCluster.Node.Consensus.Writes;
 /// <param name="matches">What the voters have on their disks.</param>
 /// <param name="options">The bounds.</param>
 /// <param name="time">The clock.</param>
+/// <remarks>
+/// A proposal waits in a queue (Proposer.Queue.cs), and leaves it in a batch, which becomes one entry. A batch holds
+/// one of the few in-flight slots until its entry is applied or its replication ends.
+/// </remarks>
 internal sealed partial class Proposer(
     RaftNode raft,
     IRaftLog log,
@@ -33,6 +37,8 @@ internal sealed partial class Proposer(
 )
 {
     private readonly Lock _gate = new();
+
+    // The proposed batches whose callers still wait, by the request id in their entry.
     private readonly ConcurrentDictionary<RequestId, Batch> _batches = new();
     private readonly Queue<PendingProposal> _waiting = new();
     private long _waitingBytes;
@@ -107,6 +113,7 @@ internal sealed partial class Proposer(
             }
         }
 
+        // Queue the proposal. The pause is checked again under the lock, so that a hand-over's drain misses none.
         var pending = new PendingProposal(transaction, durability)
         {
             WorstCost = Admission is null ? 0 : EntryCost.MaxCostOf(transaction.Span),
@@ -133,6 +140,7 @@ internal sealed partial class Proposer(
             ProposeWaiting();
         }
 
+        // Wait for the result. Cancelling does not throw: it completes the proposal as rejected or unknown.
         Proposal response;
         if (pending.Task.IsCompleted)
         {
@@ -291,6 +299,9 @@ internal sealed partial class Proposer(
         }
     }
 
+    /// <summary>
+    /// Appends a batch as one entry, and replicates it. Its callers get their results from <see cref="Applied"/>.
+    /// </summary>
     private async Task ReplicateAsync(Batch batch)
     {
         var transactions = new ReadOnlyMemory<byte>[batch.Proposals.Length];
@@ -311,6 +322,8 @@ internal sealed partial class Proposer(
         try
         {
             var replication = raft.ReplicateAsync(entry, CancellationToken.None);
+
+            // The entry has an index as soon as it is in this node's log.
             if (entry.Index > 0)
             {
 #if CHAOS
@@ -325,6 +338,7 @@ internal sealed partial class Proposer(
         catch (Exception lost)
             when (lost is NotLeaderException or OperationCanceledException or ObjectDisposedException)
         {
+            // The entry never reached the log, so the rejection is certain.
             if (entry.Index == 0)
             {
                 _batches.TryRemove(batch.Id, out _);
@@ -368,6 +382,7 @@ internal sealed partial class Proposer(
         }
     }
 
+    /// <summary>Records that one caller no longer waits, and forgets the batch after the last one.</summary>
     private void Abandon(Batch batch)
     {
         if (batch.Abandon())
@@ -376,6 +391,7 @@ internal sealed partial class Proposer(
         }
     }
 
+    /// <summary>Frees the batch's in-flight slot, if it still has it, and proposes the next batch.</summary>
     private void Release(Batch batch)
     {
         if (batch.ReleaseSlot())

@@ -17,6 +17,8 @@ internal sealed class StateComparison(
     private const int HistoryLength = 4096;
 
     private readonly Lock _gate = new();
+
+    // A ring of this node's recent states: an entry's state is in the slot of its index modulo the length.
     private readonly StateAt[] _states = new StateAt[HistoryLength];
     private (string Leader, StateAt State) _pendingCheck = ("", default);
 
@@ -46,42 +48,43 @@ internal sealed class StateComparison(
     {
         lock (_gate)
         {
-            var mine = new StateAt(position.Index, position.StateHash);
-            _states[position.Index % HistoryLength] = mine;
+            var localState = new StateAt(position.Index, position.StateHash);
+            _states[position.Index % HistoryLength] = localState;
             if (_pendingCheck.State.Index == position.Index)
             {
-                Compare(_pendingCheck.Leader, _pendingCheck.State, mine);
+                Compare(_pendingCheck.Leader, _pendingCheck.State, localState);
             }
         }
     }
 
     /// <summary>Checks the state that a leader has sent.</summary>
-    public void CheckLeaderState(string leader, in StateAt theirs)
+    public void CheckLeaderState(string leader, in StateAt leaderState)
     {
-        if (theirs.Index == 0)
+        if (leaderState.Index == 0)
         {
             return;
         }
 
         lock (_gate)
         {
-            var mine = _states[theirs.Index % HistoryLength];
-            mine = mine.Index == theirs.Index ? mine : Now; // The position at startup, or after a snapshot.
-            if (mine.Index == theirs.Index)
+            var localState = _states[leaderState.Index % HistoryLength];
+            // The ring lacks the position at startup, or after a snapshot.
+            localState = localState.Index == leaderState.Index ? localState : Now;
+            if (localState.Index == leaderState.Index)
             {
-                Compare(leader, theirs, mine);
+                Compare(leader, leaderState, localState);
             }
-            else if (theirs.Index > applied().Index && applied().Index >= _pendingCheck.State.Index)
+            else if (leaderState.Index > applied().Index && applied().Index >= _pendingCheck.State.Index)
             {
                 // Compare it when this node reaches that entry. Until then, later states from the leader are ignored.
-                _pendingCheck = (leader, theirs);
+                _pendingCheck = (leader, leaderState);
             }
         }
     }
 
-    private void Compare(string leader, in StateAt theirs, in StateAt mine)
+    private void Compare(string leader, in StateAt leaderState, in StateAt localState)
     {
-        if (theirs.Hash == mine.Hash)
+        if (leaderState.Hash == localState.Hash)
         {
             measures.StatesCompared.Add();
         }
@@ -89,9 +92,9 @@ internal sealed class StateComparison(
         {
             stop(
                 ExitCode.Corrupt,
-                $"after entry {mine.Index} this node's rows have the state hash {mine.Hash}, "
+                $"after entry {localState.Index} this node's rows have the state hash {localState.Hash}, "
                     + $"and those of the leader {leader} "
-                    + $"{theirs.Hash}: one of the two replicas is wrong, and this one stops; "
+                    + $"{leaderState.Hash}: one of the two replicas is wrong, and this one stops; "
                     + $"compare with a third node's "
                     + "state hash, and start the wrong one with --rebuild"
             );

@@ -8,6 +8,11 @@ namespace RaftCluster.Node.Consensus.Writes;
 /// format that may be proposed) first. It also gives a new cluster the newest version that all its members support, and
 /// with it the origin: a random number that distinguishes the cluster's history from others.
 /// </summary>
+/// <remarks>
+/// A new cluster has two stages. At first it only may be new: this node started with an empty log, and must lead before
+/// it can tell. If some member has then not reported its version, the log records the cluster as undecided, until all
+/// have.
+/// </remarks>
 internal sealed class StateVersionGate(
     ConsensusOptions options,
     IRaftLog log,
@@ -24,6 +29,7 @@ internal sealed class StateVersionGate(
     private volatile bool _mayBeNew =
         options.BeginsWithNewest && options.StateVersion > options.FirstStateVersion && log.LastIndex == 0;
 
+    // Set before this node's first write passes. From then on, an origin can't claim to precede all writes.
     private volatile bool _hasAllowedWrite;
 
     /// <summary>The newest entry format that may be proposed.</summary>
@@ -67,6 +73,8 @@ internal sealed class StateVersionGate(
                 }
 
                 await progress.Applied.WaitAsync(progress.Committed, cancellation).ConfigureAwait(false);
+
+                // The cluster is new only if it has no write, and still has its initial configuration.
                 _mayBeNew = revision() == 0 && configurations.Newest(log).Index == 0;
             }
 
@@ -75,6 +83,7 @@ internal sealed class StateVersionGate(
                 return true;
             }
 
+            // Raising to Undecided requests the newest version that all members support (see MembershipRules).
             var raise = new MemberChange.Raise(ClusterConfiguration.Undecided)
             {
                 MaximumIfNew = options.BegunWith,
@@ -104,6 +113,7 @@ internal sealed class StateVersionGate(
                 return new Proposal.NotLeader();
             }
 
+            // Raise the version until it suffices. After each attempt the log is read again.
             while (true)
             {
                 var newest = configurations.Newest(log);
@@ -155,6 +165,7 @@ internal sealed class StateVersionGate(
             return true;
         }
 
+        // The cluster is undecided, which only a leader can change. The next write checks again.
         if (!_mayBeNew && !leads())
         {
             return true;

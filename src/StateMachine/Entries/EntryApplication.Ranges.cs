@@ -16,6 +16,7 @@ internal sealed partial class EntryApplication
             return outcome;
         }
 
+        // A condition is false, so the range stays. Only the changes of the else branch are written.
         if (!first.Succeeded)
         {
             Commit(ref position, overlay);
@@ -29,9 +30,9 @@ internal sealed partial class EntryApplication
             return TransactionEvaluation.Fenced(new Overlay(_rows, position), position.Revision, guard);
         }
 
+        // A shared table is cleared row by row, because the other sites must receive each delete.
         if (_shared.Has(table))
         {
-            // A shared table is cleared row by row, because the other sites must receive each delete.
             var removed = Operation.DeleteRange.Remove(overlay, clearing.Table, range);
             if (FindRejection(position, overlay) is { } rejected)
             {
@@ -39,28 +40,29 @@ internal sealed partial class EntryApplication
             }
 
             Commit(ref position, overlay);
-            return first with
-            {
-                Revision = position.Revision,
-                Results = first.Results.Add(new OperationResult.RangeDeleted(removed)),
-            };
+            return WithRangeResult(first, position.Revision, removed);
         }
 
-        // Take the removed rows off their leases.
+        // The rows are not deleted one by one, so nothing else would take them off their leases.
         foreach (var (lease, row) in _rows.LeasedRows(table, range))
         {
-            overlay.Lists.Move(row, lease, 0);
+            overlay.Lists.Move(row, lease, to: 0);
         }
 
+        // If the operations above dropped the table, the versions that lost its conflicts go with it.
         DropLostVersions(overlay, clearing.Table);
         var size = _rows.SizeOf(clearing.Table, range, clearing.Known, position.Revision);
         Commit(ref position, overlay, size.Rows > 0 ? new RangeRemoval(table, range, size) : null);
-        return first with
-        {
-            Revision = position.Revision,
-            Results = first.Results.Add(new OperationResult.RangeDeleted(size.Rows)),
-        };
+        return WithRangeResult(first, position.Revision, size.Rows);
     }
+
+    /// <summary>Appends the number of removed rows to the results of the accompanying operations.</summary>
+    private static Outcome.Transacted WithRangeResult(Outcome.Transacted first, long revision, long removedRows) =>
+        first with
+        {
+            Revision = revision,
+            Results = first.Results.Add(new OperationResult.RangeDeleted(removedRows)),
+        };
 
     /// <summary>A range of rows that is removed at once.</summary>
     private readonly record struct RangeRemoval(byte[] Table, KeyRange Range, TableSize Size);

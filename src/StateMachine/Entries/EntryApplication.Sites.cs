@@ -14,7 +14,7 @@ internal sealed partial class EntryApplication
     {
         // 1. Check the transaction's conditions alone.
         var overlay = new Overlay(_rows, position);
-        var admission = TransactionEvaluation.Run(
+        var conditionsOutcome = TransactionEvaluation.Run(
             transaction with
             {
                 Then = [],
@@ -25,32 +25,32 @@ internal sealed partial class EntryApplication
             [],
             _shared
         );
-        if (admission is not Outcome.Transacted { Succeeded: true })
+        if (conditionsOutcome is not Outcome.Transacted { Succeeded: true })
         {
-            return admission;
+            return conditionsOutcome;
         }
 
         // 2. Merge the changes. A Commit marker ends one of the sender's transactions. It is written when the next one
         // begins, so that the last one can share its revision with step 3.
         _rows.Begin(isLast: false);
         var before = position.Revision;
-        var isComplete = false;
+        var hasTransactionEnded = false;
         foreach (var change in JoinChunks(overlay, merge).SelectMany(SiteChange.ReadAll))
         {
             if (change.Kind == SiteChangeKind.Commit)
             {
-                isComplete = true;
+                hasTransactionEnded = true;
                 continue;
             }
 
 #if CHAOS
-            isComplete |= Mutant.Is(SiteMutants.SplitTransaction);
+            hasTransactionEnded |= Mutant.Is(SiteMutants.SplitTransaction);
 #endif
-            if (isComplete)
+            if (hasTransactionEnded)
             {
                 Commit(ref position, overlay, isStamped: true);
                 overlay = new Overlay(_rows, position);
-                isComplete = false;
+                hasTransactionEnded = false;
             }
 
             Merge(overlay, change, merge.Sender);
@@ -58,8 +58,9 @@ internal sealed partial class EntryApplication
 
         if (_shared.HasHomes)
         {
-            // A client whose write was forwarded to a home site receives the revision of the position update. That
-            // revision must not look like the tag of another client's write, so it is kept separate.
+            // With homes, a client whose write was forwarded to its home site receives the revision that stores the
+            // link's position (step 3). If that revision also had the last merged rows, it would be their ETag, and so
+            // look like that of another client's write. So those rows get a revision of their own.
             Commit(ref position, overlay, isStamped: true);
             overlay = new Overlay(_rows, position);
         }
@@ -127,6 +128,7 @@ internal sealed partial class EntryApplication
             yield break;
         }
 
+        // A transaction that is too long for one entry arrives in chunks, which wait ("are staged") in a system table.
         // Retain the chunks, because the first revision deletes them and later revisions still need them.
         var keys = KeyRange.Prefix(merge.Staged);
         var chunks = overlay.Scan(SystemTables.Staged, keys).Select(chunk => _rows.Retain(chunk.Value)).ToList();
@@ -150,16 +152,25 @@ internal sealed partial class EntryApplication
     /// </returns>
     private RangeRemoval? EndSharing(in AppliedPosition position, Overlay overlay)
     {
-        if (
-            overlay.Changes.FirstOrDefault(static row => row.Id.Table.AsSpan().SequenceEqual("$tables"u8))
-                is not { } defined
-            || _shared.Find(defined.Id.Key) is not { Name: var table }
-            || SharedTable.Read(table, defined.Value.Span) is not null
-        )
+        var definition = overlay.Changes.FirstOrDefault(static row => row.Id.Table.AsSpan().SequenceEqual("$tables"u8));
+        if (definition is null)
         {
             return null;
         }
 
+        // _shared still has the definition from before this transaction.
+        if (_shared.Find(definition.Id.Key) is not { Name: var table })
+        {
+            return null;
+        }
+
+        var isStillShared = SharedTable.Read(table, definition.Value.Span) is not null;
+        if (isStillShared)
+        {
+            return null;
+        }
+
+        // Resolve each conflict: its first version stays as the row, and the others become lost versions.
         var keys = KeyRange.Prefix(SharedRows.KeyOf(table, []));
         foreach (var conflict in overlay.Scan(SystemTables.Conflicts, keys, withValues: false).ToList())
         {

@@ -12,6 +12,10 @@ namespace RaftCluster.StateMachine;
 /// rows, with no clock, no randomness and no storage but the given interfaces, so every node computes the same state.
 /// Not thread-safe.
 /// </summary>
+/// <remarks>
+/// The other parts of this class are Ranges (removing a whole range at once), Sites (changes from other sites), Imports
+/// (revisions of another store) and Refusals (quotas, and the rules of shared tables).
+/// </remarks>
 internal sealed partial class EntryApplication
 {
     private readonly IRowChanges _rows;
@@ -115,6 +119,7 @@ internal sealed partial class EntryApplication
         }
 
 #endif
+        // An entry of this format shows that all members can open the newer store format, so this store may use it.
         if (reader.Header.Format >= EntryFormats.OfNewestStore)
         {
             _rows.UseNewestFormat();
@@ -122,6 +127,8 @@ internal sealed partial class EntryApplication
 
         outcomes = new Outcome[reader.Header.Count];
         _storedOutcomes.Begin();
+
+        // Prefetch the rows that the entry will write.
         _rows.Expect(reader);
         for (var i = 0; reader.Next(out var transaction); i++)
         {
@@ -137,6 +144,7 @@ internal sealed partial class EntryApplication
         return position;
     }
 
+    /// <summary>Runs a transaction that has a frame: an idempotency key, the fences of locks, or both.</summary>
     private Outcome RunFramed(ref AppliedPosition position, in TransactionView transaction, TransactionFrame frame)
     {
         // A retry gets the stored outcome of the first attempt. A different request under the same idempotency key is
@@ -226,13 +234,14 @@ internal sealed partial class EntryApplication
             return new Outcome.Rejected(position.Revision, current.Revision);
         }
 
+        // The fast path writes without an overlay. A count of 0 means that nothing changed, so there is no revision.
         if (_direct.CanApply(command, current))
         {
             BeginRevision(position);
             var count = _direct.Apply(command, current, position.Revision + 1);
             if (count > 0)
             {
-                Commit(ref position);
+                CompleteRevision(ref position);
             }
 
             return Command.OutcomeOf(command.Kind, position.Revision, count);
@@ -274,7 +283,7 @@ internal sealed partial class EntryApplication
     private void BeginRevision(in AppliedPosition position) =>
         _changes.Begin(position.StateHash, position.Revision + 1, position.Term, position.Index, position.Time);
 
-    private void Commit(ref AppliedPosition position)
+    private void CompleteRevision(ref AppliedPosition position)
     {
         position = position with { Revision = position.Revision + 1, StateHash = _changes.Complete() };
         _rows.AppendToChangeLog(position.Revision, _changes.Record);
@@ -292,23 +301,11 @@ internal sealed partial class EntryApplication
         bool isStamped = false
     )
     {
-        // 1. Add the changes that follow from the transaction's own: ended leases, and the version records of shared
-        // tables.
-        if (_shared is { Any: true, UsesRulesV2: true } && !isStamped)
-        {
-            // This comes first: once an unused lease is gone, a client's delete of its last row looks like an expiry.
-            RowExpiry.ExpireAll(overlay, _shared);
-        }
+        // 1. Add the changes that follow from the transaction's own.
+        AddLeaseEndsAndVersionRecords(position, overlay, isStamped, ref cleared);
 
-        TransactionEvaluation.EndUnusedLeases(overlay);
-        if (_shared.Any && !isStamped)
-        {
-            LocalWrites.StampAll(overlay, _shared);
-            cleared ??= EndSharing(position, overlay);
-        }
-
-        RowExpiry.RenewRecords(overlay, _shared);
-        // 2. Apply a compaction of the history, and a jump of the revision number, if the transaction asks for them.
+        // 2. If the transaction asks for it, raise the floor (the oldest readable revision), and jump ahead to a
+        // higher revision number. Such a jump creates a revision even if no row changes.
         _rows.RaiseFloor(overlay.Floor);
         var hasRevision = overlay.Raises;
         if (hasRevision)
@@ -354,7 +351,36 @@ internal sealed partial class EntryApplication
             _rows.SetListed(lease, row, listed);
         }
 
-        Commit(ref position);
+        CompleteRevision(ref position);
+    }
+
+    /// <summary>
+    /// Adds to the overlay the ends of leases that have lost their last row, and the version records of shared rows,
+    /// which say when and where each was written. If the transaction stops sharing a table, that table's version
+    /// records become the range to remove.
+    /// </summary>
+    private void AddLeaseEndsAndVersionRecords(
+        in AppliedPosition position,
+        Overlay overlay,
+        bool isStamped,
+        ref RangeRemoval? cleared
+    )
+    {
+        // Version 2 of the merge rules replicates the expiry of rows.
+        if (_shared is { Any: true, UsesRulesV2: true } && !isStamped)
+        {
+            // This comes first: once an unused lease is gone, a client's delete of its last row looks like an expiry.
+            RowExpiry.ExpireAll(overlay, _shared);
+        }
+
+        TransactionEvaluation.EndUnusedLeases(overlay);
+        if (_shared.Any && !isStamped)
+        {
+            LocalWrites.StampAll(overlay, _shared);
+            cleared ??= EndSharing(position, overlay);
+        }
+
+        RowExpiry.RenewRecords(overlay, _shared);
     }
 
     private void Write(OverlayRow row, long revision)
@@ -408,6 +434,7 @@ internal sealed partial class EntryApplication
                 );
                 break;
             case SystemTables.Leases when row.Before.Created != row.Metadata.Created:
+                // The lease's row was created, removed, or both.
                 RecordLeaseEvents(row);
                 break;
         }
@@ -417,6 +444,8 @@ internal sealed partial class EntryApplication
     {
         var id = LeaseRecord.IdOf(row.Id.Key);
         var lease = row.Metadata.Exists ? LeaseRecord.Read(row.Value.Span) : null;
+
+        // Other sites know this lease too, so its deadline is replicated, and the event has the time left to it.
         if (lease is { SharedId: not 0 })
         {
             var leftMs = ExpiryLeases.TimeLeft(id, lease, _leaderTime);
@@ -424,6 +453,7 @@ internal sealed partial class EntryApplication
             return;
         }
 
+        // A TTL of 0 reports the end of the lease that had this id before.
         if (row.Before.Exists)
         {
             _leaseEvents.Add(new LeaseEvent(id, row.Before.Created, TtlMs: 0));

@@ -16,6 +16,11 @@ namespace RaftCluster.StateMachine;
 /// How many bytes the estimate may be too high. This lets a small table be counted as a whole, without looking up its
 /// rows.
 /// </param>
+/// <remarks>
+/// Three terms come from tables that are shared with other sites. A version record is a second, hidden row that says
+/// when and where a shared row was written. A merged row is one whose columns are merged one by one. A lost version is
+/// one that lost a conflict, and is kept for inspection. All sizes are in bytes, and are generous estimates.
+/// </remarks>
 public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
 {
     /// <summary>The cost of a transaction whose operations may name any number of rows.</summary>
@@ -32,11 +37,12 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
     /// <summary>
     /// The factor by which request bytes can grow when stored, because each element of a merged row gets a stamp.
     /// </summary>
-    private const int StoredPerByte = 40;
+    private const int MaxGrowthFactor = 40;
 
     /// <summary>The overhead of one change: a tombstone, and its record in the change log.</summary>
-    private const int PerChange = 128;
+    private const int BytesPerChange = 128;
 
+    /// <summary>The length of the key that is generated for a put without one: a number with leading zeros.</summary>
     private const int GeneratedKeyLength = 19;
 
     // The bytes written to each row so far, by the hash of its name. A hash collision only raises the estimate.
@@ -47,8 +53,8 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
     private long _slack = slack;
 
     // The factor by which written bytes may grow. It is 1 for the first transaction, whose rows no earlier transaction
-    // of the entry has grown, and StoredPerByte for the others.
-    private int _perByte = 1;
+    // of the entry has grown, and MaxGrowthFactor for the others.
+    private int _growthFactor = 1;
 
     /// <summary>The estimate so far. Once it exceeds the limit, it is only a lower bound.</summary>
     public long Bytes { get; private set; }
@@ -71,19 +77,19 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
     {
         if (transaction.Kind is CommandKind.Put or CommandKind.Delete)
         {
-            Replace(Names.Of(transaction.Table), transaction.Key, transaction.Value.Length);
+            CountReplacement(Names.Of(transaction.Table), transaction.Key, transaction.Value.Length);
         }
         else if (transaction.Clearing is { } clearing)
         {
             // The cleared rows stay in place until there is free space, unless other sites must receive each delete.
             if (IsShared(clearing.Table))
             {
-                RemoveRange(clearing.Table, clearing.Range);
+                CountRangeRemoval(clearing.Table, clearing.Range);
             }
             else if (clearing.First.Then.Any(static one => one is Operation.Delete { Table: SystemTables.Tables }))
             {
                 // The lost versions of a dropped table are removed one by one.
-                RemoveRange(SystemTables.Conflicts, SharedRows.KeysOf(clearing.Table));
+                CountRangeRemoval(SystemTables.Conflicts, SharedRows.KeysOf(clearing.Table));
             }
         }
         else
@@ -94,15 +100,16 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
             }
         }
 
-        _perByte = StoredPerByte;
+        _growthFactor = MaxGrowthFactor;
     }
 
     /// <summary>Counts the removal of a row.</summary>
     public void Remove(RowName row)
     {
+        // A lock's row is listed with a lease too, but the end of the lease only releases the lock.
         if (row.Table != SystemTables.Locks)
         {
-            Replace(row.Table, row.Key.Span, writtenBytes: 0);
+            CountReplacement(row.Table, row.Key.Span, writtenBytes: 0);
         }
     }
 
@@ -128,24 +135,24 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
                 // Dropping a table or revoking a token must work even on a full disk, and these rows are short.
                 break;
             case Operation.Delete delete:
-                Replace(delete.Table, delete.Key.Span, writtenBytes: 0);
+                CountReplacement(delete.Table, delete.Key.Span, writtenBytes: 0);
                 break;
             case Operation.DeleteRange range:
-                RemoveRange(range.Table, new KeyRange(range.Start, range.End));
+                CountRangeRemoval(range.Table, new KeyRange(range.Start, range.End));
                 break;
             case Operation.Put { Key.IsEmpty: true } generated:
                 _maxValueWithGeneratedKey = Math.Max(_maxValueWithGeneratedKey, generated.Value.Length);
                 Bytes += StoredLength(generated.Value.Length);
                 break;
             case Operation.Put { Table: SystemTables.Tables } define:
-                Replace(define.Table, define.Key.Span, define.Value.Length);
-                EndSharing(Encoding.UTF8.GetString(define.Key.Span), define.Value.Span);
+                CountReplacement(define.Table, define.Key.Span, define.Value.Length);
+                CountEndOfSharing(Encoding.UTF8.GetString(define.Key.Span), define.Value.Span);
                 break;
             case Operation.Put put:
-                Replace(put.Table, put.Key.Span, put.Value.Length);
+                CountReplacement(put.Table, put.Key.Span, put.Value.Length);
                 break;
             case Operation.Import import:
-                Replace(import.Table, import.Key.Span, import.Value.Length);
+                CountReplacement(import.Table, import.Key.Span, import.Value.Length);
                 break;
             case Operation.EndLeases end:
                 CountEach(end.Ids.SelectMany(rows.RowsOfLease), Remove);
@@ -154,17 +161,20 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
                 CountEach(trim.Rows, Remove);
                 break;
             case Operation.RenewExpiry renewal:
-                CountEach(rows.RowsOfLease(renewal.Lease), Renew);
+                CountEach(rows.RowsOfLease(renewal.Lease), CountRenewal);
                 break;
             case Operation.MergeChanges merge:
-                Merge(merge);
+                CountChangesFromSite(merge);
                 break;
             default:
-                CountEach(RewritesOf(operation), one => Rewrite(one.Table, one.Key.Span, one.WrittenBytes));
+                CountEach(RewritesOf(operation), one => CountRewrite(one.Table, one.Key.Span, one.WrittenBytes));
                 break;
         }
     }
 
+    /// <summary>
+    /// The rows that an operation changes in part, and so stores again in full, with the bytes it adds.
+    /// </summary>
     private static IEnumerable<(string Table, ReadOnlyMemory<byte> Key, int WrittenBytes)> RewritesOf(
         Operation operation
     ) =>
@@ -197,29 +207,30 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
     /// Counts a row that moves into the history. Its version record may retain the old content, so that is counted as
     /// written again.
     /// </summary>
-    private void Replace(string table, ReadOnlySpan<byte> key, int writtenBytes)
+    private void CountReplacement(string table, ReadOnlySpan<byte> key, int writtenBytes)
     {
-        var row = IsCountedInFull(table) ? 0 : LengthOfRow(table, key);
-        Bytes += PerChange + row + (2 * LengthOfVersionRecord(table, key)) + Grow(table, key, writtenBytes);
+        var row = TryCountInFull(table) ? 0 : LengthOfRow(table, key);
+        Bytes += BytesPerChange + row + (2 * LengthOfVersionRecord(table, key)) + AddGrowth(table, key, writtenBytes);
     }
 
     /// <summary>Counts a row that is written again in full, while the old version moves into the history.</summary>
-    private void Rewrite(string table, ReadOnlySpan<byte> key, int writtenBytes) =>
+    private void CountRewrite(string table, ReadOnlySpan<byte> key, int writtenBytes) =>
         Bytes +=
-            PerChange
-            + (2 * (LengthOfRow(table, key) + LengthOfVersionRecord(table, key) + Grow(table, key, writtenBytes)));
+            BytesPerChange
+            + (2 * (LengthOfRow(table, key) + LengthOfVersionRecord(table, key) + AddGrowth(table, key, writtenBytes)));
 
     /// <summary>
     /// Counts a renewed expiry. A merged record always passes through the entry's temporary files, which doubles the
     /// cost of a rewrite.
     /// </summary>
-    private void Renew(RowName row) =>
-        Bytes += 4 * (LengthOfVersionRecord(row.Table, row.Key.Span) + Grow(row.Table, row.Key.Span, writtenBytes: 0));
+    private void CountRenewal(RowName row) =>
+        Bytes +=
+            4 * (LengthOfVersionRecord(row.Table, row.Key.Span) + AddGrowth(row.Table, row.Key.Span, writtenBytes: 0));
 
     /// <summary>
     /// Counts changes from another site. For staged changes, the link has already counted the rows that they replace.
     /// </summary>
-    private void Merge(Operation.MergeChanges merge)
+    private void CountChangesFromSite(Operation.MergeChanges merge)
     {
         if (!merge.Staged.IsEmpty)
         {
@@ -228,15 +239,16 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
             return;
         }
 
+        // One less than the full factor, because the loop below counts each row's bytes once more.
         Bytes += (PerMergedByte - 1L) * merge.Changes.Length;
         CountEach(
             SiteChange.ReadAll(merge.Changes).Where(static change => change.Kind == SiteChangeKind.Row),
-            change => Replace(change.Table, SharedRecord.Read(change.Record).Key.Span, change.Record.Length)
+            change => CountReplacement(change.Table, SharedRecord.Read(change.Record).Key.Span, change.Record.Length)
         );
     }
 
     /// <summary>When a table stops being shared, its conflicting versions are written again as lost versions.</summary>
-    private void EndSharing(string table, ReadOnlySpan<byte> definition)
+    private void CountEndOfSharing(string table, ReadOnlySpan<byte> definition)
     {
         if (IsShared(table) && SharedTable.Read(table, definition) is null)
         {
@@ -247,21 +259,23 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
         }
     }
 
-    private void RemoveRange(string table, KeyRange range)
+    private void CountRangeRemoval(string table, KeyRange range)
     {
-        if (_hasVersionRecords || !IsCountedInFull(table))
+        // A table's size leaves out its version records, so if there are any, even a small table is scanned.
+        if (_hasVersionRecords || !TryCountInFull(table))
         {
             CountEach(
                 rows.Range(table, range, rows.Position.Revision),
                 row =>
-                    Bytes += PerChange + row.Key.Length + row.Value.Length + LengthOfVersionRecord(table, row.Key.Span)
+                    Bytes +=
+                        BytesPerChange + row.Key.Length + row.Value.Length + LengthOfVersionRecord(table, row.Key.Span)
             );
         }
     }
 
     /// <summary>Records that bytes are written to a row.</summary>
     /// <returns>How much the entry may have grown the row so far.</returns>
-    private long Grow(string table, ReadOnlySpan<byte> key, int writtenBytes)
+    private long AddGrowth(string table, ReadOnlySpan<byte> key, int writtenBytes)
     {
         var hash = XxHash3.HashToUInt64(key, seed: (long)XxHash3.HashToUInt64(MemoryMarshal.AsBytes(table.AsSpan())));
         var total = _writtenBytesByRow.GetValueOrDefault(hash) + writtenBytes;
@@ -272,13 +286,14 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
         return StoredLength(total + (mayBeGenerated ? _maxValueWithGeneratedKey : 0));
     }
 
-    private long StoredLength(long writtenBytes) => Math.Min(writtenBytes * _perByte, MaxRewriteLength / 2);
+    /// <summary>The space that written bytes may take when stored, capped at that of the longest row.</summary>
+    private long StoredLength(long writtenBytes) => Math.Min(writtenBytes * _growthFactor, MaxRewriteLength / 2);
 
     /// <summary>
     /// Whether the table is small enough to be counted once in full, which this method then does. An entry can't move
     /// more than that into the history.
     /// </summary>
-    private bool IsCountedInFull(string table)
+    private bool TryCountInFull(string table)
     {
         if (!_isCountedInFull.TryGetValue(table, out var isSmall))
         {

@@ -62,7 +62,10 @@ public static class Growth
             _ => [transaction.ToCommand().ToOperation()],
         };
 
-    /// <summary>Estimates the memory that the keys of a transaction need on each node.</summary>
+    /// <summary>
+    /// Estimates the memory that the keys of a transaction need on each node: the keys of the rows that it removes, and
+    /// its long keys, which are those beyond <see cref="FieldLimits.MaximumKeyLength"/>.
+    /// </summary>
     /// <param name="transaction">What <see cref="EntryCodec"/> encoded, without a frame.</param>
     /// <param name="store">The rows; null to count only the long keys.</param>
     /// <param name="leases">This node's estimates for leases; null to ignore leases.</param>
@@ -74,6 +77,7 @@ public static class Growth
         long maxBytes = 0
     )
     {
+        // A transaction that is shorter than a long key can't contain one.
         var mayHaveLongKeys = transaction.Length > FieldLimits.MaximumKeyLength;
         if (store is null && !mayHaveLongKeys)
         {
@@ -83,7 +87,7 @@ public static class Growth
         var read = EntryReader.ReadStandalone(transaction);
         if (read.Kind is CommandKind.Put or CommandKind.Delete)
         {
-            return new KeyMemory(0, read.Kind == CommandKind.Put ? IfLong(read.Key.Length) : 0);
+            return new KeyMemory(0, read.Kind == CommandKind.Put ? LengthIfLong(read.Key.Length) : 0);
         }
 
         using var rows = store?.Read();
@@ -146,22 +150,27 @@ public static class Growth
         Flatten(transaction.Then.Concat(transaction.Else))
             .Where(Grows)
             .SelectMany(static operation => operation.Touches())
-            .Sum(static keys => IfLong(keys.Start.Length));
+            .Sum(static keys => LengthIfLong(keys.Start.Length));
 
-    private static long IfLong(int length) => length > FieldLimits.MaximumKeyLength ? length : 0;
+    private static long LengthIfLong(int length) => length > FieldLimits.MaximumKeyLength ? length : 0;
 
+    /// <summary>
+    /// The memory for the largest removal that a transaction can cause: now by its range deletes, or later by the end
+    /// of a lease that it puts rows on. That end can't be rejected, so the put must be checked instead.
+    /// </summary>
     private static long MemoryToRemove(Transaction transaction, IRowReader rows, LeaseMemory? leases, long maxBytes)
     {
         var ofRanges = Math.Max(
-            MemoryOfKeys(transaction.Then, rows, maxBytes),
-            MemoryOfKeys(transaction.Else, rows, maxBytes)
+            MemoryOfRanges(transaction.Then, rows, maxBytes),
+            MemoryOfRanges(transaction.Else, rows, maxBytes)
         );
         return leases is not null && (MayPutOnLease(transaction.Then) || MayPutOnLease(transaction.Else))
             ? Math.Max(ofRanges, MemoryOfLeases(transaction, rows, leases, maxBytes))
             : ofRanges;
     }
 
-    private static long MemoryOfKeys(ImmutableArray<Operation> branch, IRowReader rows, long maxBytes)
+    /// <summary>The memory for a branch's range deletes. Of a nested choice, the costlier branch counts.</summary>
+    private static long MemoryOfRanges(ImmutableArray<Operation> branch, IRowReader rows, long maxBytes)
     {
         var sum = 0L;
         for (var at = 0; at < branch.Length && sum <= maxBytes; at++)
@@ -175,8 +184,8 @@ public static class Growth
                     maxBytes - sum
                 ),
                 Operation.Choose choose => Math.Max(
-                    MemoryOfKeys(choose.Then, rows, maxBytes - sum),
-                    MemoryOfKeys(choose.Else, rows, maxBytes - sum)
+                    MemoryOfRanges(choose.Then, rows, maxBytes - sum),
+                    MemoryOfRanges(choose.Else, rows, maxBytes - sum)
                 ),
                 _ => 0,
             };
@@ -185,17 +194,22 @@ public static class Growth
         return sum;
     }
 
+    /// <summary>
+    /// A quick check before grouping the puts. A nested choice counts as yes without being inspected.
+    /// </summary>
     private static bool MayPutOnLease(ImmutableArray<Operation> branch) =>
-        branch.Any(static operation => operation is Operation.Choose || PutOf(operation).Lease > 0);
+        branch.Any(static operation => operation is Operation.Choose || LeaseAndRowOf(operation).Lease > 0);
 
+    /// <summary>The memory needed to end the costliest of the leases that a transaction puts rows on.</summary>
     private static long MemoryOfLeases(Transaction transaction, IRowReader rows, LeaseMemory leases, long maxBytes) =>
         Flatten(transaction.Then.Concat(transaction.Else))
-            .Select(PutOf)
+            .Select(LeaseAndRowOf)
             .GroupBy(static put => put.Lease, static put => (put.Table, put.Key))
-            .Max(puts => puts.Key > 0 ? leases.EstimateWith(rows, puts.Key, puts, maxBytes) : (long?)null)
+            .Max(ofLease => ofLease.Key > 0 ? leases.EstimateWith(rows, ofLease.Key, ofLease, maxBytes) : (long?)null)
         ?? 0;
 
-    private static (long Lease, string Table, ReadOnlyMemory<byte> Key) PutOf(Operation operation) =>
+    /// <summary>The row that an operation puts on a lease. The lease is 0 if it puts none.</summary>
+    private static (long Lease, string Table, ReadOnlyMemory<byte> Key) LeaseAndRowOf(Operation operation) =>
         operation switch
         {
             Operation.Put put => (put.Lease.Id, put.Table, put.Key),

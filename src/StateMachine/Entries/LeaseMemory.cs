@@ -12,6 +12,7 @@ public sealed class LeaseMemory
     // the budget.
     private const int ScansPerBudget = 16;
 
+    // For each lease id, the bytes that the last scan found, and those that puts through this node have added since.
     private readonly Dictionary<long, (long Scanned, long Added)> _known = [];
 
     /// <summary>About how much memory the end of a lease takes after more rows are put on it.</summary>
@@ -59,6 +60,7 @@ public sealed class LeaseMemory
                 _known.Clear();
             }
 
+            // Puts that exceed the budget will be rejected, so they are not remembered as added.
             _known[lease] = (scanned, scanned + added <= budget ? added : 0);
         }
 

@@ -19,12 +19,16 @@ public sealed class TransactionWork(IRowReader rows)
     private const int MaxRemovalWork = 1 << 17;
 
     private const int RowsPerStep = 1024;
+
+    // How many bytes of a row make one unit of work when they are only read, and when they are parsed as JSON.
     private const int BytesPerUnit = 2048;
     private const int ParsedBytesPerUnit = 256;
 
     private readonly Dictionary<(string Table, string Key), VisitedRow> _visited = [];
     private readonly Dictionary<(string Table, string Start, string End), long> _workByRange = [];
     private readonly List<Operation.DeleteRange> _deletes = [];
+
+    // The most tombstones (RocksDB's markers of deleted keys) that any one scan has skipped.
     private long _maxTombstones;
 
     /// <summary>All work so far.</summary>
@@ -125,6 +129,9 @@ public sealed class TransactionWork(IRowReader rows)
             _ => [],
         };
 
+    /// <summary>
+    /// Counts a put. It reads nothing, but later operations on its row will find a value of its length.
+    /// </summary>
     private IEnumerable<bool> Put(Operation.Put put)
     {
         Find(put.Table, put.Key).Length = put.Value.Length;
@@ -137,11 +144,12 @@ public sealed class TransactionWork(IRowReader rows)
         return Visit(table, key, isParsed, growth);
     }
 
+    /// <summary>Counts one reading of a row's whole value. Only the visits after the first count as limited.</summary>
     private IEnumerable<bool> Visit(string table, ReadOnlyMemory<byte> key, bool isParsed, int growth)
     {
         var row = Measure(table, key);
         row.Length += growth;
-        Count(1 + (row.Length!.Value / (isParsed ? ParsedBytesPerUnit : BytesPerUnit)), isLimited: row.IsVisited);
+        AddWork(1 + (row.Length!.Value / (isParsed ? ParsedBytesPerUnit : BytesPerUnit)), isLimited: row.IsVisited);
         row.IsVisited = true;
         return [true];
     }
@@ -155,6 +163,7 @@ public sealed class TransactionWork(IRowReader rows)
         return [true];
     }
 
+    /// <summary>Marks a row as read, and looks up the length of its value if that is not known yet.</summary>
     private VisitedRow Measure(string table, ReadOnlyMemory<byte> key)
     {
         var row = Find(table, key);
@@ -180,7 +189,14 @@ public sealed class TransactionWork(IRowReader rows)
         {
             yield return true;
             bytes += row.Key.Length + (range.KeysOnly ? 0 : row.Value.Length);
-            if (hasLimit && !range.CountOnly && (++count > range.Limit || bytes > Transaction.MaximumResultBytes))
+            if (!hasLimit || range.CountOnly)
+            {
+                continue;
+            }
+
+            // The real read stops here too.
+            count++;
+            if (count > range.Limit || bytes > Transaction.MaximumResultBytes)
             {
                 yield break;
             }
@@ -190,6 +206,8 @@ public sealed class TransactionWork(IRowReader rows)
     private IEnumerable<bool> Delete(Operation.DeleteRange delete)
     {
         var keys = new KeyRange(delete.Start, delete.End);
+
+        // The first removal of a range is not limited work. One that overlaps it scans the same rows again, and is.
         var isRepeated = OverlapsEarlierDelete(delete.Table, keys);
         _deletes.Add(delete);
         return isRepeated ? ScanAll(delete.Table, keys) : ScanToRemove(delete.Table, keys);
@@ -206,11 +224,13 @@ public sealed class TransactionWork(IRowReader rows)
     // Counts the rows that a range delete removes, in steps.
     private IEnumerable<bool> ScanToRemove(string table, KeyRange keys)
     {
-        for (long count = RowsPerStep; count == RowsPerStep && Total < MaxRemovalWork; )
+        var hasMoreRows = true;
+        while (hasMoreRows && Total < MaxRemovalWork)
         {
             var before = rows.SkippedTombstones;
-            count = rows.Count(table, ref keys, rows.Position.Revision, RowsPerStep);
-            Count(count + rows.SkippedTombstones - before, isLimited: false);
+            var count = rows.Count(table, ref keys, rows.Position.Revision, RowsPerStep);
+            hasMoreRows = count == RowsPerStep;
+            AddWork(count + rows.SkippedTombstones - before, isLimited: false);
             yield return true;
         }
     }
@@ -226,7 +246,7 @@ public sealed class TransactionWork(IRowReader rows)
         var name = (table, TextOf(keys.Start), TextOf(keys.End));
         if (_workByRange.TryGetValue(name, out var work))
         {
-            Count(work, isLimited: true);
+            AddWork(work, isLimited: true);
         }
         else
         {
@@ -266,7 +286,7 @@ public sealed class TransactionWork(IRowReader rows)
             }
 
             var row = iterator.Current;
-            Count(1 + ((row.Key.Length + row.Value.Length) / BytesPerUnit), isLimited: true);
+            AddWork(1 + ((row.Key.Length + row.Value.Length) / BytesPerUnit), isLimited: true);
             yield return row;
         }
     }
@@ -288,13 +308,14 @@ public sealed class TransactionWork(IRowReader rows)
     /// </summary>
     private void CountTombstones(long skipped, long earlier)
     {
+        // For example, if one scan skips 500 tombstones and a second 800, then 500 + 300 are exempt, and 500 limited.
         var exempt = Math.Max(0, earlier + skipped - _maxTombstones);
         _maxTombstones += exempt;
-        Count(exempt, isLimited: false);
-        Count(skipped - exempt, isLimited: true);
+        AddWork(exempt, isLimited: false);
+        AddWork(skipped - exempt, isLimited: true);
     }
 
-    private void Count(long work, bool isLimited)
+    private void AddWork(long work, bool isLimited)
     {
         Total += work;
         Limited += isLimited ? work : 0;

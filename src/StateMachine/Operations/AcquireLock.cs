@@ -21,6 +21,11 @@ public abstract partial record Operation
     public sealed record AcquireLock(string Name, string Owner, long TtlMs, bool Queue, ImmutableArray<Guard> Guards)
         : Operation(SystemTables.Locks)
     {
+        // The flags of the encoded form, in the order in which Write passes them.
+        private const int QueueFlag = 1;
+        private const int HasGuardsFlag = 2;
+        private const int FlagCount = 2;
+
         internal override OperationKind Kind => OperationKind.AcquireLock;
 
         internal override string Label => "acquire-lock";
@@ -34,13 +39,13 @@ public abstract partial record Operation
 
         internal static AcquireLock Read(scoped ref SpanReader reader)
         {
-            var flags = reader.ReadFlags(2);
+            var flags = reader.ReadFlags(FlagCount);
             return new AcquireLock(
                 reader.ReadLockName(),
                 reader.ReadOwner(),
                 reader.ReadTtl(),
-                (flags & 1) != 0,
-                (flags & 2) != 0 ? ReadGuards(ref reader) : default
+                (flags & QueueFlag) != 0,
+                (flags & HasGuardsFlag) != 0 ? ReadGuards(ref reader) : default
             );
         }
 
@@ -59,6 +64,7 @@ public abstract partial record Operation
             var key = Encoding.UTF8.GetBytes(Name);
             var row = LockRules.Read(rows, Name);
             var guards = Guards.IsDefault ? [] : Guards;
+            // Count the waiters' guards too: they are added when a waiter gets the lock, and that must not fail.
             var allGuards = row.Waiters.Aggregate(
                 LockRules.Union(row.Guards, guards),
                 (all, waiter) => waiter.Guards.IsEmpty ? all : LockRules.Union(all, waiter.Guards)
@@ -71,21 +77,9 @@ public abstract partial record Operation
                 );
             }
 
-            // The lock is free: grant it.
             if (row.Holder is not { } holder)
             {
-                holder = new LockHolder(Owner, CreateLease(rows, key), rows.Time);
-                LockRules.Save(
-                    rows,
-                    key,
-                    row with
-                    {
-                        Guards = LockRules.Union(row.Guards, guards),
-                        Fence = rows.NewId,
-                        Holder = holder,
-                    }
-                );
-                return new OperationResult.LockHeld(rows.NewId, holder.Lease, holder.Since);
+                return Grant(rows, key, row, guards);
             }
 
             // The owner holds the lock or waits for it already: repeat the earlier result.
@@ -140,6 +134,14 @@ public abstract partial record Operation
             }
 
             json.WriteEndArray();
+        }
+
+        private OperationResult.LockHeld Grant(Overlay rows, byte[] key, LockRow free, ImmutableArray<Guard> guards)
+        {
+            var holder = new LockHolder(Owner, CreateLease(rows, key), rows.Time);
+            var held = free with { Guards = LockRules.Union(free.Guards, guards), Fence = rows.NewId, Holder = holder };
+            LockRules.Save(rows, key, held);
+            return new OperationResult.LockHeld(rows.NewId, holder.Lease, holder.Since);
         }
 
         private long CreateLease(Overlay rows, ReadOnlySpan<byte> key)

@@ -42,7 +42,12 @@ public abstract partial record Operation
         ReadOnlyMemory<byte> Missing = default
     ) : Operation(Table)
     {
+        // The flags of the encoded form. The two bits above them hold Hides.
+        private const int HasColumnFlag = 1;
+        private const int MustExistFlag = 2;
+        private const int HasMissingFlag = 4;
         private const int HidesShift = 3;
+        private const int FlagCount = HidesShift + 2;
 
         private static readonly byte[] EmptyObject = "{}"u8.ToArray();
 
@@ -62,15 +67,17 @@ public abstract partial record Operation
 
         internal static Add Read(scoped ref SpanReader reader)
         {
-            var flags = reader.ReadFlags(5);
+            var flags = reader.ReadFlags(FlagCount);
             reader.Require(flags >> HidesShift <= (int)HiddenValues.OtherTypesAndNull, "flags are unknown");
             return new Add(
                 reader.ReadTable(),
                 reader.ReadKey(),
-                (flags & 1) == 0 ? null : reader.ReadColumn(),
+                (flags & HasColumnFlag) == 0 ? null : reader.ReadColumn(),
                 reader.Slice(reader.U16("amount length"), "amount").ToArray(),
-                MustExist: (flags & 2) != 0,
-                (flags & 4) == 0 ? default : reader.Slice(reader.U16("missing length"), "what is missing").ToArray()
+                MustExist: (flags & MustExistFlag) != 0,
+                (flags & HasMissingFlag) == 0
+                    ? default
+                    : reader.Slice(reader.U16("missing length"), "what is missing").ToArray()
             )
             {
                 Hides = (HiddenValues)(flags >> HidesShift),
@@ -79,7 +86,10 @@ public abstract partial record Operation
 
         internal override void Write(ByteWriter writer)
         {
-            var flags = (Column is null ? 0 : 1) | (MustExist ? 2 : 0) | (Missing.IsEmpty ? 0 : 4);
+            var flags =
+                (Column is null ? 0 : HasColumnFlag)
+                | (MustExist ? MustExistFlag : 0)
+                | (Missing.IsEmpty ? 0 : HasMissingFlag);
             writer.U8((byte)(flags | ((int)Hides << HidesShift)));
             writer.WriteTable(Table);
             writer.WriteKey(Key.Span);
@@ -162,6 +172,7 @@ public abstract partial record Operation
                 return null;
             }
 
+            // Store the sum by the patch {"column":sum}, which leaves the bytes of all other members as they are.
             var patch = new ArrayBufferWriter<byte>();
             patch.Write("{"u8);
             UserJson.WriteString(patch, column);

@@ -9,6 +9,7 @@ namespace RaftCluster.StateMachine;
 /// </summary>
 internal static class ChoiceCodec
 {
+    // Set in the byte of a condition's subject if the condition tests a range of keys, whose end then follows the key.
     private const byte RangeFlag = 0x80;
 
     public static void Write(
@@ -68,8 +69,13 @@ internal static class ChoiceCodec
         {
             if (operation is Operation.Put { Lease.TtlMs: > 0 } put)
             {
-                newLeases += ttl == 0 ? 1 : 0;
-                ttl = ttl == 0 ? put.Lease.TtlMs : ttl;
+                // All puts with a TTL share the lease that the first one creates.
+                if (ttl == 0)
+                {
+                    newLeases++;
+                    ttl = put.Lease.TtlMs;
+                }
+
                 Invariant.Holds(ttl == put.Lease.TtlMs, "all new leases of a transaction are one");
             }
             else if (operation is Operation.GrantLease or Operation.AcquireLock)
@@ -109,6 +115,11 @@ internal static class ChoiceCodec
             writer.WriteKey(end.Span, minLength: 0);
         }
 
+        WriteOperand(writer, condition);
+    }
+
+    private static void WriteOperand(ByteWriter writer, Condition condition)
+    {
         switch (condition.Subject)
         {
             case ConditionSubject.Revision
@@ -139,11 +150,12 @@ internal static class ChoiceCodec
             case ConditionSubject.RevisionIn:
                 var revisions = condition.Operand.Span;
                 Invariant.Holds(
-                    revisions.Length % 8 == 0 && revisions.Length / 8 <= FieldLimits.MaximumRevisions,
+                    revisions.Length % sizeof(long) == 0
+                        && revisions.Length / sizeof(long) <= FieldLimits.MaximumRevisions,
                     "a condition names no more revisions than its limit"
                 );
                 Invariant.Holds(condition.Comparison <= Comparison.NotEqual, "several revisions have no order");
-                writer.U8((byte)(revisions.Length / 8));
+                writer.U8((byte)(revisions.Length / sizeof(long)));
                 writer.Bytes(revisions);
                 break;
             default:
@@ -160,17 +172,17 @@ internal static class ChoiceCodec
         var key = reader.ReadKey();
         if ((kind & RangeFlag) == 0)
         {
-            return ReadCondition(ref reader, (ConditionSubject)kind, comparison, table, key);
+            return ReadOperand(ref reader, (ConditionSubject)kind, comparison, table, key);
         }
 
         var end = reader.ReadKey(minLength: 0);
-        return ReadCondition(ref reader, (ConditionSubject)(kind & ~RangeFlag), comparison, table, key) with
+        return ReadOperand(ref reader, (ConditionSubject)(kind & ~RangeFlag), comparison, table, key) with
         {
             End = end,
         };
     }
 
-    private static Condition ReadCondition(
+    private static Condition ReadOperand(
         scoped ref SpanReader reader,
         ConditionSubject subject,
         Comparison comparison,

@@ -17,6 +17,7 @@ internal static class DeviceRows
     public static string? Store(Overlay rows, UploadSender sender, DeviceRecord record)
     {
         var value = record.ToBytes();
+        // The new outcome replaces the old one, which may have counted against another token.
         var old = rows.Find(SystemTables.Devices, sender.Key.Span);
         var oldToken = old is null ? null : DeviceRecord.Read(old.Value).Token;
         var change = Usage.Of(value.Length);
@@ -26,7 +27,7 @@ internal static class DeviceRows
         }
         else if (oldToken is not null)
         {
-            _ = Add(rows, oldToken, default(Usage) - Usage.Of(old!.Value.Length));
+            _ = AddUsage(rows, oldToken, default(Usage) - Usage.Of(old!.Value.Length));
         }
 
         rows.Put(SystemTables.Devices, sender.Key.Span, SystemTables.ContentType, value);
@@ -35,8 +36,9 @@ internal static class DeviceRows
             return null;
         }
 
-        var used = Add(rows, quota.Token, change);
+        var used = AddUsage(rows, quota.Token, change);
         var advice = $"an administrator frees them with 'raftctl device forget --of-token {quota.Token}'";
+        // Only growth is rejected, so a token that is over its quota can still replace an outcome by a smaller one.
         if (change.Devices > 0 && used.Devices > quota.Devices)
         {
             return FormattableString.Invariant($"the token '{quota.Token}' may have {quota.Devices} devices; {advice}");
@@ -59,14 +61,14 @@ internal static class DeviceRows
 
         if (DeviceRecord.Read(row.Value).Token is { } token)
         {
-            _ = Add(rows, token, default(Usage) - Usage.Of(row.Value.Length));
+            _ = AddUsage(rows, token, default(Usage) - Usage.Of(row.Value.Length));
         }
 
         return rows.Delete(SystemTables.Devices, key);
     }
 
     /// <returns>What the token uses after the change.</returns>
-    private static Usage Add(Overlay rows, string token, Usage change)
+    private static Usage AddUsage(Overlay rows, string token, Usage change)
     {
         // A device's key is hexadecimal, so these keys sort after all of them.
         var key = Encoding.UTF8.GetBytes($"token/{token}");

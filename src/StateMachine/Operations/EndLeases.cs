@@ -38,6 +38,7 @@ public abstract partial record Operation
         {
             var term = reader.I64("term");
             reader.Require(term >= 0, "term is negative");
+            // Each id has 8 bytes. A damaged count is capped, so that it fails as too long, and does not overflow.
             var length = checked(8u * Math.Min(reader.U32("lease count"), int.MaxValue / 8));
             return new EndLeases(Numbers(reader.Slice(length, "lease ids")), term)
             {

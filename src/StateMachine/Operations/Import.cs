@@ -62,6 +62,7 @@ public abstract partial record Operation
 
         internal override OperationResult? Evaluate(in OperationContext context)
         {
+            // Version 1 deletes too, so that the put below creates the row anew, with this revision as its first.
             var existed = Version <= 1 && context.Rows.Delete(Table, Key.Span);
             if (Version == 0)
             {

@@ -5,7 +5,9 @@ namespace RaftCluster.StateMachine;
 
 public abstract partial record Operation
 {
-    /// <summary>Merges another site's versions of a row of a shared table.</summary>
+    /// <summary>
+    /// Merges versions into a row of a shared table: those of another site, or a client's resolution of a conflict.
+    /// </summary>
     /// <param name="Table">The table's name.</param>
     /// <param name="Record">The versions, encoded as a <see cref="Sites.SharedRecord"/>.</param>
     public sealed record MergeRow(string Table, ReadOnlyMemory<byte> Record) : Operation(Table)

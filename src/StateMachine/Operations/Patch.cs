@@ -25,6 +25,13 @@ public abstract partial record Operation
         bool KeepNulls = false
     ) : Operation(Table)
     {
+        // The flags of the encoded form, in the order in which Write passes them.
+        private const int MustExistFlag = 1;
+        private const int KeepNullsFlag = 2;
+        private const int HasMissingFlag = 4;
+        private const int HasMaxItemsFlag = 8;
+        private const int FlagCount = 4;
+
         /// <summary>
         /// A JSON object with the values that readers see in columns which were added after the row was written; may be
         /// empty.
@@ -57,17 +64,17 @@ public abstract partial record Operation
 
         internal static Patch Read(scoped ref SpanReader reader)
         {
-            var flags = reader.ReadFlags(4);
+            var flags = reader.ReadFlags(FlagCount);
             return new Patch(
                 reader.ReadTable(),
                 reader.ReadKey(),
                 reader.LongBytes("patch"),
-                MustExist: (flags & 1) != 0,
-                KeepNulls: (flags & 2) != 0
+                MustExist: (flags & MustExistFlag) != 0,
+                KeepNulls: (flags & KeepNullsFlag) != 0
             )
             {
-                Missing = (flags & 4) == 0 ? default : reader.LongBytes("missing members"),
-                MaxItems = (flags & 8) == 0 ? 0 : reader.I64("maximum of items"),
+                Missing = (flags & HasMissingFlag) == 0 ? default : reader.LongBytes("missing members"),
+                MaxItems = (flags & HasMaxItemsFlag) == 0 ? 0 : reader.I64("maximum of items"),
             };
         }
 
@@ -153,7 +160,7 @@ public abstract partial record Operation
 
         private bool HasGrownTooLarge(in OperationContext context, Row before)
         {
-            if (MaxItems <= 0 || context.Shared.Find(Table) is not { Columns: not null } table)
+            if (MaxItems <= 0 || context.Shared.Find(Table) is not { MergesByColumns: true } table)
             {
                 return false;
             }
@@ -161,6 +168,7 @@ public abstract partial record Operation
             // Each item takes a byte at least, so a short row needs no count.
             var after = context.Rows.Find(Table, Key.Span)!.Value;
             var count = after.Length > MaxItems ? MergedItems.Count(table.Forms, after) : 0;
+            // A row that is over the limit already may still be patched, as long as it does not grow.
             return count > MaxItems && count > MergedItems.Count(table.Forms, before.Value);
         }
     }

@@ -37,6 +37,7 @@ public abstract partial record Operation
         /// <inheritdoc/>
         public override TouchedKeys[] Touches() =>
             [
+                // A generated key is not known yet, so it may be any key of the table.
                 Key.IsEmpty
                     ? TouchedKeys.Rows(Table, KeyRange.All, writes: true)
                     : TouchedKeys.Row(Table, Key, writes: true),
@@ -47,7 +48,7 @@ public abstract partial record Operation
             var keyIsRevision = reader.Flag("flags");
             var table = reader.ReadTable();
             var key = reader.ReadKey(minLength: 0);
-            reader.Require(key.Length == 0 == keyIsRevision, "a key is given or the revision");
+            reader.Require((key.Length == 0) == keyIsRevision, "a key is given or the revision");
             var contentType = reader.Utf8Slice(reader.U8("content type length"), "content type");
             var lease = new LeaseChoice(reader.I64("lease id"), reader.I64("lease time"));
             reader.Require(
@@ -86,6 +87,7 @@ public abstract partial record Operation
                 );
             }
 
+            // A row that is on the lease already adds nothing to it.
             if (lease > 0 && IsFull(rows, lease, out var maxRows) && rows.GetMetadata(Table, key).Lease != lease)
             {
                 return context.Fail(

@@ -33,6 +33,12 @@ public abstract partial record Operation
         /// </summary>
         public const int MaximumLimit = 1000;
 
+        // The flags of the encoded form, in the order in which Write passes them.
+        private const int KeysOnlyFlag = 1;
+        private const int CountOnlyFlag = 2;
+        private const int DescendingFlag = 4;
+        private const int FlagCount = 3;
+
         internal override OperationKind Kind => Limit > MaximumLimit ? OperationKind.LongRange : OperationKind.Range;
 
         internal override string Label => "range";
@@ -47,7 +53,7 @@ public abstract partial record Operation
 
         internal static Range Read(scoped ref SpanReader reader, bool isLong)
         {
-            var flags = reader.ReadFlags(3);
+            var flags = reader.ReadFlags(FlagCount);
             var table = reader.ReadTable();
             var start = reader.ReadKey(minLength: 0);
             var end = reader.ReadKey(minLength: 0);
@@ -56,7 +62,15 @@ public abstract partial record Operation
                 isLong ? limit is > MaximumLimit and <= int.MaxValue : limit is >= 1 and <= MaximumLimit,
                 "limit is beyond its limits"
             );
-            return new Range(table, start, end, (int)limit, (flags & 1) != 0, (flags & 2) != 0, (flags & 4) != 0);
+            return new Range(
+                table,
+                start,
+                end,
+                (int)limit,
+                (flags & KeysOnlyFlag) != 0,
+                (flags & CountOnlyFlag) != 0,
+                (flags & DescendingFlag) != 0
+            );
         }
 
         internal override void Write(ByteWriter writer)

@@ -16,6 +16,12 @@ public abstract partial record Operation
     public sealed record ReleaseLock(string Name, string? Owner, long Fence, bool Force, bool DropGuard)
         : Operation(SystemTables.Locks)
     {
+        // The flags of the encoded form, in the order in which Write passes them.
+        private const int HasOwnerFlag = 1;
+        private const int ForceFlag = 2;
+        private const int DropGuardFlag = 4;
+        private const int FlagCount = 3;
+
         internal override OperationKind Kind => OperationKind.ReleaseLock;
 
         internal override string Label => "release-lock";
@@ -29,12 +35,12 @@ public abstract partial record Operation
 
         internal static ReleaseLock Read(scoped ref SpanReader reader)
         {
-            var flags = reader.ReadFlags(3);
+            var flags = reader.ReadFlags(FlagCount);
             var name = reader.ReadLockName();
-            var owner = (flags & 1) != 0 ? reader.ReadOwner() : null;
+            var owner = (flags & HasOwnerFlag) != 0 ? reader.ReadOwner() : null;
             var fence = reader.I64("fence");
             reader.Require(fence >= 0, "fence is negative");
-            return new ReleaseLock(name, owner, fence, (flags & 2) != 0, (flags & 4) != 0);
+            return new ReleaseLock(name, owner, fence, (flags & ForceFlag) != 0, (flags & DropGuardFlag) != 0);
         }
 
         internal override void Write(ByteWriter writer)
@@ -55,13 +61,13 @@ public abstract partial record Operation
             var rows = context.Rows;
             var key = Encoding.UTF8.GetBytes(Name);
             var row = LockRules.Read(rows, Name);
-            var drops = DropGuard && !row.Guards.IsEmpty;
+            var dropsGuards = DropGuard && !row.Guards.IsEmpty;
             if (row.Holder is { } holder && !MayRelease(row, holder))
             {
                 return new OperationResult.LockTaken(holder.Owner, row.Fence, holder.Since);
             }
 
-            if (drops)
+            if (dropsGuards)
             {
                 row = row with { Guards = [] };
                 LockRules.Save(rows, key, row);
@@ -69,10 +75,11 @@ public abstract partial record Operation
 
             if (row.Holder is not null)
             {
+                // Ending the holder's lease releases the lock, and grants it to the first waiter.
                 LeaseRules.End(rows, [row.Holder.Lease]);
             }
 
-            return new OperationResult.LockReleased(drops || row.Holder is not null);
+            return new OperationResult.LockReleased(dropsGuards || row.Holder is not null);
         }
 
         private protected override string Details() =>

@@ -4,7 +4,7 @@ namespace RaftCluster.StateMachine;
 
 public abstract partial record Operation
 {
-    /// <summary>Writes an existing row again, keeping its value or its lease.</summary>
+    /// <summary>Writes an existing row again, keeping its value or its lease, as etcd's put can.</summary>
     /// <param name="Table">The table's name.</param>
     /// <param name="Key">1 to 1,572,864 bytes.</param>
     /// <param name="Value">The new value; null to keep the one that the row has.</param>
@@ -12,6 +12,11 @@ public abstract partial record Operation
     public sealed record Rewrite(string Table, ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte>? Value, long? Lease)
         : Operation(Table)
     {
+        // The flags of the encoded form, in the order in which Write passes them.
+        private const int HasValueFlag = 1;
+        private const int HasLeaseFlag = 2;
+        private const int FlagCount = 2;
+
         internal override OperationKind Kind => OperationKind.Rewrite;
 
         internal override string Label => "rewrite";
@@ -25,12 +30,12 @@ public abstract partial record Operation
 
         internal static Rewrite Read(scoped ref SpanReader reader)
         {
-            var flags = reader.ReadFlags(2);
+            var flags = reader.ReadFlags(FlagCount);
             return new Rewrite(
                 reader.ReadTable(),
                 reader.ReadKey(),
-                (flags & 1) == 0 ? (ReadOnlyMemory<byte>?)null : reader.LongBytes("value"),
-                (flags & 2) == 0 ? null : reader.I64("lease id")
+                (flags & HasValueFlag) == 0 ? (ReadOnlyMemory<byte>?)null : reader.LongBytes("value"),
+                (flags & HasLeaseFlag) == 0 ? null : reader.I64("lease id")
             );
         }
 

@@ -7,7 +7,7 @@ public abstract partial record Operation
 {
     /// <summary>Replaces one of a subscription's records. This creates no revision.</summary>
     /// <param name="Name">The subscription.</param>
-    /// <param name="Part">Which record.</param>
+    /// <param name="Part">Which record; none to only check the term and the definition.</param>
     /// <param name="Content">The record's content; empty to remove the record. Log dumps never show it.</param>
     /// <param name="Term">The leader's term: in an entry of another term the transaction fails. 0 for any.</param>
     /// <param name="Definition">
@@ -57,7 +57,10 @@ public abstract partial record Operation
         internal override OperationResult? Evaluate(in OperationContext context)
         {
             var row = context.Rows.GetMetadata(Table, Encoding.UTF8.GetBytes(Name));
-            if ((Term != 0 && Term != context.Rows.Term) || (Definition != AnyDefinition && Definition != row.Revision))
+            // A former leader must not overwrite its successor's progress, nor save any for a changed subscription.
+            var isOfOtherTerm = Term != 0 && Term != context.Rows.Term;
+            var hasDefinitionChanged = Definition != AnyDefinition && Definition != row.Revision;
+            if (isOfOtherTerm || hasDefinitionChanged)
             {
                 return context.Fail(FailureKind.TableChanged, Table);
             }

@@ -59,16 +59,15 @@ public abstract partial record Operation
         internal override OperationResult? Evaluate(in OperationContext context)
         {
             var rows = context.Rows;
-            var deletedRows = 0L;
-            if (
-                (Term != 0 && Term != rows.Term)
-                || rows.Find(SystemTables.Leases, LeaseRecord.KeyOf(Lease))?.Created != Created
-            )
+            var isOfOtherTerm = Term != 0 && Term != rows.Term;
+            if (isOfOtherTerm || rows.Find(SystemTables.Leases, LeaseRecord.KeyOf(Lease))?.Created != Created)
             {
                 return new OperationResult.LeasesEnded(0, 0);
             }
 
+            // This tells shared tables that the rows expire, although their lease still exists.
             rows.TrimmedLease = Lease;
+            var deletedRows = 0L;
             foreach (var (table, key) in Rows)
             {
                 if (rows.GetMetadata(table, key.Span).Lease == Lease && rows.Delete(table, key.Span))

@@ -148,11 +148,12 @@ public abstract partial record Operation
         {
             var write = Writes[writeIndex];
             var remainingBytes = MaxBytesPerWrite;
+            // Nothing is stored until all rows have merged, so that a rejected write leaves no trace.
             var changes = new List<(UploadRow Row, ReadOnlyMemory<byte> Value, long Lease)>(write.Rows.Length);
             for (var at = 0; at < write.Rows.Length; at++)
             {
                 var row = write.Rows[at];
-                var table = Tables[write.Rows[at].Table];
+                var table = Tables[row.Table];
                 if (FindKeyRejection(context, table.Name, row.Key.Span) is var (kind, reason))
                 {
                     return new UploadRejection(writeIndex, at, kind, reason, []);
@@ -169,31 +170,13 @@ public abstract partial record Operation
                         return new UploadRejection(writeIndex, at, RejectionKind.Conflict, "", conflict.Columns);
                     case MergeResult.Unfit unfit:
                         return new UploadRejection(writeIndex, at, RejectionKind.Malformed, unfit.Detail, []);
-                    case MergeResult.Changed when stored is null && table.MakesKeys:
-                        return new UploadRejection(
-                            writeIndex,
-                            at,
-                            RejectionKind.Malformed,
-                            "the table makes its keys",
-                            []
-                        );
-                    case MergeResult.Changed { Value.Length: var length } when length > MaxRowLength:
-                        return new UploadRejection(
-                            writeIndex,
-                            at,
-                            RejectionKind.TooLarge,
-                            "the merged row is longer than --max-value",
-                            []
-                        );
-                    case MergeResult.Changed { Value.Length: var length } when length > remainingBytes:
-                        return new UploadRejection(
-                            writeIndex,
-                            at,
-                            RejectionKind.TooLarge,
-                            "the write's rows have more than 16 MiB",
-                            []
-                        );
                     case MergeResult.Changed changed:
+                        var isInsert = stored is null;
+                        if (FindChangeRejection(table, isInsert, changed.Value.Length, remainingBytes) is { } found)
+                        {
+                            return new UploadRejection(writeIndex, at, found.Kind, found.Detail, []);
+                        }
+
                         remainingBytes -= changed.Value.Length;
                         changes.Add((row, changed.Value, stored?.Lease ?? 0));
                         break;
@@ -202,6 +185,27 @@ public abstract partial record Operation
 
             Store(context.Rows, changes);
             return null;
+        }
+
+        /// <summary>Why a merged row of this length can't be stored; null if it can.</summary>
+        private (RejectionKind Kind, string Detail)? FindChangeRejection(
+            UploadTable table,
+            bool isInsert,
+            int length,
+            int remainingBytes
+        )
+        {
+            if (isInsert && table.MakesKeys)
+            {
+                return (RejectionKind.Malformed, "the table makes its keys");
+            }
+
+            if (length > MaxRowLength)
+            {
+                return (RejectionKind.TooLarge, "the merged row is longer than --max-value");
+            }
+
+            return length > remainingBytes ? (RejectionKind.TooLarge, "the write's rows have more than 16 MiB") : null;
         }
 
         private void Store(Overlay rows, List<(UploadRow Row, ReadOnlyMemory<byte> Value, long Lease)> changes)

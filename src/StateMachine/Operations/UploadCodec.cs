@@ -10,6 +10,10 @@ namespace RaftCluster.StateMachine;
 /// </summary>
 internal static class UploadCodec
 {
+    // The flags of a table.
+    private const int SchemalessFlag = 1;
+    private const int MakesKeysFlag = 2;
+
     private delegate T ItemReader<out T>(scoped ref SpanReader reader);
 
     public static void Write(ByteWriter writer, Operation.Upload upload)
@@ -114,7 +118,11 @@ internal static class UploadCodec
         var name = reader.ReadTable();
         var flags = reader.ReadFlags(2);
         var columns = ReadList(ref reader, ReadColumn);
-        return new UploadTable(name, (flags & 1) != 0 ? default : columns, MakesKeys: (flags & 2) != 0);
+        return new UploadTable(
+            name,
+            (flags & SchemalessFlag) != 0 ? default : columns,
+            MakesKeys: (flags & MakesKeysFlag) != 0
+        );
     }
 
     private static TableColumn ReadColumn(scoped ref SpanReader reader)

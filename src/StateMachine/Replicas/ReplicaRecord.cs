@@ -235,36 +235,16 @@ public static class ReplicaRecord
             return right is null && mine.Span.SequenceCompareTo(other.Span) > 0 ? mine : other;
         }
 
-        // A special case for two records of kind 3 (merged, without branches). If one has seen all writes of the other,
-        // it wins as it is. A sweep may have emptied the columns of its tombstone (Tombstones.WithoutColumns), and a
-        // merge column by column would bring them back.
+        // Kind 3: merged, without branches.
         if (left.Merged is { IsBranched: false } one && right.Merged is { IsBranched: false } two)
         {
-            var coversOther = one.Seen.Covers(two.Seen);
-            var isCovered = two.Seen.Covers(one.Seen);
-            if (coversOther != isCovered)
+            if (FirstWinsUnchanged(one, two) is { } firstWins)
             {
-                return coversOther ? mine : other;
-            }
-
-            // Both have seen the same writes: the one that has dropped its columns wins.
-            if (coversOther && one.Columns.IsEmpty != two.Columns.IsEmpty)
-            {
-                return one.Columns.IsEmpty ? mine : other;
+                return firstWins ? mine : other;
             }
         }
 
-        var both = left.Merge(right);
-        if (left.Merged is { } first && right.Merged is { } second && both.Merged is { IsBranched: true } joined)
-        {
-            var withExpiryChanges = MergedRowExpiry.PreserveExpiryChanges(joined, first, second);
-            if (withExpiryChanges != joined)
-            {
-                both = RowVersions.Of(withExpiryChanges);
-            }
-        }
-
-        var merged = Encode(both);
+        var merged = Encode(MergeVersions(left, right));
         if (merged.AsSpan().SequenceEqual(mine.Span))
         {
             return mine;
@@ -303,6 +283,46 @@ public static class ReplicaRecord
         record is [Format, One, _, .. { Length: >= 8 } rest]
             ? BinaryPrimitives.ReadInt64LittleEndian(rest)
             : (long)HashOf(record);
+
+    /// <summary>
+    /// Of two merged rows without branches, one that has seen all writes of the other wins as it is. A sweep may have
+    /// emptied the columns of its tombstone (<see cref="Tombstones.WithoutColumns"/>), and a merge column by column
+    /// would bring them back.
+    /// </summary>
+    /// <returns>True if the first wins, false if the second does, and null if they must be merged.</returns>
+    private static bool? FirstWinsUnchanged(MergedRow first, MergedRow second)
+    {
+        var firstHasSeenAll = first.Seen.Covers(second.Seen);
+        var secondHasSeenAll = second.Seen.Covers(first.Seen);
+        if (firstHasSeenAll != secondHasSeenAll)
+        {
+            return firstHasSeenAll;
+        }
+
+        // If both have seen the same writes, the one that has dropped its columns wins.
+        if (firstHasSeenAll && first.Columns.IsEmpty != second.Columns.IsEmpty)
+        {
+            return first.Columns.IsEmpty;
+        }
+
+        return null;
+    }
+
+    /// <summary>Merges two decoded rows, without losing a change of the expiry that only one of them has.</summary>
+    private static RowVersions MergeVersions(RowVersions left, RowVersions right)
+    {
+        var both = left.Merge(right);
+        if (left.Merged is { } first && right.Merged is { } second && both.Merged is { IsBranched: true } joined)
+        {
+            var withExpiryChanges = MergedRowExpiry.PreserveExpiryChanges(joined, first, second);
+            if (withExpiryChanges != joined)
+            {
+                return RowVersions.Of(withExpiryChanges);
+            }
+        }
+
+        return both;
+    }
 
     private static bool IsReadable(RowVersion version) =>
         version.IsDelete || ReplicaValue.IsReadable(version.Content.Span);

@@ -8,62 +8,65 @@ namespace RaftCluster.StateMachine.Sites;
 /// map member, or a delete meets an update. The caller stores them as lost versions, so that they can still be read.
 /// Two writes are concurrent if neither row's version vector (<c>Seen</c>) has the other's.
 /// <para>
-/// Example: eu and us concurrently update one row. If eu sets <c>name</c> and us sets <c>city</c>, both values stay,
+/// Example: sites A and B concurrently update one row. If A sets <c>name</c> and B sets <c>city</c>, both values stay,
 /// and nothing loses. If both set <c>name</c> to different values, the write with the earlier stamp loses.
 /// </para>
 /// </summary>
 internal static class ColumnConflicts
 {
     /// <summary>
-    /// The writes of <paramref name="one"/> that lose against concurrent writes of <paramref name="other"/>, each with
-    /// its winner.
+    /// The writes of <paramref name="side"/> that lose against concurrent writes of <paramref name="otherSide"/>, each
+    /// with its winner.
     /// </summary>
-    public static IEnumerable<(Stamp Lost, Stamp Winner)> LostBy(MergedRow one, MergedRow other)
+    public static IEnumerable<(Stamp Lost, Stamp Winner)> LostBy(MergedRow side, MergedRow otherSide)
     {
-        if (!one.Exists)
+        if (!side.Exists)
         {
-            // This side has deleted the row, and Last is the stamp of that delete. It loses if the other side has not
-            // seen it, and has a write that this side has not seen.
-            if (!other.Seen.Has(one.Last) && other.Writes.Any(write => !one.Seen.Has(write)))
+            // This side has deleted the row. An update beats a concurrent delete.
+            var delete = side.Last;
+            if (!otherSide.Seen.Has(delete) && otherSide.Writes.Any(write => !side.Seen.Has(write)))
             {
-                yield return (one.Last, other.Writes.Last(write => !one.Seen.Has(write)));
+                yield return (delete, otherSide.Writes.Last(write => !side.Seen.Has(write)));
             }
 
             yield break;
         }
 
-        foreach (var (name, column) in one.Columns)
+        foreach (var (name, column) in side.Columns)
         {
-            switch (column, other.Columns.GetValueOrDefault(name))
+            switch (column, otherSide.Columns.GetValueOrDefault(name))
             {
                 // Both have a plain value: the later one wins.
-                case (MergedColumn.Latest mine, MergedColumn.Latest theirs)
-                    when Loses(new(mine.Stamp, mine.Json ?? default), new(theirs.Stamp, theirs.Json ?? default)):
-                    yield return (mine.Stamp, theirs.Stamp);
+                case (MergedColumn.Latest value, MergedColumn.Latest rival)
+                    when Loses(new(value.Stamp, value.Json ?? default), new(rival.Stamp, rival.Json ?? default)):
+                    yield return (value.Stamp, rival.Stamp);
                     break;
                 // The column was dropped and added again with another merge rule, so the two sides store it in
-                // different forms (Rank identifies the form). The form with the later concurrent write wins.
-                case (_, { } theirs) when theirs.Rank != column.Rank && (one.IsBranched || other.IsBranched):
-                    var lost = column.LatestUnseen(one.Seen, other.Seen);
-                    var winner = theirs.LatestUnseen(other.Seen, one.Seen);
-                    // The time 1 marks a default, which no client wrote, and 0 means that there is no concurrent write.
-                    if (lost.Time > 1 && lost < winner)
+                // different forms (Rank identifies the form). With branches, the later concurrent write's form wins.
+                case (_, { } rival) when rival.Rank != column.Rank && (side.IsBranched || otherSide.IsBranched):
+                    var lost = column.LatestUnseen(side.Seen, otherSide.Seen);
+                    var winner = rival.LatestUnseen(otherSide.Seen, side.Seen);
+                    // A lower time is that of a default, which no client wrote, or means that no write is concurrent.
+                    if (lost.Time > MergedEdit.BeforeWrites && lost < winner)
                     {
                         yield return (lost, winner);
                     }
 
                     break;
                 // A map: each member is a plain value of its own. Sums and sets merge without a loss.
-                case (MergedColumn.Collection { IsMap: true } mine, MergedColumn.Collection theirs):
-                    foreach (var (member, writes) in mine.Items)
+                case (MergedColumn.Collection { IsMap: true } map, MergedColumn.Collection rivalMap):
+                    foreach (var (member, writes) in map.Items)
                     {
-                        if (
-                            theirs.Items.TryGetValue(member, out var others)
-                            && !one.Seen.Has(others.Last().Key)
-                            && Loses(writes.Last(), others.Last())
-                        )
+                        if (!rivalMap.Items.TryGetValue(member, out var rivalWrites))
                         {
-                            yield return (writes.Last().Key, others.Last().Key);
+                            continue;
+                        }
+
+                        // A member's writes are sorted by stamp, and the last one is its value.
+                        var rivalWrite = rivalWrites.Last();
+                        if (!side.Seen.Has(rivalWrite.Key) && Loses(writes.Last(), rivalWrite))
+                        {
+                            yield return (writes.Last().Key, rivalWrite.Key);
                         }
                     }
 
@@ -71,9 +74,9 @@ internal static class ColumnConflicts
             }
         }
 
-        // A write (its stamp and value) loses if it is earlier, the other row has not seen it, and the values differ.
-        bool Loses(KeyValuePair<Stamp, ReadOnlyMemory<byte>> mine, KeyValuePair<Stamp, ReadOnlyMemory<byte>> theirs) =>
-            mine.Key < theirs.Key && !other.Seen.Has(mine.Key) && !mine.Value.Span.SequenceEqual(theirs.Value.Span);
+        // A write (its stamp and value) loses if it is earlier, the other side has not seen it, and the values differ.
+        bool Loses(KeyValuePair<Stamp, ReadOnlyMemory<byte>> own, KeyValuePair<Stamp, ReadOnlyMemory<byte>> other) =>
+            own.Key < other.Key && !otherSide.Seen.Has(own.Key) && !own.Value.Span.SequenceEqual(other.Value.Span);
     }
 
     /// <summary>Whether a row still has a value from a write that could lose.</summary>

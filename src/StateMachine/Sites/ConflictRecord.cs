@@ -35,6 +35,7 @@ public static class ConflictRecord
     /// which has nothing else but the version's own stamp.
     /// </summary>
     /// <remarks>
+    /// For example, B's write at time 5 lost to A's at time 7: the vector is {A: 7, B: 5}, and the winners are {A: 7}.
     /// A winner can have the same origin as the lost version. That happens if a client at that site resolved a conflict
     /// without having read this version.
     /// </remarks>
@@ -43,12 +44,13 @@ public static class ConflictRecord
         var seen = lost.Versions.Seen;
         var stamp = lost.Versions.Newest!.Stamp;
         // The vector always covers the version itself, so its own origin counts as a winner only with a later write.
-        return seen.Has(Stamp.At(stamp.Time + 1, stamp.Origin)) ? seen : seen.Without(stamp.Origin);
+        var hasLaterWriteOfOrigin = seen.Has(Stamp.At(stamp.Time + 1, stamp.Origin));
+        return hasLaterWriteOfOrigin ? seen : seen.Without(stamp.Origin);
     }
 
     /// <summary>
     /// Returns the winners of a stored lost version together with further ones, keeping the earliest write of each
-    /// origin. Null if that changes nothing.
+    /// origin: a writer who has not seen that one has seen no later one either. Null if that changes nothing.
     /// </summary>
     public static VersionVector? AddWinners(SharedRecord stored, VersionVector further)
     {
@@ -74,21 +76,18 @@ public static class ConflictRecord
             return new SharedRecord(key, RowVersions.None);
         }
 
-        var stamp = Stamp.At(time.GetInt64(), OriginOf(root.GetProperty("site").GetString()!));
+        var stamp = Stamp.At(time.GetInt64(), SiteNames.ParseOrigin(root.GetProperty("site").GetString()!));
         var seen = root.TryGetProperty("to", out var winners)
             ? VersionVector.Of(
-                winners.EnumerateObject().Select(static one => (OriginOf(one.Name), one.Value.GetInt64()))
+                winners.EnumerateObject().Select(static one => (SiteNames.ParseOrigin(one.Name), one.Value.GetInt64()))
             )
             : VersionVector.Empty;
         var content = root.TryGetProperty("value", out var value) ? JsonMarshal.GetRawUtf8Value(value).ToArray() : null;
         return new SharedRecord(key, RowVersions.Of(seen, [new RowVersion(stamp, IsDelete: content is null, content)]))
         {
-            Sender = root.TryGetProperty("from", out var source) ? OriginOf(source.GetString()!) : 0,
+            Sender = root.TryGetProperty("from", out var source) ? SiteNames.ParseOrigin(source.GetString()!) : 0,
         };
     }
-
-    private static ulong OriginOf(string site) =>
-        ulong.Parse(site, NumberStyles.AllowHexSpecifier, NumberFormatInfo.InvariantInfo);
 
     private static byte[] Write(
         ReadOnlyMemory<byte> key,

@@ -7,11 +7,16 @@ namespace RaftCluster.StateMachine.Sites;
 /// Revives the writes of a shared row that expired at one site while another site kept the row alive.
 /// </summary>
 /// <remarks>
-/// Expiry removes a write from its row, but the row's record goes on listing the write's stamp and deadline. If another
-/// site has a later deadline for that write, the write returns. Example: while the sites are cut off, a client at us
-/// keeps a row alive until 10:09, and eu expires it at 10:05. When the record of us arrives, 10:09 is later than the
-/// listed 10:05, so eu restores the write. In contrast, a write that a record has seen, and neither has nor lists, is
-/// removed for good at all sites. So older sites, which keep no such list, still end with the same rows.
+/// A write that a record has seen is in one of three states:
+/// <code>
+/// live              it is in the row
+/// expired           it is not in the row, but the record still lists its stamp and deadline
+/// removed for good  it is neither in the row nor listed, and a merge removes it at all sites
+/// </code>
+/// An expired write returns if another site has a later deadline for it. Example: while the sites are cut off, a client
+/// at B keeps a row alive until 10:09, and A expires it at 10:05. When B's record arrives, 10:09 is later than the
+/// listed 10:05, so A restores the write. A site of an older version lists nothing, so what expires there is removed
+/// for good, and all sites still end with the same rows.
 /// </remarks>
 internal static class ExpiredWrites
 {
@@ -35,11 +40,9 @@ internal static class ExpiredWrites
     /// </summary>
     public static RowVersions Revive(SharedRecord record, SharedRecord other)
     {
-        var mine = record.Versions;
-        var theirs = other.Versions;
         if (record.Expiries.IsEmpty)
         {
-            return mine;
+            return record.Versions;
         }
 
         var renewed = Of(record)
@@ -48,32 +51,18 @@ internal static class ExpiredWrites
                 && later.Deadline > record.Expiries.Of(stamp).Deadline
             )
             .ToList();
-        // The table does not merge by columns. The renewed versions are taken from the other record, which still has
-        // their values.
-        if (mine.Merged is null && theirs.Merged is null)
-        {
-            var versions = theirs.Versions.Where(version => !version.IsDelete && renewed.Contains(version.Stamp));
-            return renewed.Count == 0 ? mine : RowVersions.Of(mine.Seen, mine.Versions.Concat(versions));
-        }
-
-        // A row that is merged by columns gets back their branches: the states in which those writes left the row.
-        if (mine.Merged is not { } row || theirs.Merged is not { IsBranched: true } alive)
-        {
-            return mine;
-        }
-
-        var branches = alive.Branches.Where(branch => renewed.Contains(branch.Stamp)).ToList();
-        return branches.Count == 0
-            ? mine
-            : RowVersions.Of(MergedRow.Of(row.Seen, row.Last, row.Branches.Concat(branches), row.Sums));
+        // The values of those writes are gone from this record, so they are taken from the other one.
+        return record.Versions.Merged is null && other.Versions.Merged is null
+            ? ReviveVersions(record.Versions, other.Versions, renewed)
+            : ReviveBranches(record.Versions, other.Versions, renewed);
     }
 
     /// <summary>
-    /// Adds to a merged row's expiries the writes that stay expired: those that either record lists, unless the merge
-    /// has revived them, or either record has removed them for good.
+    /// After a merge of two records, adds the writes that stay expired: those that either record lists, unless the
+    /// merge has revived them, or either record has removed them for good.
     /// </summary>
-    /// <param name="expiries">The expiries of the merged row.</param>
-    /// <param name="merged">The merged row.</param>
+    /// <param name="expiries">The expiries of the merge's result.</param>
+    /// <param name="merged">The result.</param>
     /// <param name="one">One record.</param>
     /// <param name="other">The other one.</param>
     public static Expiries AfterMerge(Expiries expiries, RowVersions merged, SharedRecord one, SharedRecord other)
@@ -106,6 +95,26 @@ internal static class ExpiredWrites
             ? AddToList(expiries, before.Expiries.StampsWithDeadline(), before.Expiries)
             : expiries;
 
+    private static RowVersions ReviveVersions(RowVersions row, RowVersions source, List<Stamp> renewed)
+    {
+        var versions = source.Versions.Where(version => !version.IsDelete && renewed.Contains(version.Stamp));
+        return renewed.Count == 0 ? row : RowVersions.Of(row.Seen, row.Versions.Concat(versions));
+    }
+
+    // A row that is merged by columns gets back the branches of the writes: the states in which they left the row.
+    private static RowVersions ReviveBranches(RowVersions row, RowVersions source, List<Stamp> renewed)
+    {
+        if (row.Merged is not { } merged || source.Merged is not { IsBranched: true } alive)
+        {
+            return row;
+        }
+
+        var branches = alive.Branches.Where(branch => renewed.Contains(branch.Stamp)).ToList();
+        return branches.Count == 0
+            ? row
+            : RowVersions.Of(MergedRow.Of(merged.Seen, merged.Last, merged.Branches.Concat(branches), merged.Sums));
+    }
+
     // A merged row in the older form, without branches, can't restore a single write.
     private static bool CanList(RowVersions row) => row.Merged is null or { IsBranched: true };
 
@@ -123,6 +132,7 @@ internal static class ExpiredWrites
     private static bool IsRemovedForGood(SharedRecord record, Stamp write) =>
         record.Versions.Seen.Has(write) && record.Expiries.Of(write).IsNever;
 
+    // Lists the newest of the writes, each with the deadline that it has in the last argument.
     private static Expiries AddToList(Expiries expiries, IEnumerable<Stamp> writes, Expiries deadlines) =>
         writes.Order().TakeLast(MaximumListed).Aggregate(expiries, (all, one) => all.With(one, deadlines.Of(one)));
 }

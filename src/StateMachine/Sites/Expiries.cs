@@ -9,7 +9,7 @@ namespace RaftCluster.StateMachine.Sites;
 /// </summary>
 /// <remarks>
 /// A row's last version does not vanish when it expires. It becomes a delete with the same stamp, and its expiry stays
-/// listed here. So eu and us can each expire it by their own clocks, and produce the same tombstone. That tombstone is
+/// listed here. So two sites can each expire it by their own clocks, and produce the same tombstone. That tombstone is
 /// no new write, so it can't replace a version that another site has written meanwhile.
 /// </remarks>
 public sealed class Expiries
@@ -24,7 +24,7 @@ public sealed class Expiries
     /// <summary>Whether no version expires.</summary>
     public bool IsEmpty => _all.IsEmpty;
 
-    /// <summary>When a version expires.</summary>
+    /// <summary>When a version expires; never if it is not listed.</summary>
     public Expiry Of(in Stamp stamp) => _all.GetValueOrDefault(stamp);
 
     /// <summary>
@@ -72,8 +72,9 @@ public sealed class Expiries
 
         var isKeptAlive = row.Versions.All(version =>
         {
-            var other = Of(version.Stamp);
-            return other.SharedId == liveExpiry.SharedId && (!version.IsDelete || other.Deadline < liveExpiry.Deadline);
+            var expiry = Of(version.Stamp);
+            var isOnSameLease = expiry.SharedId == liveExpiry.SharedId;
+            return isOnSameLease && (!version.IsDelete || expiry.Deadline < liveExpiry.Deadline);
         });
         return isKeptAlive ? live : null;
     }
@@ -130,8 +131,8 @@ public sealed class Expiries
 
     /// <summary>Keeps only the expiries of the versions that a row has.</summary>
     /// <remarks>
-    /// A live version also gets the latest deadline that any version on its lease had. For example, eu patches a row,
-    /// which stays on its lease, while us keeps the old version alive. The patched version gets the later deadline.
+    /// A live version also gets the latest deadline that any version on its lease had. For example, site A patches a
+    /// row, which stays on its lease, while B keeps the old version alive. The patched version gets the later deadline.
     /// </remarks>
     public Expiries RetainOnly(RowVersions row)
     {
@@ -169,10 +170,9 @@ public sealed class Expiries
             var stamp = Stamp.At(reader.I64("time"), (ulong)reader.I64("origin"));
             var expiry = new Expiry(reader.I64("deadline"), reader.I64("time to live"), reader.I64("lease"));
             reader.Require(expiry.Deadline is > 0 and <= Expiry.MaxDeadline, "a deadline is no time");
-            // The deadline is in microseconds, and the TTL in milliseconds. A longer TTL would mean a renewal before
-            // 1970.
+            // A longer TTL would mean a renewal before 1970.
             reader.Require(
-                expiry.TtlMs > 0 && expiry.TtlMs <= expiry.Deadline / 1000 && expiry.SharedId > 0,
+                expiry.TtlMs > 0 && expiry.TtlMs <= expiry.Deadline / Expiry.MicrosPerMs && expiry.SharedId > 0,
                 "a deadline has no lease"
             );
             all = all.With(stamp, expiry);
@@ -197,7 +197,8 @@ public sealed class Expiries
         var longest = expiries.Aggregate(default(Expiry), Expiry.Later);
 
         // It is unknown whether a client's lease outlasts another expiry, so a row with both does not expire.
-        return expiries.Exists(one => one.IsNever || (longest.IsOnClientLease && one != longest)) ? default : longest;
+        var isLongestUnknown = longest.IsOnClientLease && expiries.Exists(one => one != longest);
+        return isLongestUnknown || expiries.Exists(static one => one.IsNever) ? default : longest;
     }
 
     // The latest deadline that any version on the same lease has.

@@ -5,9 +5,13 @@ namespace RaftCluster.StateMachine.Sites;
 /// reference to a client's lease at one site. The default means never.
 /// </summary>
 /// <remarks>
-/// The value of <c>Deadline</c> selects one of four meanings. 0 is never. A value below <c>FirstClientLeaseDeadline</c>
-/// is a real time. The next 2^32 values mean "until a client's lease ends", and their offset is the hash of the name of
-/// that lease's site. <c>MaxDeadline</c> itself means "expired for good".
+/// The value of <c>Deadline</c> selects one of four meanings. In ascending order, so that a merge can keep the greater:
+/// <code>
+/// 0                                        never                           IsNever
+/// below FirstClientLeaseDeadline           at that time                    IsTimed
+/// FirstClientLeaseDeadline + a site's hash when a lease of that site ends  IsOnClientLease
+/// MaxDeadline                              has expired for good            Final
+/// </code>
 /// </remarks>
 /// <param name="Deadline">
 /// When the version expires, in microseconds since 1970. The highest values encode a site instead.
@@ -16,6 +20,9 @@ namespace RaftCluster.StateMachine.Sites;
 /// <param name="SharedId">Identifies the lease at all sites: see <see cref="Leases.LeaseRecord.SharedId"/>.</param>
 public readonly record struct Expiry(long Deadline, long TtlMs, long SharedId)
 {
+    /// <summary>Deadlines and stamps are in microseconds, and TTLs in milliseconds.</summary>
+    internal const long MicrosPerMs = 1000;
+
     /// <summary>
     /// The maximum deadline, in microseconds since 1970. It is after the year 5000, so real times stay far below it.
     /// </summary>
@@ -30,7 +37,7 @@ public readonly record struct Expiry(long Deadline, long TtlMs, long SharedId)
     /// The expiry of a version that was removed by the end of a lease without a replicated deadline. It has the maximum
     /// deadline, so no keep-alive brings the version back.
     /// </summary>
-    internal static Expiry Final { get; } = new(MaxDeadline, MaxDeadline / 1000, SharedId: 1);
+    internal static Expiry Final { get; } = new(MaxDeadline, MaxDeadline / MicrosPerMs, SharedId: 1);
 
     /// <summary>Whether the version never expires.</summary>
     public bool IsNever => Deadline == 0;
@@ -45,7 +52,7 @@ public readonly record struct Expiry(long Deadline, long TtlMs, long SharedId)
     public ulong LeaseSite => (ulong)(Deadline - FirstClientLeaseDeadline);
 
     /// <summary>When the lease was last renewed: the deadline minus the TTL, in microseconds since 1970.</summary>
-    internal long RenewedAt => Deadline - (1000 * TtlMs);
+    internal long RenewedAt => Deadline - (MicrosPerMs * TtlMs);
 
     /// <summary>The expiry of the versions on a lease that a client of a site has created.</summary>
     internal static Expiry OfClientLease(string site, long ttlMs, long sharedId) =>

@@ -10,24 +10,19 @@ namespace RaftCluster.StateMachine.Sites;
 /// lease has a different local id at each site, and one shared id at all of them.
 /// </summary>
 /// <remarks>
-/// Example: a put with a TTL at eu creates an implicit lease there. Its deadline travels with the row, and us creates
-/// an implicit lease with the same deadline and shared id. If instead a client of eu puts the row on its own lease, no
-/// deadline is known. Then us puts the row on a proxy lease, which never expires by itself. The proxy keeps the row
-/// tied to the lease at eu when us writes it, and lets us find the row if eu leaves.
+/// Example: a put with a TTL at site A creates an implicit lease there. Its deadline travels with the row, and B
+/// creates an implicit lease with the same deadline and shared id. If instead a client of A puts the row on its own
+/// lease, no deadline is known. Then B puts the row on a proxy lease, which never expires by itself. The proxy keeps
+/// the row tied to A's lease when B writes it, and lets B find the row if A leaves.
+/// <para>
+/// This file goes from a lease to its expiry. <c>ExpiryLeases.Local.cs</c> goes the other way: it finds, creates and
+/// renews the local lease for an expiry.
+/// </para>
 /// </remarks>
-public static class ExpiryLeases
+public static partial class ExpiryLeases
 {
     /// <summary>The remaining time of a proxy lease.</summary>
     public const long Unlimited = long.MaxValue;
-
-    /// <summary>
-    /// The lowest local id of a lease that represents one from another site. Ids that derive from revisions never get
-    /// this high. The ids stay below 2^53, so JavaScript clients can still represent them exactly.
-    /// </summary>
-    private const long FirstId = 1L << 52;
-
-    /// <summary>Proxy leases have their own range of ids, so that a scan for them reads few others.</summary>
-    private const long FirstProxyId = FirstId + (FirstId / 2);
 
     /// <summary>
     /// The deadline of an implicit lease, as the log has it; never for a lease that a client created, for which there
@@ -36,7 +31,7 @@ public static class ExpiryLeases
     public static Expiry ExpiryOf(long id, LeaseRecord lease) =>
         lease.Implicit
             ? new Expiry(
-                Math.Min(lease.Created + (1000 * lease.TtlMs), Expiry.MaxDeadline),
+                Math.Min(lease.Created + (Expiry.MicrosPerMs * lease.TtlMs), Expiry.MaxDeadline),
                 lease.TtlMs,
                 SharedIdOf(id, lease)
             )
@@ -48,33 +43,18 @@ public static class ExpiryLeases
     /// it still exists after that, its real deadline is unknown. The other sites then keep the row until its expiry
     /// arrives as a delete.
     /// </remarks>
-    public static Expiry ExpiryOf(long id, LeaseRecord lease, long now) =>
-        ExpiryOf(id, lease) is var expiry && (lease.SharedId != 0 || expiry.Deadline > now) ? expiry : default;
+    public static Expiry ExpiryOf(long id, LeaseRecord lease, long now)
+    {
+        var expiry = ExpiryOf(id, lease);
+        var hasKeepAlivesInLog = lease.SharedId != 0;
+        return hasKeepAlivesInLog || expiry.Deadline > now ? expiry : default;
+    }
 
     /// <summary>
     /// The expiry of the rows on a lease that a client of a site has created; never for other leases.
     /// </summary>
     public static Expiry OfClientLease(string site, long id, LeaseRecord lease) =>
         lease.Implicit ? default : Expiry.OfClientLease(site, lease.TtlMs, SharedIdOf(id, lease));
-
-    /// <summary>The proxy leases in a view, each with the revision that created it.</summary>
-    public static IEnumerable<(long Id, long Created, Expiry Expiry)> Proxies(IRowReader view)
-    {
-        // A proxy's id starts within FirstId / 4 of FirstProxyId (see FindOrCreate), and moves up if it is taken.
-        // Scanning FirstId / 3 ids leaves a margin for that.
-        var keys = new KeyRange(LeaseRecord.KeyOf(FirstProxyId), LeaseRecord.KeyOf(FirstProxyId + (FirstId / 3)));
-        foreach (var row in view.Range(SystemTables.Leases, keys, view.Position.Revision))
-        {
-            var id = LeaseRecord.IdOf(row.Key.Span);
-            if (
-                id >= FirstProxyId
-                && ExpiryOf(id, LeaseRecord.Read(row.Value.Span)) is { IsOnClientLease: true } expiry
-            )
-            {
-                yield return (id, row.Created, expiry);
-            }
-        }
-    }
 
     /// <summary>The milliseconds that a leader must still give a lease that other sites know.</summary>
     /// <remarks>
@@ -84,8 +64,13 @@ public static class ExpiryLeases
     internal static long TimeLeft(long id, LeaseRecord lease, long now)
     {
         var expiry = ExpiryOf(id, lease);
-        // Adding 999 rounds the microseconds up to whole milliseconds.
-        return expiry.IsOnClientLease ? Unlimited : Math.Min((expiry.Deadline - now + 999) / 1000, lease.TtlMs);
+        if (expiry.IsOnClientLease)
+        {
+            return Unlimited;
+        }
+
+        var roundedUpMs = (expiry.Deadline - now + (Expiry.MicrosPerMs - 1)) / Expiry.MicrosPerMs;
+        return Math.Min(roundedUpMs, lease.TtlMs);
     }
 
     /// <summary>
@@ -139,6 +124,7 @@ public static class ExpiryLeases
             yield break;
         }
 
+        // The caller is not the applying thread, so it can't use that thread's cache of shared tables.
         var shared = new SharedTables();
         foreach (var table in view.Range(SystemTables.Tables, KeyRange.All, view.Position.Revision))
         {
@@ -158,71 +144,6 @@ public static class ExpiryLeases
         }
     }
 
-    /// <summary>Finds or creates this site's lease for an expiry, and extends it to the deadline.</summary>
-    /// <param name="rows">The rows.</param>
-    /// <param name="expiry">The expiry.</param>
-    /// <param name="currentLease">The lease that the row is on; 0 for none.</param>
-    /// <returns>Its id; 0 for never.</returns>
-    internal static long FindOrCreate(Overlay rows, Expiry expiry, long currentLease)
-    {
-        if (expiry.IsNever)
-        {
-            return 0;
-        }
-
-        if (TryRenew(rows, currentLease, expiry))
-        {
-            return currentLease;
-        }
-
-        // Derive a local id from the shared one, so that rows with the same expiry find the same lease. The remainder
-        // keeps it in the range of proxies, or in the range below that. If the id belongs to another lease, or its
-        // lease has the maximum number of rows, try the next id.
-        var firstCandidate = expiry.IsOnClientLease
-            ? FirstProxyId + (expiry.SharedId % (FirstId / 4))
-            : FirstId + (expiry.SharedId % (FirstId / 2));
-        for (var id = firstCandidate; ; id++)
-        {
-            if (!rows.GetMetadata(SystemTables.Leases, LeaseRecord.KeyOf(id)).Exists)
-            {
-                Create(rows, id, expiry);
-                return id;
-            }
-
-            if (rows.Lists.CountOf(id) < LeaseRecord.MaximumRows && TryRenew(rows, id, expiry))
-            {
-                return id;
-            }
-        }
-    }
-
-    /// <summary>Extends a lease to at least a deadline. It keeps its id and its rows.</summary>
-    /// <returns>False if the expiry belongs to another lease.</returns>
-    internal static bool TryRenew(Overlay rows, long id, Expiry expiry)
-    {
-        var current = Find(rows, id) is { } lease ? ExpiryOf(id, lease) : default;
-        if (current.SharedId != expiry.SharedId)
-        {
-            return false;
-        }
-
-        if (current.Deadline != expiry.Deadline)
-        {
-            // At the end of the transaction, the records of this lease's rows get its deadline.
-            (rows.RenewedLeases ??= []).Add(id);
-        }
-
-        if (current.Deadline < expiry.Deadline)
-        {
-            // Delete and recreate the lease's row, which changes its creation revision. The leader may already have
-            // proposed to expire the lease at its old deadline, and that proposal then no longer matches it.
-            rows.Delete(SystemTables.Leases, LeaseRecord.KeyOf(id));
-            Create(rows, id, expiry);
-        }
-
-        return true;
-    }
-
     /// <summary>Reads a lease; null when there is none.</summary>
     internal static LeaseRecord? Find(Overlay rows, long id) =>
         id > 0 && rows.Find(SystemTables.Leases, LeaseRecord.KeyOf(id)) is { } row
@@ -230,20 +151,17 @@ public static class ExpiryLeases
             : null;
 
     /// <summary>Whether a row was removed by the end of its lease, rather than by a writer.</summary>
-    internal static bool WasRemovedByLease(Overlay rows, OverlayRow row) =>
-        !row.Metadata.Exists
-        && row.Before.Lease > 0
-        && (
-            row.Before.Lease == rows.TrimmedLease
-            || !rows.GetMetadata(SystemTables.Leases, LeaseRecord.KeyOf(row.Before.Lease)).Exists
-        );
+    internal static bool WasRemovedByLease(Overlay rows, OverlayRow row)
+    {
+        var lease = row.Before.Lease;
+        if (row.Metadata.Exists || lease <= 0)
+        {
+            return false;
+        }
 
-    private static void Create(Overlay rows, long id, Expiry expiry) =>
-        LeaseRules.Create(
-            rows,
-            id,
-            new LeaseRecord(expiry.TtlMs, Implicit: true, expiry.RenewedAt) { SharedId = expiry.SharedId }
-        );
+        // A lease with many rows ends in steps (Operation.TrimLease), and exists until the last one.
+        return lease == rows.TrimmedLease || !rows.GetMetadata(SystemTables.Leases, LeaseRecord.KeyOf(lease)).Exists;
+    }
 
     /// <summary>
     /// The id of a lease at all sites: a hash of its local id, creation time and TTL, unless it has one already. The

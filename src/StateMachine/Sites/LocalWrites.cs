@@ -9,8 +9,8 @@ namespace RaftCluster.StateMachine.Sites;
 /// the other sites replicate. Version 2 of the merge rules adds the row's expiry to the record, and version 3 its
 /// <see cref="ExpiredWrites"/>.
 /// <para>
-/// Example: eu has a version of a row from us with the time 105, and its own clock shows 100. A write at eu gets the
-/// time 106, and a version vector that covers the write of us. So it replaces that version at both sites.
+/// Example: site A has a version of a row from B with the time 105, and its own clock shows 100. A write at A gets the
+/// time 106, and a version vector that covers B's write. So it replaces that version at both sites.
 /// </para>
 /// </summary>
 internal static class LocalWrites
@@ -66,11 +66,8 @@ internal static class LocalWrites
             return (FailureKind.NotHome, elsewhere);
         }
 
-        if (
-            table.Rule == ConflictRule.Prompt
-            && record is not null
-            && SharedRecord.Read(record.Value).Versions.Versions.Length > 1
-        )
+        var mustResolveConflicts = table.Rule == ConflictRule.Prompt;
+        if (mustResolveConflicts && record is not null && SharedRecord.Read(record.Value).Versions.Versions.Length > 1)
         {
             return (
                 FailureKind.ConflictOpen,
@@ -87,9 +84,8 @@ internal static class LocalWrites
     /// </summary>
     public static void StampAll(Overlay rows, SharedTables shared)
     {
-        // First pass: collect the shared rows, and find a time that is later than every write that any of them has
-        // seen.
-        List<(SharedTable Table, OverlayRow Row, byte[] Place, RowVersions? Before)>? written = null;
+        // First pass: collect the shared rows, and find a time that is later than all that any of them has seen.
+        List<(SharedTable Table, OverlayRow Row, byte[] RecordKey, RowVersions? Before)>? written = null;
         var time = rows.Time;
         foreach (var row in rows.Changes)
         {
@@ -118,39 +114,46 @@ internal static class LocalWrites
         {
             var (table, row, recordKey, cached) = written[at];
             var before = cached ?? VersionsBefore(rows, table, row, rows.Find(SystemTables.Versions, recordKey));
-            var stamp = Stamp.At(time, shared.OriginIn(table));
-            // The new time must exceed all that the row has seen. The exception is a row that already has the maximum
-            // time.
-            Invariant.Holds(
-                SharedRows.LatestIn(before.Seen) is var latest && (time > latest || latest == long.MaxValue),
-                "a write is later than all that its site has seen of the row"
-            );
-#if CHAOS
-            stamp = Mutant.Is(SiteMutants.TimeWithoutStep) ? Stamp.At(rows.Time, stamp.Origin) : stamp;
-#endif
-            var versions = NewVersions(rows, shared, table, row, before, stamp);
-            var expiry = shared.UsesRulesV2
-                ? ExpiryLeases.ExpiryOfWrite(rows, shared, row.Metadata.Lease, recordKey)
-                : default;
-            var expiries = Expiries.None.With(MergedWrites.StampOf(versions), expiry);
-            // If the row expires, its record goes on listing the earlier writes that have expired, so that they can be
-            // revived.
-            if (
-                shared.UsesRulesV3
-                && before.Newest is not null
-                && !expiry.IsNever
-                && rows.Find(SystemTables.Versions, recordKey) is { } stored
-            )
-            {
-                var record = new SharedRecord(row.Id.Key, before)
-                {
-                    Expiries = SharedRecord.ExpiriesOf(stored.Value.Span),
-                };
-                expiries = ExpiredWrites.AfterWrite(expiries, versions, record);
-            }
-
-            SharedRows.Store(rows, recordKey, new SharedRecord(row.Id.Key, versions) { Expiries = expiries }, before);
+            StampRow(rows, shared, table, row, recordKey, before, time);
         }
+    }
+
+    private static void StampRow(
+        Overlay rows,
+        SharedTables shared,
+        SharedTable table,
+        OverlayRow row,
+        byte[] recordKey,
+        RowVersions before,
+        long time
+    )
+    {
+        var stamp = Stamp.At(time, shared.OriginIn(table));
+        // No time can exceed long.MaxValue, so a row that already has it is exempt.
+        var latest = SharedRows.LatestIn(before.Seen);
+        Invariant.Holds(
+            time > latest || latest == long.MaxValue,
+            "a write is later than all that its site has seen of the row"
+        );
+#if CHAOS
+        stamp = Mutant.Is(SiteMutants.TimeWithoutStep) ? Stamp.At(rows.Time, stamp.Origin) : stamp;
+#endif
+        var versions = NewVersions(rows, shared, table, row, before, stamp);
+        var expiry = shared.UsesRulesV2
+            ? ExpiryLeases.ExpiryOfWrite(rows, shared, row.Metadata.Lease, recordKey)
+            : default;
+        var expiries = Expiries.None.With(MergedWrites.StampOf(versions), expiry);
+
+        // If the row expires, its record goes on listing the earlier writes that have expired, so that they can be
+        // revived.
+        var keepsExpiredWrites = shared.UsesRulesV3 && before.Newest is not null && !expiry.IsNever;
+        if (keepsExpiredWrites && rows.Find(SystemTables.Versions, recordKey) is { } stored)
+        {
+            var record = new SharedRecord(row.Id.Key, before) { Expiries = SharedRecord.ExpiriesOf(stored.Value.Span) };
+            expiries = ExpiredWrites.AfterWrite(expiries, versions, record);
+        }
+
+        SharedRows.Store(rows, recordKey, new SharedRecord(row.Id.Key, versions) { Expiries = expiries }, before);
     }
 
     private static RowVersions VersionsBefore(Overlay rows, SharedTable table, OverlayRow row, Row? record)
@@ -164,10 +167,11 @@ internal static class LocalWrites
         // forgotten tombstones. Its key may have been deleted earlier, and the write must also replace what that delete
         // replaced.
         return row.Before.Exists
-            ? SharedRows.Of(row.Id.Key, null, rows.ValueBefore(row), table.BaseOrigin).Versions
+            ? SharedRows.Of(row.Id.Key, record: null, rows.ValueBefore(row), table.BaseOrigin).Versions
             : RowVersions.Of(table.Forgotten(rows), []);
     }
 
+    /// <summary>The versions after the write: only its own, with a vector that covers all earlier ones.</summary>
     private static RowVersions NewVersions(
         Overlay rows,
         SharedTables shared,
@@ -178,7 +182,7 @@ internal static class LocalWrites
     )
     {
         // The table does not merge by columns. The version's content stays empty, because the row itself holds it.
-        if (table.Columns is null)
+        if (!table.MergesByColumns)
         {
             var seen = before.Seen;
 #if CHAOS

@@ -38,6 +38,7 @@ internal static class MergedWrites
             return RowVersions.Of(row.Write(stamp, value, default, table.Columns));
         }
 
+        // A row that has branches keeps them. Otherwise every other site of the table must be able to read them.
         var mayBranch = row.IsBranched || table.Sites.All(site => site == shared.Name || ReadsBranches(rows, site));
         if (value is not { } json)
         {

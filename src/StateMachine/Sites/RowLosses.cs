@@ -6,10 +6,11 @@ namespace RaftCluster.StateMachine.Sites;
 /// Stores the versions of one shared row that lost a conflict, in <c>$conflicts</c>, so that they can still be read.
 /// </summary>
 /// <remarks>
-/// Example: while the sites are cut off, us writes A and then B to a row, and eu later writes C. At eu, A arrives and
-/// loses to C, and is stored as lost. Then B arrives and loses too. But us had itself replaced A by B, so only B is a
-/// real loss. To tell that, a lost version records its winners: the writes that it lost to, here C. It is dropped when
-/// a write replaces it that had seen none of them. Winners are recorded from version 2 of the merge rules on.
+/// Example: while the sites are cut off, site B writes b1 and then b2 to a row, and A later writes a1. At A, b1 arrives
+/// and loses to a1, and is stored as lost. Then b2 arrives and loses too. But B had itself replaced b1 by b2, so only
+/// b2 is a real loss. To tell that, a lost version records its winners: the writes that it lost to, here a1. It is
+/// dropped when a write replaces it that had seen none of them. Winners are recorded from version 2 of the merge rules
+/// on.
 /// </remarks>
 internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTable table, ReadOnlyMemory<byte> key)
 {
@@ -47,9 +48,7 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
 
     /// <summary>
     /// Stores a version that has just lost at another site. It is skipped if the local row has seen it and has since
-    /// replaced it, so that a lost version that was dropped here does not return. There is one exception, in tables
-    /// that merge by columns: a version is always stored if the site that wrote it sends it. The merge here may have
-    /// stored only a later lost write of that site in its place.
+    /// replaced it, so that a lost version that was dropped here does not return.
     /// </summary>
     /// <param name="received">The version.</param>
     /// <param name="sender">The id of the site that sent it.</param>
@@ -57,20 +56,19 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
     {
         var lost = received.Versions.Newest!;
         var stored = rows.Find(SystemTables.Versions, SharedRows.KeyOf(table.Name, key.Span));
-        var mine = SharedRows.Of(key, stored?.Value, rows.Find(table.Name, key.Span)?.Value, table.BaseOrigin);
+        var local = SharedRows.Of(key, stored?.Value, rows.Find(table.Name, key.Span)?.Value, table.BaseOrigin);
         var winners = ConflictRecord.WinnersOf(received);
         // If the row is gone here and its tombstone is forgotten, the table's vector decides. It must cover the winners
         // too, because a forgotten delete can still lose to a new write from a restored site.
         var forgotten = table.Forgotten(rows);
-        var isSuperseded = mine.Versions.Newest is null
+        var isSuperseded = local.Versions.Newest is null
             ? forgotten.Has(lost.Stamp) && forgotten.Covers(winners)
-            : HasMovedPast(mine, lost.Stamp);
+            : HasMovedPast(local, lost.Stamp);
+        // In a table that merges by columns, a version is always stored if the site that wrote it sends it. The merge
+        // here may have stored only a later lost write of that site in its place.
+        var isSendersOwnWrite = IsWrittenBy(lost, sender) && table.MergesByColumns;
         // A version that is stored already passes too, so that its winners are updated.
-        if (
-            (IsWrittenBy(lost, sender) && table.Columns is not null)
-            || rows.GetMetadata(SystemTables.Conflicts, KeyOf(lost.Stamp)).Exists
-            || !isSuperseded
-        )
+        if (isSendersOwnWrite || rows.GetMetadata(SystemTables.Conflicts, KeyOf(lost.Stamp)).Exists || !isSuperseded)
         {
             Store(lost, winners);
         }
@@ -82,23 +80,24 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
         shared.UsesRulesV2 ? SiteNames.AreOfOneSite(version.Stamp.Origin, site) : version.Stamp.Origin == site;
 
     /// <summary>
-    /// Drops the lost versions that the writer of <paramref name="theirs"/> replaced before it knew that they lost.
+    /// Drops the lost versions that the writer of <paramref name="remote"/> replaced before it knew that they lost.
     /// </summary>
-    /// <param name="mine">The local row.</param>
-    /// <param name="theirs">The row at the other site.</param>
+    /// <param name="local">The local row.</param>
+    /// <param name="remote">The row at the other site.</param>
     /// <param name="losesAgain">
     /// Only for a row that is merged by columns. It returns whether a later write of the same origin loses in this
     /// merge too. That one is stored with the complete row, so the earlier one need not be kept.
     /// </param>
-    public void DropReplaced(RowVersions mine, SharedRecord theirs, Func<Stamp, bool>? losesAgain = null)
+    public void DropReplaced(RowVersions local, SharedRecord remote, Func<Stamp, bool>? losesAgain = null)
     {
-        var seen = theirs.Versions.Seen;
-        foreach (var lost in FindReplaceable(mine, theirs.Versions))
+        var seen = remote.Versions.Seen;
+        foreach (var lost in FindReplaceable(local, remote.Versions))
         {
             var stamp = lost.Versions.Newest!.Stamp;
             var winners = ConflictRecord.WinnersOf(lost).Origins;
+            // A version without recorded winners is never dropped, because nobody can tell what its writer knew.
             var writerWasUnaware = !winners.IsEmpty && !winners.Any(one => seen.Has(Stamp.At(one.Number, one.Origin)));
-            if (writerWasUnaware && (HasMovedPast(theirs, stamp) || losesAgain?.Invoke(stamp) == true))
+            if (writerWasUnaware && (HasMovedPast(remote, stamp) || losesAgain?.Invoke(stamp) == true))
             {
                 Drop(stamp);
             }
@@ -112,14 +111,21 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
     /// <remarks>
     /// A write that has only expired there does not count, because no writer has replaced it, and it may be revived.
     /// </remarks>
-    private bool HasMovedPast(SharedRecord row, Stamp write) =>
-        row.Versions.Seen.Has(write)
-        && (
-            row.Versions.Merged is { } merged
-                ? !ColumnConflicts.HasValueFrom(merged, write)
-                : row.Versions.Versions.All(one => one.Stamp != write)
-                    && !(shared.UsesRulesV3 && ExpiredWrites.Of(row).Contains(write))
-        );
+    private bool HasMovedPast(SharedRecord row, Stamp write)
+    {
+        if (!row.Versions.Seen.Has(write))
+        {
+            return false;
+        }
+
+        if (row.Versions.Merged is { } merged)
+        {
+            return !ColumnConflicts.HasValueFrom(merged, write);
+        }
+
+        var isGone = row.Versions.Versions.All(one => one.Stamp != write);
+        return isGone && !(shared.UsesRulesV3 && ExpiredWrites.Of(row).Contains(write));
+    }
 
     private byte[] KeyOf(Stamp stamp) => SharedRows.LostKey(table.Name, key.Span, stamp);
 
@@ -127,18 +133,19 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
     /// The stored lost versions that an incoming write may have replaced. Instead of scanning all of them, this looks
     /// up the last write of each origin in the local version vector and in the incoming one.
     /// </summary>
-    private List<SharedRecord> FindReplaceable(RowVersions mine, RowVersions theirs)
+    private List<SharedRecord> FindReplaceable(RowVersions local, RowVersions remote)
     {
         var candidates = new List<Row?>();
         // The incoming vector's entries for which the local row has seen a later write of the same origin.
-        var earlier = theirs.Seen.Origins.Where(one => mine.Seen.Has(Stamp.At(one.Number + 1, one.Origin)));
-        foreach (var (origin, time) in mine.Seen.Origins.Concat(earlier))
+        var earlier = remote.Seen.Origins.Where(one => local.Seen.Has(Stamp.At(one.Number + 1, one.Origin)));
+        foreach (var (origin, time) in local.Seen.Origins.Concat(earlier))
         {
             candidates.Add(rows.Find(SystemTables.Conflicts, KeyOf(Stamp.At(time, origin))));
         }
 
+        // A lambda in a struct can't capture the struct's parameters.
         var rowKey = key;
-        if (table.Columns is not null)
+        if (table.MergesByColumns)
         {
             // With merged columns, the origin may have written other columns since, so that neither vector has the lost
             // version's time any more. So also take the row's last lost version in key order, which is the latest.
@@ -146,6 +153,7 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
             candidates.Add(rows.Scan(SystemTables.Conflicts, losses, descending: true).FirstOrDefault());
         }
 
+        // The scan can also find an entry of another row whose key starts with this one, or an open conflict.
         return
         [
             .. candidates

@@ -14,6 +14,7 @@ namespace RaftCluster.StateMachine.Sites;
 /// expiries = count:u16, (time:i64, origin:u64, deadline:i64, ttl:i64, shared id:i64) × count
 /// agreed   = count:u16, (time:i64, origin:u64) × count
 /// </code>
+/// "Agreed" versions are concurrent ones that had the same value: see <see cref="Agreed"/>.
 /// In the stored form, the newest version has no content, because the row itself holds it.
 /// </summary>
 /// <param name="Key">The row's key.</param>
@@ -43,7 +44,8 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
     /// <summary>
     /// The stamps of the concurrent versions that this merge dropped because a later one has the same value, which is
     /// no conflict. A site that got the writes in another order may have stored them as lost. So a page has a
-    /// <c>Replaced</c> change for each of them. The list itself is never sent.
+    /// <see cref="SiteChangeKind.Replaced"/> change for each of them, which drops it there. The list itself is never
+    /// sent.
     /// </summary>
     public ImmutableArray<Stamp> Agreed { get; init; } = [];
 
@@ -154,15 +156,21 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
         RevivedBy(other, revives).Merge(other.RevivedBy(this, revives));
 
     /// <summary>
-    /// Whether a merge with another site's record must be skipped for now. Example: a row had a write A from us and a
-    /// write B from eu, and both have expired at eu. Meanwhile us has kept A alive, and has not received B. Reviving
-    /// only A at eu would let a client overwrite B without having read it. So eu waits: us sends the row again once it
-    /// has B.
+    /// Whether a merge with another site's record must be skipped for now. Example: a row had a write a1 from site A
+    /// and a write b1 from B, and both have expired at A. Meanwhile B has kept b1 alive, and has not received a1.
+    /// Reviving only b1 at A would let a client overwrite a1 without having read it. So A waits: B sends the row again
+    /// once it has a1.
     /// </summary>
     public bool MustDelayRevival(SharedRecord other)
     {
-        // Only a row that has expired here can be revived, by a record that has a value and brings no new write.
-        if (Expiries.IsEmpty || HasValue || !other.HasValue || !Versions.Seen.Covers(other.Versions.Seen))
+        var hasExpired = !Expiries.IsEmpty && !HasValue;
+        if (!hasExpired || !other.HasValue)
+        {
+            return false;
+        }
+
+        // A record with a new write is no mere revival, and is merged at once.
+        if (!Versions.Seen.Covers(other.Versions.Seen))
         {
             return false;
         }
@@ -175,12 +183,17 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
     /// <summary>
     /// Whether another record of the row has anything that this one lacks: a write, a version, or a later expiry.
     /// </summary>
-    public bool Lacks(SharedRecord other) =>
-        !Versions.Seen.Covers(other.Versions.Seen)
-        || !MergeVersions(other, revives: true).IsSame(Versions)
-        || !ExpiredWrites
-            .AfterMerge(Expiries.With(other.Expiries).RetainOnly(Versions), Versions, this, other)
-            .IsSame(Expiries);
+    public bool Lacks(SharedRecord other)
+    {
+        if (!Versions.Seen.Covers(other.Versions.Seen) || !MergeVersions(other, revives: true).IsSame(Versions))
+        {
+            return true;
+        }
+
+        // A merge would leave the versions as they are. Check whether it would change their expiries.
+        var ofLiveVersions = Expiries.With(other.Expiries).RetainOnly(Versions);
+        return !ExpiredWrites.AfterMerge(ofLiveVersions, Versions, this, other).IsSame(Expiries);
+    }
 
     /// <summary>Fills the newest version with the row's value.</summary>
     /// <param name="value">The row's value; null when there is none.</param>

@@ -27,7 +27,7 @@ public static class SharedRows
     /// The length of the suffix that turns a record key into the key of a lost version: a zero byte, the time in 19
     /// decimal digits, a hyphen, and the origin in 16 hexadecimal digits.
     /// </summary>
-    private const int StampLength = 1 + 19 + 1 + 16;
+    private const int LostSuffixLength = 1 + 19 + 1 + 16;
 
     /// <summary>The key of a row's record. The records of one table are adjacent, in the order of its keys.</summary>
     public static byte[] KeyOf(string table, ReadOnlySpan<byte> key) =>
@@ -66,6 +66,7 @@ public static class SharedRows
     /// <summary>Whether this site applies version 2 of the merge rules, according to a read view.</summary>
     public static bool UsesRulesV2(IRowReader rows)
     {
+        // A temporary cache, only to parse the local site's row.
         var shared = new SharedTables();
         shared.OnSiteChanged(
             LocalSiteKey,
@@ -91,6 +92,7 @@ public static class SharedRows
             return SharedRecord.Read(stored).WithValue(value);
         }
 
+        // A row from before the sharing has no record. It counts as one write, which any real write beats.
         if (value is { } old)
         {
             return new SharedRecord(
@@ -110,7 +112,9 @@ public static class SharedRows
     /// byte starts the stamp's suffix, and that is not the first zero byte, which ends the table's name.
     /// </summary>
     public static bool IsLostVersionKey(ReadOnlySpan<byte> key) =>
-        key.Length > StampLength && key[^StampLength] == 0 && key.IndexOf((byte)0) < key.Length - StampLength;
+        key.Length > LostSuffixLength
+        && key[^LostSuffixLength] == 0
+        && key.IndexOf((byte)0) < key.Length - LostSuffixLength;
 
     /// <summary>
     /// The key of a lost version: its row's record key and its stamp, so that all entries of a row are adjacent.
@@ -152,6 +156,7 @@ public static class SharedRows
             row.Newest is { } only ? MergedRow.None.Write(only.Stamp, ValueOf(only), default, columns) : MergedRow.None
         );
 
+    /// <summary>A version's content; null for a delete.</summary>
     internal static ReadOnlyMemory<byte>? ValueOf(RowVersion version) =>
         version.IsDelete ? (ReadOnlyMemory<byte>?)null : version.Content;
 

@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using System.Globalization;
 using System.Text;
 using System.Text.Json;
 using RaftCluster.StateMachine.Replicas;
@@ -23,6 +22,9 @@ internal sealed class SharedTable(string name)
 
     /// <summary>The merge rules of the columns that have one; null unless the table merges by columns.</summary>
     public IReadOnlyDictionary<string, ColumnRule>? Columns { get; private init; }
+
+    /// <summary>Whether its rows are merged rows: concurrent writes are combined column by column.</summary>
+    public bool MergesByColumns => Columns is not null;
 
     /// <summary>
     /// If the table merges by columns: every column, with its merge rule and its value in the rows that were written
@@ -59,11 +61,13 @@ internal sealed class SharedTable(string name)
             return null;
         }
 
+        // A definition without a rule gets the default, "newest".
         _ = ConflictRules.TryParse(
             root.TryGetProperty("conflicts", out var specified) ? specified.GetString() : null,
             out var rule
         );
         var columns = rule == ConflictRule.Merge ? ColumnRulesIn(root) : null;
+        var hasSharing = root.TryGetProperty("sharing", out var sharing);
         return new SharedTable(name)
         {
             Rule = rule,
@@ -71,15 +75,8 @@ internal sealed class SharedTable(string name)
             Forms = columns is null ? ImmutableDictionary<string, ColumnForm>.Empty : FormsIn(root, columns),
             Sites = [.. root.GetProperty("sites").EnumerateArray().Select(static site => site.GetString()!)],
             Homes = RowHomes.Read(root),
-            IsCatchingUp =
-                root.TryGetProperty("sharing", out var sharingState) && sharingState.TryGetProperty("held", out _),
-            BaseOrigin = root.TryGetProperty("sharing", out var sharing)
-                ? ulong.Parse(
-                    sharing.GetProperty("base").GetString()!,
-                    NumberStyles.AllowHexSpecifier,
-                    NumberFormatInfo.InvariantInfo
-                )
-                : 0,
+            IsCatchingUp = hasSharing && sharing.TryGetProperty("held", out _),
+            BaseOrigin = hasSharing ? SiteNames.ParseOrigin(sharing.GetProperty("base").GetString()!) : 0,
         };
     }
 
@@ -93,7 +90,8 @@ internal sealed class SharedTable(string name)
             .Read(rows.Find(SystemTables.Versions, SharedRows.KeyOf(name, []))?.Value ?? default)
             .Seen;
 
-    /// <summary>Adds a tombstone to <see cref="Forgotten"/>, in a transaction that can't fail any more.</summary>
+    /// <summary>Adds a tombstone to <see cref="Forgotten"/>, and stores that.</summary>
+    /// <remarks>The cache is not rolled back, so the transaction must be one that can't fail any more.</remarks>
     public void Forget(Overlay rows, VersionVector seen)
     {
         _forgotten = Forgotten(rows).With(seen);

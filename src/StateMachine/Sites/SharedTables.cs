@@ -1,4 +1,3 @@
-using System.Globalization;
 using System.Text;
 using System.Text.Json;
 
@@ -113,10 +112,11 @@ internal sealed class SharedTables
             _name = json.RootElement.GetProperty("name").GetString();
             UsesRulesV2 = json.RootElement.TryGetProperty("rules", out var rules) && rules.GetInt32() >= 2;
             UsesRulesV3 = UsesRulesV2 && rules.GetInt32() >= 3;
+            // The member "origin" is there only while the site writes under a spare origin.
             var origin = json.RootElement.TryGetProperty("origin", out var spare)
                 ? spare
                 : json.RootElement.GetProperty("id");
-            Origin = ulong.Parse(origin.GetString()!, NumberStyles.AllowHexSpecifier, NumberFormatInfo.InvariantInfo);
+            Origin = SiteNames.ParseOrigin(origin.GetString()!);
         }
     }
 }

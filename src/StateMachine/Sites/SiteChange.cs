@@ -17,7 +17,7 @@ public enum SiteChangeKind : byte
     /// <summary>The record has all versions of a row.</summary>
     Row = 1,
 
-    /// <summary>The record has one version that lost.</summary>
+    /// <summary>The record has one version that lost a conflict. It is stored as lost.</summary>
     Lost = 2,
 
     /// <summary>
@@ -27,9 +27,9 @@ public enum SiteChangeKind : byte
     Forget = 3,
 
     /// <summary>
-    /// A <c>Lost</c> that came from the other site's log rather than from a table copy. It is skipped if the local row
-    /// has seen that version and has since replaced it. The receiving link assigns this kind, so it occurs only in a
-    /// cluster's own entries.
+    /// A <c>Lost</c> that has just lost at the other site, and so came from its log, not a table copy. It is
+    /// skipped if the local row has seen that version and has since replaced it. The receiving link assigns this kind,
+    /// so it occurs only in a cluster's own entries.
     /// </summary>
     JustLost = 75,
 
@@ -63,6 +63,10 @@ public enum SiteChangeKind : byte
 /// <param name="Record">A <see cref="SharedRecord"/>; empty in a commit.</param>
 public readonly record struct SiteChange(SiteChangeKind Kind, string Table, ReadOnlyMemory<byte> Record)
 {
+    // The kind and the length of the table's name, which come before that name; and the length of the record after it.
+    private const int BytesBeforeName = 2;
+    private const int RecordLengthBytes = sizeof(uint);
+
     /// <summary>Ends a transaction.</summary>
     public static SiteChange Commit { get; } = new(SiteChangeKind.Commit, "", default);
 
@@ -71,12 +75,12 @@ public readonly record struct SiteChange(SiteChangeKind Kind, string Table, Read
     {
         Span<byte> table = stackalloc byte[FieldLimits.MaximumTableLength];
         table = table[..Encoding.UTF8.GetBytes(Table, table)];
-        var length = 1 + 1 + table.Length + 4 + Record.Length;
+        var length = BytesBeforeName + table.Length + RecordLengthBytes + Record.Length;
         var target = list.GetSpan(length);
         target[0] = (byte)Kind;
         target[1] = (byte)table.Length;
-        table.CopyTo(target[2..]);
-        var writer = new SpanWriter(target[(2 + table.Length)..length]);
+        table.CopyTo(target[BytesBeforeName..]);
+        var writer = new SpanWriter(target[(BytesBeforeName + table.Length)..length]);
         writer.U32((uint)Record.Length);
         writer.Bytes(Record.Span);
         list.Advance(length);
@@ -97,11 +101,10 @@ public readonly record struct SiteChange(SiteChangeKind Kind, string Table, Read
     internal static int LengthOfComplete(ReadOnlySpan<byte> chunk)
     {
         var rest = chunk;
-        // A change starts with 2 bytes (the kind, and the length of the table's name), then the name, and then 4 bytes
-        // with the length of the record.
-        while (rest is [_, var table, ..] && rest.Length >= 2 + table + 4)
+        while (rest is [_, var nameLength, ..] && rest.Length >= BytesBeforeName + nameLength + RecordLengthBytes)
         {
-            var length = 2L + table + 4 + BinaryPrimitives.ReadUInt32LittleEndian(rest[(2 + table)..]);
+            var recordLength = BinaryPrimitives.ReadUInt32LittleEndian(rest[(BytesBeforeName + nameLength)..]);
+            var length = (long)BytesBeforeName + nameLength + RecordLengthBytes + recordLength;
             if (length > rest.Length)
             {
                 break;

@@ -20,7 +20,7 @@ public sealed class SiteNames
     public static ulong HashOf(string site) => XxHash32.HashToUInt32(Encoding.UTF8.GetBytes(site));
 
     /// <summary>Whether two origins are of sites with the same name.</summary>
-    public static bool AreOfOneSite(ulong one, ulong other) => one >> 32 == other >> 32;
+    public static bool AreOfOneSite(ulong one, ulong other) => NameHashIn(one) == NameHashIn(other);
 
     /// <summary>Reads the sites that may have written a table.</summary>
     public static SiteNames Read(IRowReader rows, string table)
@@ -29,10 +29,12 @@ public sealed class SiteNames
         var revision = rows.Position.Revision;
         foreach (var row in rows.Range(SystemTables.Sites, KeyRange.All, revision))
         {
-            // This site's name is in the value of its row. The other sites' names are the keys of theirs.
-            using var own = row.Key.Span.SequenceEqual(SharedRows.LocalSiteKey) ? JsonDocument.Parse(row.Value) : null;
-            found._localName ??= own?.RootElement.GetProperty("name").GetString();
-            found._names.Add(own?.RootElement.GetProperty("name").GetString() ?? Encoding.UTF8.GetString(row.Key.Span));
+            // This site's name is in the value of its row. The other sites' names are the keys of their rows.
+            var isLocal = row.Key.Span.SequenceEqual(SharedRows.LocalSiteKey);
+            using var localRow = isLocal ? JsonDocument.Parse(row.Value) : null;
+            var localName = localRow?.RootElement.GetProperty("name").GetString();
+            found._localName ??= localName;
+            found._names.Add(localName ?? Encoding.UTF8.GetString(row.Key.Span));
         }
 
         // The table may also name sites that are not linked.
@@ -49,9 +51,16 @@ public sealed class SiteNames
     }
 
     /// <summary>Whether an origin belongs to this site.</summary>
-    public bool IsLocal(ulong origin) => _localName is not null && origin >> 32 == HashOf(_localName);
+    public bool IsLocal(ulong origin) => _localName is not null && NameHashIn(origin) == HashOf(_localName);
 
     /// <summary>A site's name; the origin in hexadecimal if the site is no longer known.</summary>
     public string Of(ulong origin) =>
-        _names.Find(name => origin >> 32 == HashOf(name)) ?? origin.ToString("x16", NumberFormatInfo.InvariantInfo);
+        _names.Find(name => NameHashIn(origin) == HashOf(name))
+        ?? origin.ToString("x16", NumberFormatInfo.InvariantInfo);
+
+    /// <summary>Reads an origin from the hexadecimal form that it has in JSON.</summary>
+    internal static ulong ParseOrigin(string hex) =>
+        ulong.Parse(hex, NumberStyles.AllowHexSpecifier, NumberFormatInfo.InvariantInfo);
+
+    private static ulong NameHashIn(ulong origin) => origin >> 32;
 }

@@ -8,8 +8,8 @@ namespace RaftCluster.StateMachine.Sites;
 /// vector) at that revision with the one before, in one read view.
 /// </summary>
 /// <remarks>
-/// Example: a concurrent version from us arrives at eu, and is older than the one that eu has. The row's newest version
-/// is still that of eu, but the change is reported as one by us.
+/// Example: a concurrent version from site B arrives at A, and is older than the one that A has. The row's newest
+/// version is still A's, but the change is reported as one by B.
 /// </remarks>
 /// <param name="rows">The view.</param>
 internal sealed class WritingSites(IRowReader rows)
@@ -29,6 +29,7 @@ internal sealed class WritingSites(IRowReader rows)
 
         var name = Encoding.UTF8.GetString(table);
         var recordKey = SharedRows.KeyOf(name, key);
+        // While a table is shared, each change of a row writes its record in the same revision.
         if (rows.Get(SystemTables.Versions, recordKey, revision) is not { } stored || stored.Revision != revision)
         {
             return null;

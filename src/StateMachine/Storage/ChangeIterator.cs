@@ -10,14 +10,20 @@ namespace RaftCluster.StateMachine.Storage;
 /// </summary>
 internal sealed class ChangeIterator : IChangeIterator
 {
+    /// <summary>The overhead that each row of a cleared range adds to <see cref="Length"/>.</summary>
+    private const int BytesPerClearedRow = 64;
+
     private readonly ReadView _view;
     private readonly ChangeRecords _records;
     private readonly HistoryLookup _history;
+
+    // The current change's row key: the table's length (one byte), the table, and the key.
     private byte[] _rowKey = [];
+
     private int _nextOffset;
     private int _tableLength;
     private int _rowKeyLength;
-    private long _previous;
+    private long _previousRevision;
     private long _nextRevision;
     private bool _started;
     private WritingSites? _sites;
@@ -26,7 +32,7 @@ internal sealed class ChangeIterator : IChangeIterator
     // While a cleared range is expanded into deletes: its rows, the key after which to resume, and the offset of the
     // change after the range.
     private ClearedRows? _cleared;
-    private ReadOnlyMemory<byte> _after;
+    private ReadOnlyMemory<byte> _resumeAfterKey;
     private int _offsetAfterRange;
     private byte[]? _wantedTable;
     private KeyRange _wantedKeys = KeyRange.All;
@@ -40,7 +46,7 @@ internal sealed class ChangeIterator : IChangeIterator
         // There is no revision 0.
         _nextRevision = Math.Max(1, from.Revision);
         _nextOffset = from.Offset;
-        _after = from.After;
+        _resumeAfterKey = from.After;
         _records = new ChangeRecords(view);
         _history = new HistoryLookup(view);
     }
@@ -140,7 +146,7 @@ internal sealed class ChangeIterator : IChangeIterator
         _end = record.End.ToArray();
         Size = record.Size;
         _nextOffset = record.Offset;
-        _previous = record.Previous;
+        _previousRevision = record.Previous;
         Kind = record.Kind;
         _tableLength = record.Table.Length;
         _rowKeyLength = RowKey.Write(ref _rowKey, record.Table, record.Key);
@@ -163,9 +169,9 @@ internal sealed class ChangeIterator : IChangeIterator
 
         // Try the history first, because the version has usually moved there. A row of a cleared range may still be in
         // its original place.
-        var row = _history.FindReplaced(StoredKey, _previous, Revision)
+        var row = _history.FindReplaced(StoredKey, _previousRevision, Revision)
             ? ReadFromHistory()
-            : ReadCurrent(_previous, out _);
+            : ReadCurrent(_previousRevision, out _);
         Invariant.Holds(
             row is not null || Revision <= _view.Floor,
             "a version that a change superseded is kept as long as the change"
@@ -212,8 +218,9 @@ internal sealed class ChangeIterator : IChangeIterator
     private void OpenRange(in ChangeReader record)
     {
         _offsetAfterRange = record.Offset;
-        byte[] start = _after.IsEmpty ? record.Key.ToArray() : [.. _after.Span, 0];
-        _after = default;
+        // A key followed by a zero byte is the smallest key after it.
+        byte[] start = _resumeAfterKey.IsEmpty ? record.Key.ToArray() : [.. _resumeAfterKey.Span, 0];
+        _resumeAfterKey = default;
         var (from, to) = RowKey.Range(record.Table, new KeyRange(start, record.End.ToArray()));
         var (wantedFrom, wantedTo) = RowKey.Range(_wantedTable ?? record.Table, _wantedKeys);
         from = from.AsSpan().SequenceCompareTo(wantedFrom) < 0 ? wantedFrom : from;
@@ -236,7 +243,7 @@ internal sealed class ChangeIterator : IChangeIterator
             return false;
         }
 
-        _previous = _cleared.Previous;
+        _previousRevision = _cleared.Previous;
         Kind = ChangeOperation.Delete;
         _rowKeyLength = 1 + _tableLength + _cleared.Key.Length;
         RowKey.EnsureCapacity(ref _rowKey, _rowKeyLength);
@@ -261,12 +268,16 @@ internal sealed class ChangeIterator : IChangeIterator
         {
             var size = record.Kind == ChangeOperation.Clear ? record.Size : new TableSize(1, 0);
             Count += size.Rows;
-            length += size.Bytes + (64 * size.Rows);
+            length += size.Bytes + (BytesPerClearedRow * size.Rows);
         }
 
         Length = (int)Math.Min(length, int.MaxValue);
     }
 
+    /// <summary>
+    /// Reads the row's current version if the given revision wrote it; otherwise returns null. In both cases it gives
+    /// the current metadata, from which a search can step back to older versions.
+    /// </summary>
     private Row? ReadCurrent(long revision, out RowMetadata present)
     {
         using var stored = _view.Database.Get(Family.Rows, StoredKey, _view.ReadOptions);

@@ -29,7 +29,9 @@ internal sealed class CountIndex
 
     // The longest runs that together span all indexed revisions, oldest first.
     private readonly List<CountRun> _cover;
-    private long _trimmed;
+
+    // The revision up to which the runs that longer ones replaced have been deleted.
+    private long _trimmedUpTo;
 
     /// <summary>Opens a store's index. Drops it if an older version has swept changes that the index lacks.</summary>
     public CountIndex(Database database, long revision)
@@ -37,6 +39,9 @@ internal sealed class CountIndex
         _database = database;
         var cover = TryReadCover(database);
         _cover = cover ?? [];
+
+        // Drop an index that is unreadable, or that can never catch up because its next change is gone from the change
+        // log. Trimming with an empty cover deletes every run. (Trim adds 1 to its argument.)
         if (cover is null || (End > 0 && End < revision && !HasChange(End + 1)))
         {
             _cover.Clear();
@@ -65,25 +70,21 @@ internal sealed class CountIndex
     /// <returns>Whether it has written anything.</returns>
     public bool CatchUp(ReadView view, long minRevision, Func<bool> shouldStop)
     {
-        var before = (End, _cover.Count, _trimmed);
+        var before = (End, _cover.Count, _trimmedUpTo);
         // Without the first change in the change log, the index can't be built from that log, so start from the rows.
-        if (End == 0 && view.Position.Revision > 0 && !HasChange(1) && !TryBuildFromRows(view, shouldStop))
+        var mustStartFromRows = End == 0 && view.Position.Revision > 0 && !HasChange(1);
+        if (mustStartFromRows && !TryBuildFromRows(view, shouldStop))
         {
             return false;
         }
 
         while (!shouldStop() && TryAddRun(view, minRevision))
         {
-            // Keep merging while the newest eight runs have the same level.
-            while (
-                _cover.Count >= MergedAtOnce
-                && _cover[^MergedAtOnce].Level == _cover[^1].Level
-                && TryMerge(_cover.Count - MergedAtOnce, MergedAtOnce, _cover[^1].Level + 1, shouldStop)
-            ) { }
+            MergeFullLevels(shouldStop);
         }
 
         DropBelow(view.Floor, shouldStop);
-        return before != (End, _cover.Count, _trimmed);
+        return before != (End, _cover.Count, _trimmedUpTo);
     }
 
     /// <returns>
@@ -102,6 +103,18 @@ internal sealed class CountIndex
         catch (InvariantException)
         {
             return null;
+        }
+    }
+
+    /// <summary>Merges the newest eight runs into one of the next level, as long as they have the same level.</summary>
+    private void MergeFullLevels(Func<bool> shouldStop)
+    {
+        while (_cover.Count >= MergedAtOnce && _cover[^MergedAtOnce].Level == _cover[^1].Level)
+        {
+            if (!TryMerge(_cover.Count - MergedAtOnce, MergedAtOnce, _cover[^1].Level + 1, shouldStop))
+            {
+                return;
+            }
         }
     }
 
@@ -151,8 +164,11 @@ internal sealed class CountIndex
         {
             for (var isValid = log.First(); isValid && !isFull; isValid = log.Next())
             {
-                // A clear must start a run, so that a reader never has to undo one.
                 var record = new ChangeReader(log.Value);
+
+                // A clear (the removal of a whole range at once) must start a run. A count at a revision inside a run
+                // subtracts the run's later changes, and a clear can't be subtracted, because it does not list its
+                // keys.
                 if (end > start && record is { HasClearing: true, Count: > 0 })
                 {
                     isFull = true;
@@ -213,11 +229,12 @@ internal sealed class CountIndex
     private void DropBelow(long floor, Func<bool> shouldStop)
     {
         var old = _cover.FindAll(run => run.End <= floor);
-        if (old.Count == 0 || old[^1].End == _trimmed)
+        if (old.Count == 0 || old[^1].End == _trimmedUpTo)
         {
             return;
         }
 
+        // A key that one run added and a later one removed or cleared is cancelled: merging the runs drops it.
         var removed = old.Sum(static run => run.Removed);
         if (removed > 0 && removed >= old.Sum(static run => run.Keys) / CancelledShare)
         {
@@ -225,7 +242,7 @@ internal sealed class CountIndex
         }
 
         Trim(old[^1].End);
-        _trimmed = old[^1].End;
+        _trimmedUpTo = old[^1].End;
     }
 
     /// <summary>Removes the runs up to a revision that a longer one has replaced, and blocks without a run.</summary>

@@ -1,8 +1,15 @@
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>Merges consecutive runs of the <see cref="CountIndex"/>, with one block of each in memory.</summary>
+/// <remarks>
+/// A run is a sorted list of the keys that a span of revisions added (+1) or removed (-1), stored in blocks. The merge
+/// sums these numbers for each key, so a key that one run added and a later one removed cancels out. A run may also
+/// clear ranges, which voids the keys of all earlier runs in them.
+/// </remarks>
 internal static class CountMerge
 {
+    private const int KeysPerStopCheck = 4096;
+
     /// <summary>Writes the keys of the runs that a later one neither cancels nor clears.</summary>
     /// <returns>False when it was stopped.</returns>
     public static bool Write(
@@ -26,11 +33,12 @@ internal static class CountMerge
             var equal = new List<Source>();
             for (var keys = 0L; pending.Count > 0; keys++)
             {
-                if (keys % 4096 == 0 && shouldStop())
+                if (keys % KeysPerStopCheck == 0 && shouldStop())
                 {
                     return false;
                 }
 
+                // Take all sources that are at the smallest key, and write that key with the sum of their numbers.
                 var first = pending[^1].Block;
                 var delta = 0;
                 do
@@ -57,6 +65,7 @@ internal static class CountMerge
         }
     }
 
+    /// <summary>Moves a source to its next key, and inserts it into the ordered list, unless it has ended.</summary>
     private static void Advance(Source source, List<Source> pending)
     {
         if (!source.Next())
@@ -78,7 +87,7 @@ internal static class CountMerge
     {
         private readonly Cursor _blocks;
         private readonly List<(byte[] From, byte[] To)> _clears;
-        private int _clear;
+        private int _nextClear;
         private bool _started;
 
         public Source(Database database, CountRun run, IEnumerable<(byte[] From, byte[] To)> clears)
@@ -118,12 +127,13 @@ internal static class CountMerge
 
         private bool IsCleared()
         {
-            while (_clear < _clears.Count && Block.Key.SequenceCompareTo(_clears[_clear].To) >= 0)
+            // Keys and cleared ranges are both in order, so a range that ends before this key is never needed again.
+            while (_nextClear < _clears.Count && Block.Key.SequenceCompareTo(_clears[_nextClear].To) >= 0)
             {
-                _clear++;
+                _nextClear++;
             }
 
-            return _clear < _clears.Count && Block.Key.SequenceCompareTo(_clears[_clear].From) >= 0;
+            return _nextClear < _clears.Count && Block.Key.SequenceCompareTo(_clears[_nextClear].From) >= 0;
         }
     }
 }

@@ -8,6 +8,10 @@ namespace RaftCluster.StateMachine.Storage;
 /// and corrects the sum with the change log between that boundary and the revision. The cost grows with the logarithm
 /// of the history, not with the rows or their values.
 /// </summary>
+/// <remarks>
+/// For example, the runs end at revision 2,000 and give 70 rows for the range. If revisions 2,001 to 2,010 insert 5 of
+/// its rows and delete 2, the count at revision 2,010 is 73.
+/// </remarks>
 internal sealed class CountQuery
 {
     /// <summary>
@@ -45,6 +49,8 @@ internal sealed class CountQuery
 
     private long? At(long revision)
     {
+        // The cover is the shortest chain of runs from revision 0 to the first run that reaches the revision, or else
+        // to the newest run.
         List<CountRun> cover;
         using (var runs = _view.OpenCursor(Family.Meta, CountRun.RunPrefix, CountRun.EndOfPrefix(CountRun.RunPrefix)))
         {
@@ -52,6 +58,8 @@ internal sealed class CountQuery
         }
 
         var end = cover.Count == 0 ? 0 : cover[^1].End;
+
+        // Without runs, only a change log that still begins at revision 1 can give the count.
         if (end == 0 && !HasFirstChange())
         {
             return null;
@@ -81,7 +89,9 @@ internal sealed class CountQuery
     }
 
     /// <summary>
-    /// The inserts minus the deletes, ignoring those that a known clear has undone; null if there are too many changes.
+    /// The inserts minus the deletes in the revisions above <paramref name="after"/> and up to <paramref name="last"/>;
+    /// null if there are too many changes. A first call collects the clears among them. If it found any, a second call
+    /// leaves out the changes that those clears undid.
     /// </summary>
     private long? SumChanges(long after, long last)
     {
@@ -92,7 +102,7 @@ internal sealed class CountQuery
 
         var sum = 0L;
         var remaining = MaxChanges;
-        var known = _clears.Count;
+        var knownClears = _clears.Count;
         var rowKey = new byte[RowKey.UsualLength];
         using var log = _view.OpenCursor(
             Family.Changes,
@@ -110,14 +120,14 @@ internal sealed class CountQuery
 
             while (record.Next())
             {
-                if (record.Kind == ChangeOperation.Clear && known == 0)
+                if (record.Kind == ChangeOperation.Clear && knownClears == 0)
                 {
                     RecordClear(CountedChanges.RangeOf(record), BinaryPrimitives.ReadInt64BigEndian(log.Key));
                 }
                 else if (CountedChanges.DeltaOf(record.Kind) is not 0 and var delta)
                 {
                     var length = RowKey.Write(ref rowKey, record.Table, record.Key);
-                    sum += IsCounted(rowKey.AsSpan(0, length), log, known) ? delta : 0;
+                    sum += IsCounted(rowKey.AsSpan(0, length), log, knownClears) ? delta : 0;
                 }
             }
         }
@@ -133,6 +143,9 @@ internal sealed class CountQuery
         }
     }
 
+    /// <summary>
+    /// Whether a change is in the counted range, and no later clear undid it. The cursor's key is its revision.
+    /// </summary>
     private bool IsCounted(ReadOnlySpan<byte> rowKey, Cursor log, int knownClears)
     {
         if (IsBefore(rowKey, _from) || !IsBefore(rowKey, _to))
@@ -181,11 +194,15 @@ internal sealed class CountQuery
     private long SumBefore(Cursor blocks, CountRun run, byte[] rowKey)
     {
         var name = run.Name(CountRun.BlockPrefix);
+
+        // A block is stored under its last key, so this seek finds the only block that can have the row key. If the run
+        // has no such block, all of its keys come before the row key.
         if (!blocks.AtOrAfter([.. name, .. rowKey]) || !blocks.Key.StartsWith(name))
         {
             return run.Sum;
         }
 
+        // A block starts with the sum of the run's earlier blocks.
         var sum = _block.Load(blocks.Value);
         while (_block.Next() && IsBefore(_block.Key, rowKey))
         {
@@ -206,6 +223,7 @@ internal sealed class CountQuery
         var remaining = new List<(byte[], byte[])>(_subranges.Count + 1);
         foreach (var part in _subranges)
         {
+            // Keep what comes before the cleared range, and what comes after it.
             if (IsBefore(part.From, from))
             {
                 remaining.Add((part.From, IsBefore(from, part.To) ? from : part.To));

@@ -15,6 +15,9 @@ internal sealed class EntryBatch(Database database, long budget) : IDisposable
     /// <summary>What RocksDB needs for a key besides its bytes and its value.</summary>
     private const int KeyOverhead = 32;
 
+    /// <summary>Once there is a journal, the batch moves to it in steps of this fraction of the budget.</summary>
+    private const int JournalStepsPerBudget = 4;
+
     private WriteBatch _batch = new();
     private long _length;
     private EntryJournal? _journal;
@@ -34,6 +37,7 @@ internal sealed class EntryBatch(Database database, long budget) : IDisposable
     /// <summary>Moves into the history a version that was in <see cref="Family.Rows"/> before the entry.</summary>
     public void PutStoredVersion(ReadOnlySpan<byte> historyKey, ReadOnlySpan<byte> rowKey, ReadOnlySpan<byte> record)
     {
+        // For a long record the journal needs only the keys, because RocksDB still has the record.
         if (_journal is not null && record.Length > EntryJournal.MaxInlineRecordLength)
         {
             _journal.AddStoredVersion(historyKey, rowKey);
@@ -54,6 +58,7 @@ internal sealed class EntryBatch(Database database, long budget) : IDisposable
             return;
         }
 
+        // The journal's earlier steps replace the store's format by a mark for "unfinished". The last step restores it.
         database.Put(_batch, Family.Meta, MetaRecords.FormatKey, [format]);
         _journal.Add(_batch);
         _journal.Commit();
@@ -76,7 +81,8 @@ internal sealed class EntryBatch(Database database, long budget) : IDisposable
     // Counts a write. If the batch would exceed its budget, first moves what it has to the journal on disk.
     private void Reserve(int length)
     {
-        if (_length > 0 && _length + length > (_journal is null ? budget : budget / 4))
+        var maxLength = _journal is null ? budget : budget / JournalStepsPerBudget;
+        if (_length > 0 && _length + length > maxLength)
         {
             _journal ??= EntryJournal.Create(database);
             _journal.Add(_batch);

@@ -20,9 +20,12 @@ internal sealed class HistoryIterator : IPastRows
     private int _keyLength;
     private bool _started;
 
-    // Whether the cursor is on a version, and whether that belongs to the row found last.
-    private bool _isValid;
-    private bool _isFound;
+    private bool _isCursorValid;
+
+    // Whether the cursor is still in the group of the row that was returned last.
+    private bool _isOnReturnedRow;
+
+    // Whether the current row's version comes from _lookup. Otherwise the cursor is on it.
     private bool _isLookedUp;
 
     /// <summary>Opens the iterator.</summary>
@@ -62,15 +65,15 @@ internal sealed class HistoryIterator : IPastRows
         limit = bound.IsEmpty ? default : limit[..HistoryKey.WriteGroup(limit, bound)];
         if (!_started)
         {
-            _isValid = Start();
+            _isCursorValid = Start();
         }
-        else if (_isFound)
+        else if (_isOnReturnedRow)
         {
-            _isValid = LeaveGroup();
+            _isCursorValid = LeaveGroup();
         }
 
-        _isFound = false;
-        while (_isValid)
+        _isOnReturnedRow = false;
+        while (_isCursorValid)
         {
             // Stop at a row beyond the bound. Skip the bound's own row, because the caller handles it.
             var order = limit.IsEmpty
@@ -84,11 +87,11 @@ internal sealed class HistoryIterator : IPastRows
             EnterGroup();
             if (order < 0 && FindVersion())
             {
-                _isFound = true;
+                _isOnReturnedRow = true;
                 return true;
             }
 
-            _isValid = LeaveGroup();
+            _isCursorValid = LeaveGroup();
         }
 
         return false;
@@ -106,6 +109,7 @@ internal sealed class HistoryIterator : IPastRows
         return _descending ? _cursor.Last() : _cursor.First();
     }
 
+    /// <summary>Copies the cursor's group, which must stay known when the cursor moves.</summary>
     private void EnterGroup()
     {
         var group = HistoryKey.GroupOf(_cursor.Key);
@@ -121,13 +125,26 @@ internal sealed class HistoryIterator : IPastRows
     {
         // Ascending, a group is entered at its newest version; descending, at its oldest.
         var entered = RowRecord.Read(_cursor.Value);
-        _isLookedUp = _descending || entered.Metadata.Revision > _revision;
-        var didNotExist = _descending ? entered.Metadata.Created > _revision : !_isLookedUp && entered.IsTombstone;
-        if (didNotExist)
+        if (_descending)
         {
-            return false;
+            // The oldest version only shows whether the row had been created by then.
+            _isLookedUp = true;
+            if (entered.Metadata.Created > _revision)
+            {
+                return false;
+            }
+        }
+        else
+        {
+            // If even the newest version is old enough, it is the result, and needs no lookup.
+            _isLookedUp = entered.Metadata.Revision > _revision;
+            if (!_isLookedUp && entered.IsTombstone)
+            {
+                return false;
+            }
         }
 
+        // Decode the group into a row key. Both begin with the table's length (one byte) and name.
         var prefix = 1 + Group[0];
         RowKey.EnsureCapacity(ref _key, _groupLength);
         Group[..prefix].CopyTo(_key);
@@ -135,6 +152,7 @@ internal sealed class HistoryIterator : IPastRows
         return !_isLookedUp || _lookup.FindAt(_key.AsSpan(0, _keyLength), RowMetadata.None, _revision);
     }
 
+    /// <summary>Moves the cursor to the next row in the scan's direction; false if there is none.</summary>
     private bool LeaveGroup()
     {
         if (_descending)

@@ -7,6 +7,10 @@ namespace RaftCluster.StateMachine.Storage;
 /// costs up to a third of applying a small put. It never has long rows, or rows that were not written since the store
 /// was opened. Only the applying thread uses it; that is the only writer of rows, so the cache always matches RocksDB.
 /// </summary>
+/// <remarks>
+/// A key's hash selects one set of four slots, and the row can be only in those. A tag is 16 other bits of that hash,
+/// which rule out most slots without comparing keys.
+/// </remarks>
 internal sealed class HotRows
 {
     /// <summary>
@@ -17,7 +21,9 @@ internal sealed class HotRows
     // 32,768 rows in sets of four: 20 MiB if every slot has a row of the maximum length.
     private const int Sets = 8192;
     private const int SlotsPerSet = 4;
-    private const int Granularity = 64;
+
+    // A slot's array is rounded up to a multiple of this many bytes, so that it can be reused for a similar row.
+    private const int SlotLengthStep = 64;
 
     // The tag of an empty slot.
     private const ushort NoRow = 0;
@@ -28,9 +34,9 @@ internal sealed class HotRows
     private readonly ushort[] _tags = new ushort[Sets * SlotsPerSet];
 
     // The tags of rows that were written once, and have no slot yet.
-    private readonly ushort[] _seen = new ushort[Sets * SlotsPerSet];
+    private readonly ushort[] _writtenOnceTags = new ushort[Sets * SlotsPerSet];
     private uint _random;
-    private int _next;
+    private int _evictions;
 
     /// <summary>Looks for a row.</summary>
     /// <param name="rowKey">Its key.</param>
@@ -59,6 +65,8 @@ internal sealed class HotRows
     {
         var at = Find(rowKey, out var hash);
         var length = rowKey.Length + record.Length;
+
+        // The row has become too long to cache, so its older version must not stay.
         if (length > MaxRowLength)
         {
             ClearSlot(at);
@@ -67,23 +75,24 @@ internal sealed class HotRows
 
         // Use the row's own slot, or an empty one of its set.
         at = at >= 0 ? at : Array.IndexOf(_tags, NoRow, SetOf(hash), SlotsPerSet);
-        ref var seen = ref _seen[hash % (Sets * SlotsPerSet)];
-        if (at < 0 && seen != TagOf(hash))
+        if (at < 0)
         {
-            // Overwrite another row's tag only half of the time. Otherwise two alternating rows would keep each other
-            // out forever.
-            _random = (_random * 1_664_525) + 1_013_904_223;
-            seen = seen == NoRow || _random > int.MaxValue ? TagOf(hash) : seen;
-            return;
+            if (!RecordWriteWithoutSlot(hash))
+            {
+                return;
+            }
+
+            // Evict the set's slots in turn.
+            at = SetOf(hash) + (_evictions++ & (SlotsPerSet - 1));
         }
 
-        // Evict the set's slots in turn.
-        at = at >= 0 ? at : SetOf(hash) + (_next++ & (SlotsPerSet - 1));
         _tags[at] = TagOf(hash);
         ref var slot = ref _slots[at];
         if (slot.Bytes is null || slot.Bytes.Length < length)
         {
-            slot.Bytes = GC.AllocateUninitializedArray<byte>((length + Granularity - 1) / Granularity * Granularity);
+            slot.Bytes = GC.AllocateUninitializedArray<byte>(
+                (length + SlotLengthStep - 1) / SlotLengthStep * SlotLengthStep
+            );
         }
 
         rowKey.CopyTo(slot.Bytes);
@@ -102,6 +111,27 @@ internal sealed class HotRows
     private static int SetOf(ulong hash) => (int)(hash % Sets) * SlotsPerSet;
 
     private static ushort TagOf(ulong hash) => (ushort)Math.Max(hash >> 48, NoRow + 1);
+
+    /// <summary>Remembers the write of a row whose set is full.</summary>
+    /// <returns>Whether an earlier write of it was remembered, so that it may now evict another row.</returns>
+    private bool RecordWriteWithoutSlot(ulong hash)
+    {
+        ref var remembered = ref _writtenOnceTags[hash % (Sets * SlotsPerSet)];
+        if (remembered == TagOf(hash))
+        {
+            return true;
+        }
+
+        // Overwrite another row's tag only half of the time. Otherwise two alternating rows would keep each other out
+        // forever. The coin is the top bit of a linear congruential generator.
+        _random = (_random * 1_664_525) + 1_013_904_223;
+        if (remembered == NoRow || _random > int.MaxValue)
+        {
+            remembered = TagOf(hash);
+        }
+
+        return false;
+    }
 
     private void ClearSlot(int at)
     {

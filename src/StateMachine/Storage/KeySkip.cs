@@ -7,7 +7,10 @@ namespace RaftCluster.StateMachine.Storage;
 /// </summary>
 internal sealed class KeySkip : IDisposable
 {
+    // The chain of runs that leads from revision 0 to the revision, or a little beyond it.
     private readonly List<CountRun> _cover;
+
+    // A run's keys are stored in blocks, each under the run's name followed by the block's last key.
     private readonly Cursor _blocks;
     private readonly CountBlock _block = new();
 
@@ -33,7 +36,7 @@ internal sealed class KeySkip : IDisposable
         {
             var name = run.Name(CountRun.BlockPrefix);
             var found = descending ? AtOrBefore(name, rowKey) : AtOrAfter(name, rowKey);
-            if (found is not null && (nearest is null || (found.AsSpan().SequenceCompareTo(nearest) > 0) == descending))
+            if (found is not null && (nearest is null || ComesFirst(found, nearest, descending)))
             {
                 nearest = found;
             }
@@ -44,6 +47,14 @@ internal sealed class KeySkip : IDisposable
 
     public void Dispose() => _blocks.Dispose();
 
+    /// <summary>Whether a scan in the given direction reaches a key first. Equal keys may go either way.</summary>
+    private static bool ComesFirst(byte[] key, byte[] other, bool descending)
+    {
+        var order = key.AsSpan().SequenceCompareTo(other);
+        return descending ? order > 0 : order <= 0;
+    }
+
+    /// <summary>The first key of the named run that is at or after a row key; null for none.</summary>
     private byte[]? AtOrAfter(byte[] name, ReadOnlySpan<byte> rowKey)
     {
         if (!TryLoad(name, rowKey))
@@ -51,11 +62,13 @@ internal sealed class KeySkip : IDisposable
             return null;
         }
 
+        // This always finds a key, because the block's last key is not before the row key.
         while (_block.Next() && _block.Key.SequenceCompareTo(rowKey) < 0) { }
 
         return _block.Key.ToArray();
     }
 
+    /// <summary>The last key of the named run that is at or before a row key; null for none.</summary>
     private byte[]? AtOrBefore(byte[] name, ReadOnlySpan<byte> rowKey)
     {
         byte[]? last = null;
@@ -67,7 +80,8 @@ internal sealed class KeySkip : IDisposable
             }
         }
 
-        // The previous block is stored under its last key.
+        // If that block has no such key, the result is the last key of the block before it, which is stored under that
+        // key.
         return last is null && _blocks.AtOrBefore([.. name, .. rowKey]) && _blocks.Key.StartsWith(name)
             ? _blocks.Key[name.Length..].ToArray()
             : last;

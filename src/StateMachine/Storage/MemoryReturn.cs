@@ -7,6 +7,11 @@ namespace RaftCluster.StateMachine.Storage;
 /// native heap. The garbage collector would wait until the heap is full, which in a container leaves too little for
 /// RocksDB. The class is static because all stores share the process's heap.
 /// </summary>
+/// <remarks>
+/// All sizes are in bytes. "The heap" is the managed one. The native heap is that of the C library, from which RocksDB
+/// allocates; trimming it returns its free pages. The resident size is the physical memory of the whole process. The
+/// limit of the heap is three quarters of that of a container.
+/// </remarks>
 public static class MemoryReturn
 {
     /// <summary>
@@ -15,23 +20,26 @@ public static class MemoryReturn
     /// </summary>
     private const long BytesPerTrim = 16 << 20;
 
-    /// <summary>The request of a longer entry leaves arrays that only a full collection frees.</summary>
-    private const long LongEntry = 64 << 10;
+    /// <summary>A longer entry, record or body leaves arrays that only a full collection frees.</summary>
+    private const long MaxShortLength = 64 << 10;
 
     /// <summary>A full collection takes about a tenth of a second for this many bytes of small objects.</summary>
-    private const long QuickSmallObjects = 48 << 20;
+    private const long MaxSmallObjectBytesForQuickCollection = 48 << 20;
 
+    /// <summary>
+    /// The index of the large object heap in the collector's list. Generations 0 to 2 come before it.
+    /// </summary>
     private const int LargeObjectHeap = 3;
 
-    // An eighth of the heap's limit.
+    // How much garbage is worth a collection: an eighth of the heap's limit.
     private static readonly long _garbageThreshold = MemoryPlan.OfProcess.Heap / 8;
 
     private static readonly Lock _collecting = new();
 
     private static long _heapAfterCollection;
     private static long _residentAfterCollection;
-    private static long _garbage;
-    private static long _untrimmed;
+    private static long _garbageSinceCollection;
+    private static long _bytesSinceTrim;
     private static long _largeObjectsAfterCollection;
     private static long _allocatedAtBackground;
 
@@ -50,9 +58,11 @@ public static class MemoryReturn
                 bytes += generation.SizeAfterBytes - generation.FragmentationAfterBytes;
             }
 
-            return bytes <= QuickSmallObjects;
+            return bytes <= MaxSmallObjectBytesForQuickCollection;
         }
     }
+
+    private static long HeapLimit => 8 * _garbageThreshold;
 
     private static long LargeObjects => GC.GetGCMemoryInfo().GenerationInfo[LargeObjectHeap].SizeAfterBytes;
 
@@ -61,18 +71,17 @@ public static class MemoryReturn
     /// <param name="allocated">The bytes that applying it has allocated.</param>
     internal static void AfterEntry(int length, long allocated)
     {
+        // Only entries that allocate much by themselves, a 64th of the heap's limit, count towards the threshold.
+        var allocatedMuch = allocated > _garbageThreshold / 8;
         var hasMuchGarbage =
-            allocated > _garbageThreshold / 8 && Interlocked.Add(ref _garbage, allocated) > _garbageThreshold;
-        var isDue =
-            hasMuchGarbage || (length + allocated > LongEntry && NativeHeap.IsMemoryShort && HaveLargeObjectsGrown());
-        static bool HaveLargeObjectsGrown() =>
-            LargeObjects > Volatile.Read(ref _largeObjectsAfterCollection) + (_garbageThreshold / 2);
-
+            allocatedMuch && Interlocked.Add(ref _garbageSinceCollection, allocated) > _garbageThreshold;
+        var isLong = length + allocated > MaxShortLength;
+        var isDue = hasMuchGarbage || (isLong && NativeHeap.IsMemoryShort && HaveLargeObjectsGrown());
         if (isDue && IsCollectionQuick)
         {
             Collect();
         }
-        else if (Interlocked.Add(ref _untrimmed, length + allocated) > BytesPerTrim)
+        else if (Interlocked.Add(ref _bytesSinceTrim, length + allocated) > BytesPerTrim)
         {
             Trim();
         }
@@ -89,7 +98,7 @@ public static class MemoryReturn
     /// </param>
     public static void CollectIfNearLimit(long length)
     {
-        if (length <= LongEntry || !NativeHeap.IsMemoryShort)
+        if (length <= MaxShortLength || !NativeHeap.IsMemoryShort)
         {
             return;
         }
@@ -97,13 +106,16 @@ public static class MemoryReturn
         lock (_collecting)
         {
             var resident = NativeHeap.ReadResident();
+
+            // Growth is measured from the lowest size since the last forced collection.
             _residentAfterCollection = Math.Min(_residentAfterCollection, resident);
-            if (resident <= MaxResident(_residentAfterCollection, 8 * _garbageThreshold))
+            if (resident <= MaxResident(_residentAfterCollection, HeapLimit))
             {
                 return;
             }
 
-            if (IsCollectionQuick || resident > CriticalResident(_residentAfterCollection, 8 * _garbageThreshold))
+            // Pause all threads only if the pause is short, or the process is about to run out of memory.
+            if (IsCollectionQuick || resident > CriticalResident(_residentAfterCollection, HeapLimit))
             {
                 Collect();
                 _residentAfterCollection = NativeHeap.ReadResident();
@@ -122,7 +134,7 @@ public static class MemoryReturn
     /// <param name="length">Its length.</param>
     public static void AfterRecord(long length)
     {
-        if (length <= LongEntry || !NativeHeap.IsMemoryShort)
+        if (length <= MaxShortLength || !NativeHeap.IsMemoryShort)
         {
             return;
         }
@@ -131,7 +143,7 @@ public static class MemoryReturn
         {
             var heap = GC.GetTotalMemory(forceFullCollection: false);
             _heapAfterCollection = Math.Min(_heapAfterCollection, heap);
-            if (heap > MaxHeap(_heapAfterCollection, 8 * _garbageThreshold))
+            if (heap > MaxHeap(_heapAfterCollection, HeapLimit))
             {
                 Collect();
                 _heapAfterCollection = GC.GetTotalMemory(forceFullCollection: false);
@@ -150,13 +162,19 @@ public static class MemoryReturn
     internal static long MaxHeap(long afterCollection, long limit) =>
         Math.Clamp(limit / 2, afterCollection + (limit / 12), afterCollection + (limit / 4));
 
-    /// <summary>The resident size that triggers the next collection: about 60 % of a container.</summary>
+    /// <summary>
+    /// The resident size that triggers the next collection: 4/5 of the heap's limit, which is 60 % of a container. If
+    /// the last collection ended near that, a 12th of the limit must be added first, so that collections do not repeat.
+    /// </summary>
     /// <param name="afterCollection">The resident size after the last collection.</param>
     /// <param name="limit">The heap's limit.</param>
     internal static long MaxResident(long afterCollection, long limit) =>
         Math.Max(limit / 5 * 4, afterCollection + (limit / 12));
 
-    /// <summary>The resident size above which even a long pause is acceptable: about 80 % of a container.</summary>
+    /// <summary>
+    /// The resident size above which even a long pause is acceptable: 16/15 of the heap's limit, which is 80 % of a
+    /// container.
+    /// </summary>
     /// <param name="afterCollection">The resident size after the last collection.</param>
     /// <param name="limit">The heap's limit.</param>
     internal static long CriticalResident(long afterCollection, long limit) =>
@@ -177,9 +195,14 @@ public static class MemoryReturn
         }
     }
 
+    /// <summary>Whether large objects have grown by a 16th of the heap's limit since the last collection.</summary>
+    private static bool HaveLargeObjectsGrown() =>
+        LargeObjects > Volatile.Read(ref _largeObjectsAfterCollection) + (_garbageThreshold / 2);
+
+    /// <summary>Collects and compacts everything, with all threads paused.</summary>
     private static void Collect()
     {
-        Volatile.Write(ref _garbage, 0);
+        Volatile.Write(ref _garbageSinceCollection, 0);
         GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
         Volatile.Write(ref _largeObjectsAfterCollection, LargeObjects);
         Trim();
@@ -187,7 +210,7 @@ public static class MemoryReturn
 
     private static void Trim()
     {
-        Volatile.Write(ref _untrimmed, 0);
+        Volatile.Write(ref _bytesSinceTrim, 0);
         NativeHeap.Trim();
     }
 }

@@ -11,6 +11,9 @@ namespace RaftCluster.StateMachine.Storage;
 /// </code>
 /// For one thread.
 /// </summary>
+/// <remarks>
+/// An outcome is the stored result of a request with an idempotency key. The index by time serves to evict the oldest.
+/// </remarks>
 internal sealed class OutcomeRecords : IOutcomeRecords
 {
     private const byte ByKey = 1;
@@ -35,8 +38,11 @@ internal sealed class OutcomeRecords : IOutcomeRecords
     // A read-ahead queue of the oldest stored records. It has all that come before _nextFrom.
     private readonly Queue<OutcomeRecordInfo> _oldest = new();
     private byte[] _nextFrom = [ByTime];
+
+    // Whether the entry removed a stored record other than the first of that queue.
     private bool _removedFromMiddle;
 
+    // The totals before the current entry, and with its changes.
     private (long Count, long Bytes) _stored;
     private (long Count, long Bytes) _now;
 
@@ -80,6 +86,7 @@ internal sealed class OutcomeRecords : IOutcomeRecords
     public void Forget(in OutcomeRecordInfo record)
     {
         var timeKey = TimeIndexKeyOf(record.Time, record.Key);
+        // Usually the oldest record is evicted. One from the middle goes when an expired key is used again.
         if (
             _oldest.TryPeek(out var oldest)
             && oldest.Time == record.Time
@@ -110,24 +117,24 @@ internal sealed class OutcomeRecords : IOutcomeRecords
         }
 
         // Rare: nothing is stored yet, or all stored records have the same time as the new ones.
-        var least = EndOfTimeIndex;
+        var oldestTimeKey = EndOfTimeIndex;
         var length = 0;
         if (stored is { } first)
         {
-            least = TimeIndexKeyOf(first.Time, first.Key);
+            oldestTimeKey = TimeIndexKeyOf(first.Time, first.Key);
             length = first.Length;
         }
 
         foreach (var (timeKey, added) in _added)
         {
-            if (timeKey.Span.SequenceCompareTo(least) < 0)
+            if (timeKey.Span.SequenceCompareTo(oldestTimeKey) < 0)
             {
-                least = timeKey.ToArray();
+                oldestTimeKey = timeKey.ToArray();
                 length = added;
             }
         }
 
-        return Read(least, length);
+        return Read(oldestTimeKey, length);
     }
 
     /// <summary>Adds the counts to the entry's batch, if they changed.</summary>

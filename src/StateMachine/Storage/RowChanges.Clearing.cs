@@ -5,6 +5,7 @@ namespace RaftCluster.StateMachine.Storage;
 /// <content>Clearing a range. Its rows stay in place, hidden, until they are moved to the history.</content>
 internal sealed partial class RowChanges
 {
+    // The cleared ranges before the current entry.
     private ClearedRanges _storedCleared = cleared;
 
     /// <summary>The cleared ranges whose rows have not yet moved to the history.</summary>
@@ -12,7 +13,8 @@ internal sealed partial class RowChanges
 
     public TableSize SizeOf(string table, KeyRange range, KnownSize known, long revision)
     {
-        if (revision == _revision)
+        // The entry has changed nothing yet, so a reader of the store can be used, which may save the scan.
+        if (revision == _revisionBeforeEntry)
         {
             using var rows = new RowReader(
                 new ReadView(database, new AppliedPosition { Revision = revision }, Floor, Cleared)
@@ -40,16 +42,16 @@ internal sealed partial class RowChanges
         }
 
         // Count the rows as they were before the entry, and correct that by the entry's own changes.
-        var before = new AppliedPosition { Revision = _revision };
-        using var rows = new RowReader(new ReadView(database, before, Math.Min(Floor, _revision), Cleared));
-        var count = rows.CountFromIndex(table, range, _revision);
+        var before = new AppliedPosition { Revision = _revisionBeforeEntry };
+        using var rows = new RowReader(new ReadView(database, before, Math.Min(Floor, _revisionBeforeEntry), Cleared));
+        var count = rows.CountFromIndex(table, range, _revisionBeforeEntry);
         var (from, to) = RowKey.Range(Encoding.UTF8.GetBytes(table), range);
         var changed = new List<ReadOnlyMemory<byte>>();
         _pending.AddKeysBetween(changed, from, to);
         foreach (var key in changed)
         {
             var exists = _pending.TryGet(key.Span, out var row) && row.Metadata.Exists;
-            var existed = rows.Get(table, RowKey.KeyOf(key.Span), _revision) is not null;
+            var existed = rows.Get(table, RowKey.KeyOf(key.Span), _revisionBeforeEntry) is not null;
             count += (exists ? 1 : 0) - (existed ? 1 : 0);
         }
 
@@ -78,14 +80,15 @@ internal sealed partial class RowChanges
     /// </summary>
     private RowMetadata SettleIfCleared(ReadOnlySpan<byte> rowKey)
     {
-        if (!_found.Exists || Cleared.RevisionOf(rowKey, _found.Revision) is not (> 0 and var removed))
+        var clearedAt = _found.Exists ? Cleared.RevisionOf(rowKey, _found.Revision) : 0;
+        if (clearedAt <= 0)
         {
             return _found;
         }
 
-        PutTombstone(Supersede(rowKey, _found, FoundRecord), removed);
+        PutTombstone(Supersede(rowKey, _found, FoundRecord), clearedAt);
         batch.Delete(Family.Rows, rowKey);
         Release();
-        return _found;
+        return RowMetadata.None;
     }
 }

@@ -6,6 +6,11 @@ namespace RaftCluster.StateMachine.Storage;
 /// Collects one entry's row changes in its write batch. A lookup tries the entry's own changes, the cache of recently
 /// written rows, the prefetched rows, and then RocksDB. Not thread-safe.
 /// </summary>
+/// <remarks>
+/// The other parts of this class are Clearing (ranges that are removed at once), Notes (metadata outside the rows) and
+/// Progress (the records of subscriptions). A group is the key prefix that all versions of one row share in the
+/// history.
+/// </remarks>
 internal sealed partial class RowChanges(
     Database database,
     EntryBatch batch,
@@ -23,10 +28,13 @@ internal sealed partial class RowChanges(
     private byte[] _key = new byte[RowKey.UsualLength];
     private byte[] _historyKey = new byte[HistoryKey.UsualLength];
     private readonly LeaseIndex _leases = new(database, batch);
-    private long _revision = revision;
+    private long _revisionBeforeEntry = revision;
     private bool _usesFormer = database.UsesFormer;
-    private bool _isLast;
-    private bool _hasExpected;
+
+    // No later transaction of the entry will look up the last one's rows, so they need not be kept as pending.
+    private bool _isLastTransaction;
+
+    private bool _hasTransactionPrefetched;
 
     // Whether the cache of hot rows has changes that are not yet written.
     private bool _hasUnwrittenCacheChanges;
@@ -77,17 +85,18 @@ internal sealed partial class RowChanges(
 
     public void Begin(bool isLast)
     {
-        _isLast = isLast;
-        _hasExpected = false;
+        _isLastTransaction = isLast;
+        _hasTransactionPrefetched = false;
     }
 
     public void Expect(ReadOnlySpan<byte> table, ReadOnlySpan<byte> key)
     {
         Release();
-        if (!_hasExpected)
+        // Make space once for each transaction, so that it does not evict the rows that it has just prefetched.
+        if (!_hasTransactionPrefetched)
         {
             _fetched.ClearIfHalfFull();
-            _hasExpected = true;
+            _hasTransactionPrefetched = true;
         }
 
         _keyLength = RowKey.Write(ref _key, table, key);
@@ -133,16 +142,16 @@ internal sealed partial class RowChanges(
     public void Write(in RowMetadata after, ReadOnlySpan<byte> contentType, ReadOnlySpan<byte> value)
     {
         var rowKey = _key.AsSpan(0, _keyLength);
-        var before = _found.Exists ? RowRecord.Read(FoundRecord).Value.Length : -1;
+        var oldValueLength = _found.Exists ? RowRecord.Read(FoundRecord).Value.Length : 0;
         sizes.Change(
             RowKey.TableOf(rowKey),
-            before < 0
-                ? new TableSize(1, RowKey.KeyOf(rowKey).Length + value.Length)
-                : new TableSize(0, value.Length - before)
+            _found.Exists
+                ? new TableSize(0, value.Length - oldValueLength)
+                : new TableSize(1, RowKey.KeyOf(rowKey).Length + value.Length)
         );
         // Keep the replaced version for reads at old revisions: in the Former family, which is faster to write, or else
         // in the History family.
-        if (_usesFormer && FormerVersions.Accepts(_found, after, rowKey.Length + before))
+        if (_usesFormer && FormerVersions.Accepts(_found, after, rowKey.Length + oldValueLength))
         {
             batch.Put(Family.Former, FormerVersions.KeyOf(ref _historyKey, after.Revision, rowKey), FoundRecord);
         }
@@ -157,7 +166,7 @@ internal sealed partial class RowChanges(
         RowRecord.Write(record.Span, after, contentType, value);
         batch.Put(Family.Rows, rowKey, record.Span);
         // The entry's later transactions must see the new record. Beyond the memory budget it is kept in a file.
-        AddPending(rowKey, new PendingRow(after, fits || _isLast ? record : memory.Spill(record.Span)));
+        AddPending(rowKey, new PendingRow(after, fits || _isLastTransaction ? record : memory.Spill(record.Span)));
 
         // Release the found row first, because updating the cache overwrites its copy.
         Release();
@@ -220,7 +229,8 @@ internal sealed partial class RowChanges(
         Unindexed += CountedChanges.WeightOf(new ChangeReader(record).Count, record.Length);
         if (record.Length == ChangeList.HeaderLength)
         {
-            // Raise the format, so that versions which do not know raised revisions can't open this store.
+            // A record without changes comes from a jump of the revision number. Raise the format, so that versions
+            // which do not know such jumps can't open this store.
             UseNewestFormat();
         }
     }
@@ -231,7 +241,7 @@ internal sealed partial class RowChanges(
     {
         _hasUnwrittenCacheChanges = false;
         _storedCleared = Cleared;
-        _revision = revision;
+        _revisionBeforeEntry = revision;
         database.UsesFormer = _usesFormer;
     }
 
@@ -268,6 +278,9 @@ internal sealed partial class RowChanges(
         _recentRows.Remove(rowKey);
     }
 
+    /// <summary>
+    /// Records in the history that a row was removed. It uses the key that <see cref="Supersede"/> wrote.
+    /// </summary>
     private void PutTombstone(int group, long revision)
     {
         Span<byte> tombstone = stackalloc byte[RowRecord.TombstoneLength];
@@ -291,7 +304,7 @@ internal sealed partial class RowChanges(
         var group = HistoryKey.WriteGroup(ref _historyKey, rowKey);
         var length = HistoryKey.WriteRevision(_historyKey, group, metadata.Revision);
         // A version from before this entry is still in RocksDB, so the batch may refer to it instead of copying it.
-        if (metadata.Revision <= _revision)
+        if (metadata.Revision <= _revisionBeforeEntry)
         {
             batch.PutStoredVersion(_historyKey.AsSpan(0, length), rowKey, record);
         }
@@ -305,7 +318,7 @@ internal sealed partial class RowChanges(
 
     private void AddPending(ReadOnlySpan<byte> rowKey, in PendingRow row)
     {
-        if (!_isLast)
+        if (!_isLastTransaction)
         {
             var keyCopy = _arena.Allocate(rowKey.Length);
             rowKey.CopyTo(keyCopy.Span);

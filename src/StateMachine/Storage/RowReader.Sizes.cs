@@ -65,7 +65,8 @@ internal sealed partial class RowReader
 
     public long MemoryToRemove(string table, KeyRange range, bool isClearing, long max)
     {
-        // For most tables, an upper bound for the whole table is small enough to skip the scan.
+        // Skip the scan if the whole table is negligible: so small that a transaction would stay within the limit even
+        // if each of its operations removed all of it. The bound counts every row as leased, and all bytes as keys.
         var all = SizeOf(table);
         var bound = (all.Rows * RemovalMemory.OfLeasedRow(0)) + RemovalMemory.OfLeasedRow(all.Bytes);
         if (IsEmpty(range) || bound <= max / Transaction.MaximumOperations)
@@ -76,6 +77,7 @@ internal sealed partial class RowReader
         return isClearing ? MemoryOfLeasedRows(table, range, max) : MemoryOfRows(table, range, max);
     }
 
+    /// <summary>Counts a range by scanning it; null as soon as it turns out to be too large for that.</summary>
     private long? CountFew(string table, KeyRange range)
     {
         using var iterator = Open(table, range, view.Position.Revision, descending: false);
@@ -161,6 +163,8 @@ internal sealed partial class RowReader
                     continue;
                 }
 
+                // A clear (the removal of a whole range at once) does not list its rows, so the caller must count
+                // again.
                 if (iterator.Kind == ChangeOperation.Clear)
                 {
                     return null;
@@ -171,6 +175,7 @@ internal sealed partial class RowReader
                     continue;
                 }
 
+                // Each changed row counts once, by the difference between its size then and now.
                 var key = iterator.Key.ToArray();
                 if (seen.Add(key))
                 {

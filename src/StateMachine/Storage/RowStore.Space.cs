@@ -10,6 +10,8 @@ public sealed partial class RowStore
     private static readonly TimeSpan _yieldToEntries = TimeSpan.FromMilliseconds(20);
 
     private HistorySweep? _sweep;
+
+    // RocksDB's sequence number when HasLongReader last renewed the view; the maximum before its first call.
     private ulong _renewedAt = ulong.MaxValue;
 
     /// <inheritdoc/>
@@ -63,11 +65,14 @@ public sealed partial class RowStore
         return removed.HasNew
             && OnDatabase(database =>
             {
-                if (
-                    HasLongReader(database)
-                    || removed.Take((from, to) => database.BytesBetween(Family.Rows, from, to), freeSpace())
-                        is not var (first, last)
-                )
+                if (HasLongReader(database))
+                {
+                    return false;
+                }
+
+                // Find a range that is dense with deletion markers, and whose rewrite fits the free space.
+                var dense = removed.Take((from, to) => database.BytesBetween(Family.Rows, from, to), freeSpace());
+                if (dense is not var (first, last))
                 {
                     return false;
                 }
@@ -112,7 +117,9 @@ public sealed partial class RowStore
                     new HistorySweep(database).RunAtFloor(StoreFormat.ReadFloor(database), stop);
                 }
 
-                var removed = RenewViewAfterIndexing(database);
+                // A rewrite keeps whatever an open view shows, so renew the view. It also sees only flushed removals,
+                // so flush.
+                var lastRemovalSequence = RenewViewAfterIndexing(database);
                 if (all || SpaceReclaim.HasManyUnflushedRemovals(database))
                 {
                     if (free() < database.MemtableBytes())
@@ -123,7 +130,13 @@ public sealed partial class RowStore
                     database.Flush();
                 }
 
-                return SpaceReclaim.Run(database, removed, () => free() - database.MemtableBytes(), all, stop);
+                return SpaceReclaim.Run(
+                    database,
+                    lastRemovalSequence,
+                    () => free() - database.MemtableBytes(),
+                    all,
+                    stop
+                );
             });
         }
     }
@@ -152,7 +165,8 @@ public sealed partial class RowStore
             // so that is skipped when space is short or is being reclaimed.
             var withVersions =
                 oldest.Revision > _generation.Floor || (keepsVersionsAtFloor && oldest.Revision == _generation.Floor);
-            if (withVersions && (!keepsVersionsAtFloor || freeSpace / 2 < oldest.Bytes))
+            var mayCopyVersions = keepsVersionsAtFloor && freeSpace / 2 >= oldest.Bytes;
+            if (withVersions && !mayCopyVersions)
             {
                 return false;
             }

@@ -10,6 +10,9 @@ namespace RaftCluster.StateMachine.Storage;
 /// rest. A <see cref="Generation"/> is the open folder with the objects that apply entries; installing a snapshot
 /// replaces it. Readers share a <see cref="ReadView"/>, the RocksDB snapshot that is published after each entry.
 /// </summary>
+/// <remarks>
+/// The other parts of this class are Counts (the thread that updates the count index) and Space (freeing disk space).
+/// </remarks>
 public sealed partial class RowStore : IStateMachine
 {
     private readonly RowStoreOptions _options;
@@ -144,42 +147,20 @@ public sealed partial class RowStore : IStateMachine
 
     private Outcome[] ApplyLocked(long index, long term, ReadOnlyMemory<byte> entry)
     {
-        var before = _view;
-        var definitions = _generation.Application.LeaderlessChanges;
-        var tokens = _generation.Application.TokenChanges;
+        var before = _view.Position;
+        var leaderlessChangesBefore = _generation.Application.LeaderlessChanges;
+        var tokenChangesBefore = _generation.Application.TokenChanges;
         try
         {
-            var after = _generation.Application.Apply(before.Position, index, term, entry.Span, out var outcomes);
-            lock (_viewLock)
-            {
-                before = _view;
-                // The entry drops history, so first hand the old view to the listener that still needs it.
-                if (_generation.Floor > before.Floor && DroppingHistory is { } hold && before.TryEnter())
-                {
-                    hold(new RetainedView(before));
-                }
-
-                _generation.Commit(after);
-                _generation.FlushAccessChanges();
-                if (_generation.Application.TokenChanges != tokens)
-                {
-                    Volatile.Write(ref _accessIndex, after.Index);
-                }
-
-                Volatile.Write(
-                    ref _view,
-                    new ReadView(_generation.Database, after, _generation.Floor, _generation.Cleared)
-                );
-            }
-
-            before.Leave();
+            var after = _generation.Application.Apply(before, index, term, entry.Span, out var outcomes);
+            CommitAndPublish(after, tokenChangesBefore);
             if (_generation.Changes.Unindexed >= _options.CountRunChanges)
             {
                 _generation.Changes.Unindexed = 0;
                 RequestIndexing();
             }
 
-            if (_generation.Application.LeaderlessChanges != definitions)
+            if (_generation.Application.LeaderlessChanges != leaderlessChangesBefore)
             {
                 Interlocked.Increment(ref _definitions);
                 DefinitionsChanged?.Invoke();
@@ -197,6 +178,40 @@ public sealed partial class RowStore : IStateMachine
         {
             _generation.Clear();
         }
+    }
+
+    /// <summary>Writes the applied entry to RocksDB, and replaces the view that new readers get.</summary>
+    private void CommitAndPublish(in AppliedPosition after, long tokenChangesBefore)
+    {
+        ReadView oldView;
+        lock (_viewLock)
+        {
+            // Read under the lock, because background work may renew the view at any time.
+            oldView = _view;
+
+            // A higher floor (the oldest readable revision) means that the entry drops history. So first hand the old
+            // view to the listener that still needs it.
+            if (_generation.Floor > oldView.Floor && DroppingHistory is { } hold && oldView.TryEnter())
+            {
+                hold(new RetainedView(oldView));
+            }
+
+            _generation.Commit(after);
+            _generation.FlushAccessChanges();
+
+            // Raise the index before the view, so that no reader sees changed tokens and still trusts cached ones.
+            if (_generation.Application.TokenChanges != tokenChangesBefore)
+            {
+                Volatile.Write(ref _accessIndex, after.Index);
+            }
+
+            Volatile.Write(
+                ref _view,
+                new ReadView(_generation.Database, after, _generation.Floor, _generation.Cleared)
+            );
+        }
+
+        oldView.Leave();
     }
 
     /// <inheritdoc/>
@@ -355,6 +370,8 @@ public sealed partial class RowStore : IStateMachine
         {
             ObjectDisposedException.ThrowIf(_disposed, this);
             var database = Volatile.Read(ref _view).Database;
+
+            // The database was closed after a switch to a snapshot. Retry with the new one.
             if (!database.TryEnter())
             {
                 continue;

@@ -12,6 +12,7 @@ namespace RaftCluster.StateMachine.Storage;
 /// </remarks>
 internal sealed class SpaceLimit
 {
+    /// <summary>More bytes than any disk has. <see cref="Allow"/> explains its use.</summary>
     private const ulong HugeOffset = 1UL << 50;
 
     /// <summary>
@@ -30,7 +31,11 @@ internal sealed class SpaceLimit
     private long _freeSpace = long.MaxValue;
     private long _bytesSinceCheck;
     private bool _stallsWrites = true;
+
+    // The disk is tight if it has less free space than rewrites may need.
     private volatile bool _isTight;
+
+    // Whether RunUnlimited is running.
     private volatile bool _isReclaiming;
 
     /// <summary>Creates the limit for a store that is about to be opened.</summary>
@@ -57,6 +62,7 @@ internal sealed class SpaceLimit
     /// <summary>How many bytes rewrites need at most.</summary>
     public long WorkingSpace => Math.Min(Files, SpaceReclaim.MaxRewriteBytes);
 
+    /// <summary>Whether the disk had so little free space at the start that rewrites need a limit at once.</summary>
     private bool IsSmallAtStart => _freeAtStart < 2 * SpaceReclaim.MaxRewriteBytes;
 
     private bool IsRewriting => _isReclaiming || SumOf("rocksdb.num-running-compaction-sorted-runs") > 0;
@@ -97,6 +103,8 @@ internal sealed class SpaceLimit
             if (!_isReclaiming)
             {
                 Allow(freeSpace);
+
+                // Let RocksDB stall writes only if the rewrites that would end the stall have enough space to run.
                 StallWrites(freeSpace >= Files || freeSpace >= SumOf("rocksdb.estimate-pending-compaction-bytes"));
             }
         }

@@ -89,6 +89,9 @@ public sealed record SubscriptionProgress(ulong Cluster, EventPosition Reached)
         var cluster = (ulong)reader.I64("cluster");
         var reached = new EventPosition(reader.I64("revision"), reader.I64("position"));
         var rowsAt = reader.I64("revision of the rows");
+
+        // A new subscription's progress is encoded before the revision of its definition is known. Resolve that
+        // placeholder: it starts either with the rows as they are at that revision, or with the changes after it.
         if (reached.Revision == ThisRevision)
         {
             rowsAt = rowsAt == ThisRevision ? record.Written : 0;
@@ -124,6 +127,8 @@ public sealed record SubscriptionProgress(ulong Cluster, EventPosition Reached)
             WriteParked(writer);
         }
 
+        // Each revision is written as the difference from the one before, and the dead letter flag as the lowest bit of
+        // the attempts. That keeps the numbers short.
         var revision = 0L;
         foreach (var open in Open)
         {
@@ -183,6 +188,7 @@ public sealed record SubscriptionProgress(ulong Cluster, EventPosition Reached)
         return events.ToImmutable();
     }
 
+    /// <summary>Writes 7 bits in each byte, the lowest first. The top bit says that another byte follows.</summary>
     private static void WriteVarint(ByteWriter writer, long number)
     {
         var rest = (ulong)number;

@@ -98,23 +98,24 @@ public sealed class RowVersions
         }
 
         var kept = ImmutableArray.CreateBuilder<RowVersion>(Versions.Length + other.Versions.Length);
-        foreach (var mine in Versions)
+        foreach (var version in Versions)
         {
-            if (other.Find(mine.Stamp) is { } theirs)
+            if (other.Find(version.Stamp) is { } sameWrite)
             {
-                kept.Add(mine >= theirs ? mine : theirs);
+                // One write can have two forms, as when it has expired at one site. All replicas keep the greater.
+                kept.Add(version >= sameWrite ? version : sameWrite);
             }
-            else if (!other.Seen.Has(mine.Stamp))
+            else if (!other.Seen.Has(version.Stamp))
             {
-                kept.Add(mine);
+                kept.Add(version);
             }
         }
 
-        foreach (var theirs in other.Versions)
+        foreach (var version in other.Versions)
         {
-            if (Find(theirs.Stamp) is null && !Seen.Has(theirs.Stamp))
+            if (Find(version.Stamp) is null && !Seen.Has(version.Stamp))
             {
-                kept.Add(theirs);
+                kept.Add(version);
             }
         }
 

@@ -81,26 +81,26 @@ public sealed class VersionVector : IEquatable<VersionVector>
 
         // Merge the two lists, which are sorted by origin.
         var both = ImmutableArray.CreateBuilder<(ulong, long)>(_origins.Length + other._origins.Length);
-        var mine = 0;
-        var theirs = 0;
-        while (mine < _origins.Length || theirs < other._origins.Length)
+        var at = 0;
+        var otherAt = 0;
+        while (at < _origins.Length || otherAt < other._origins.Length)
         {
             if (
-                theirs == other._origins.Length
-                || (mine < _origins.Length && _origins[mine].Origin < other._origins[theirs].Origin)
+                otherAt == other._origins.Length
+                || (at < _origins.Length && _origins[at].Origin < other._origins[otherAt].Origin)
             )
             {
-                both.Add(_origins[mine++]);
+                both.Add(_origins[at++]);
             }
-            else if (mine == _origins.Length || _origins[mine].Origin > other._origins[theirs].Origin)
+            else if (at == _origins.Length || _origins[at].Origin > other._origins[otherAt].Origin)
             {
-                both.Add(other._origins[theirs++]);
+                both.Add(other._origins[otherAt++]);
             }
             else
             {
-                both.Add((_origins[mine].Origin, Math.Max(_origins[mine].Number, other._origins[theirs].Number)));
-                mine++;
-                theirs++;
+                both.Add((_origins[at].Origin, Math.Max(_origins[at].Number, other._origins[otherAt].Number)));
+                at++;
+                otherAt++;
             }
         }
 

@@ -6,10 +6,13 @@ using RaftCluster.StateMachine.Versions;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// Forwards a write to a member that owns the row's partition, for placed tables that keep concurrent versions. A node
-/// that is no owner needs a new origin (its id in version vectors) each time it has handed the row off, and a row can
-/// record only a limited number of origins.
+/// Forwards a write to a member that owns the row's partition, for placed tables that keep concurrent versions.
 /// </summary>
+/// <remarks>
+/// A stamp claims that its origin (the writer's id) has all its earlier writes of the row. A node that is no owner
+/// deletes its replica once it has handed the row to the owners, so its next write needs a new origin. A row can record
+/// only a limited number of origins, and would run out of them.
+/// </remarks>
 internal static class OwnerForwarding
 {
     /// <summary>Forwards or redirects the request to an owner, unless this node is one or can reach none.</summary>
@@ -55,20 +58,18 @@ internal static class OwnerForwarding
         }
 
         await request.RespondAsync(
-            forwarded == Forwarded.Answered
-                ? new Result.RespondedElsewhere()
-                : new Result.Rejected(
-                    new Problem(
-                        ProblemCode.CopiesTimeout,
-                        $"no response came from {name}, which holds the row, "
-                            + $"after the write was sent to it. Read the row "
-                            + "before you write it again: that would be a new write"
-                    )
-                    {
-                        Outcome = ProblemOutcome.Unknown,
-                    }
-                )
+            forwarded == Forwarded.Answered ? new Result.RespondedElsewhere() : new Result.Rejected(NoResponse(name))
         );
         return true;
     }
+
+    private static Problem NoResponse(string owner) =>
+        new(
+            ProblemCode.CopiesTimeout,
+            $"no response came from {owner}, which holds the row, after the write was sent to it. Read the row "
+                + "before you write it again: that would be a new write"
+        )
+        {
+            Outcome = ProblemOutcome.Unknown,
+        };
 }

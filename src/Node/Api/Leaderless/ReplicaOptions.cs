@@ -30,12 +30,17 @@ internal sealed class ReplicaOptions(string first)
     public string? Resolve { get; set; }
 
     /// <summary>Reads the options of a read.</summary>
+    /// <param name="request">The request.</param>
+    /// <param name="table">The row's table.</param>
+    /// <param name="n">How many replicas the client expects the table to have; null if not specified.</param>
+    /// <param name="rowOptions">The options; a null in them means the table's default.</param>
     /// <returns>The validation error; null if they are valid.</returns>
     public static Problem? OfRead(RequestContext request, Table table, int? n, out RowOptions rowOptions)
     {
         var options = request.Options;
         var replicas = request.Options.Replicas;
-        // An explicit request for a linearizable read overrides the table's defaults.
+        // An explicit request for a linearizable read is strict: it needs a majority and is not sloppy, whatever the
+        // table's defaults are. An explicit r takes precedence.
         var isStrict =
             replicas?.R is null && options.SpecifiesConsistency && options.Consistency == ReadConsistency.Linearizable;
         var r = replicas?.R;
@@ -71,13 +76,18 @@ internal sealed class ReplicaOptions(string first)
     }
 
     /// <summary>Reads the options of a write.</summary>
+    /// <param name="request">The request.</param>
+    /// <param name="table">The row's table.</param>
+    /// <param name="n">How many replicas the client expects the table to have; null if not specified.</param>
+    /// <param name="rowOptions">The options; a null in them means the table's default.</param>
     /// <returns>The validation error; null if they are valid.</returns>
     public static Problem? OfWrite(RequestContext request, Table table, int? n, out RowOptions rowOptions)
     {
         var options = request.Options;
         var replicas = request.Options.Replicas;
 
-        // An explicit durability overrides the table's defaults.
+        // An explicit durability is strict: it overrides the table's default w, and is not sloppy. An explicit w takes
+        // precedence.
         var isStrict = replicas?.W is null && options.SpecifiesDurability;
         var w = replicas?.W;
         if (isStrict)
@@ -126,7 +136,9 @@ internal sealed class ReplicaOptions(string first)
     {
         var node = request.Node.Leaderless!;
         var replicas = Partitions.ArePlaced(table) ? node.Placement.MaxReplicasOf(table) : node.Replicas;
-        return tableDefault != RowOptions.All && tableDefault <= replicas / 2 ? RowOptions.Majority : null;
+        // A table without a default (null) uses a majority anyway.
+        var isBelowMajority = tableDefault != RowOptions.All && tableDefault <= replicas / 2;
+        return isBelowMajority ? RowOptions.Majority : null;
     }
 
     private static Problem ConditionNotSupported(string header) =>

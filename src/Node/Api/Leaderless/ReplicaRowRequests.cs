@@ -1,6 +1,5 @@
 using System.Text;
 using System.Text.Json;
-using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Replication.Leaderless;
 using RaftCluster.StateMachine;
@@ -11,9 +10,14 @@ namespace RaftCluster.Node.Api;
 
 /// <summary>
 /// Serves the requests for one row of a table without a leader. It checks rights and input, and calls
-/// <see cref="LeaderlessRows"/>, which runs the quorum protocol.
+/// <see cref="LeaderlessRows"/>, which runs the quorum protocol. <c>ReplicaRowRequests.Expiry.cs</c> serves the change
+/// of a row's TTL.
 /// </summary>
-internal static class ReplicaRowRequests
+/// <remarks>
+/// These tables store no outcomes under idempotency keys. Instead, a client reports whether an attempt may be a retry,
+/// in a <see cref="RetryInfo"/>, which is null for a client that does not.
+/// </remarks>
+internal static partial class ReplicaRowRequests
 {
     /// <summary>Responds with a row, or with all of its versions.</summary>
     public static async ValueTask ReadAsync(
@@ -74,9 +78,9 @@ internal static class ReplicaRowRequests
         }
 
         var now = request.Node.Time.GetUtcNow();
-        if (RowInput.Read(table.Definition, value, new DefaultsContext(now), out var row) is { } fault)
+        if (RowInput.Read(table.Definition, value, new DefaultsContext(now), out var row) is { } inputError)
         {
-            return request.RejectAsync(Rejections.OfInput(fault));
+            return request.RejectAsync(Rejections.OfInput(inputError));
         }
 
         // Escapes may be all that makes the row too long.
@@ -125,20 +129,18 @@ internal static class ReplicaRowRequests
             return request.RejectAsync(ReplicaRejections.NoPatch(table));
         }
 
-        var fault = RowSteps.Read(table.Definition, patch, out var steps);
-        return (fault is null ? CheckSteps(request, steps, retry) : Rejections.OfInput(fault)) is { } problem
-            ? request.RejectAsync(problem)
-            : WriteAndRespondAsync(
-                request,
-                table,
-                key,
-                BuildWrite(request, table, steps) with
-                {
-                    TtlMs = ttlMs,
-                    Retry = retry,
-                },
-                options
-            );
+        if (RowSteps.Read(table.Definition, patch, out var steps) is { } inputError)
+        {
+            return request.RejectAsync(Rejections.OfInput(inputError));
+        }
+
+        if (CheckSteps(request, steps, retry) is { } problem)
+        {
+            return request.RejectAsync(problem);
+        }
+
+        var write = BuildWrite(request, table, steps) with { TtlMs = ttlMs, Retry = retry };
+        return WriteAndRespondAsync(request, table, key, write, options);
     }
 
     /// <summary>Removes a row.</summary>
@@ -149,45 +151,6 @@ internal static class ReplicaRowRequests
         RetryInfo? retry,
         RowOptions options
     ) => WriteAndRespondAsync(request, table, key, new RequestedWrite { Retry = retry }, options);
-
-    /// <summary>
-    /// Changes when a row expires: <paramref name="ttlMs"/> from now, never for 0, or after the table's default TTL for
-    /// null.
-    /// </summary>
-    public static async ValueTask MoveExpiryAsync(
-        RequestContext request,
-        Table table,
-        byte[] key,
-        long? ttlMs,
-        RetryInfo? retry,
-        RowOptions options
-    )
-    {
-        using var deadline = request.StartDeadline();
-        var ttl = ttlMs ?? table.Definition.Leaderless!.TtlMs;
-        var problem =
-            RequestAccess.CheckKeys(request, TouchedKeys.Row(table.Name, key, writes: true))
-            ?? (ttlMs is null && ttl == 0 ? ReplicaRejections.NoTtl(table) : null)
-            ?? ReplicaRejections.OfContext(request);
-        var earlyResponse = problem is not null
-            ? new Result.Rejected(problem)
-            : await RaiseStateVersionAsync(request, deadline);
-        if (earlyResponse is not null)
-        {
-            await request.RespondAsync(earlyResponse);
-            return;
-        }
-
-        var outcome = await request.Node.Leaderless!.Rows.MoveExpiryAsync(
-            table,
-            key,
-            ttl,
-            WithAttempt(request, table, key, retry, options),
-            retry,
-            deadline.Token
-        );
-        await request.RespondAsync(ResultOf(table, outcome, retry));
-    }
 
     /// <summary>Returns the error for options that can't be combined with these steps; null if there is none.</summary>
     public static Problem? CheckSteps(RequestContext request, List<RowStep> steps, RetryInfo? retry) =>
@@ -313,42 +276,5 @@ internal static class ReplicaRowRequests
                 ReplicaRejections.AbsentAfterAttempt()
             ),
             _ => new Result.Rejected(ReplicaRejections.Of(outcome)),
-        };
-
-    /// <summary>
-    /// Older nodes can't read a changed expiry. So this proposes a no-op entry in the newer format, which the leader
-    /// accepts only if no such node is a member.
-    /// </summary>
-    /// <returns>
-    /// The response, if the request is rejected or the leader has served it; null if the caller should continue.
-    /// </returns>
-    private static async ValueTask<Result?> RaiseStateVersionAsync(RequestContext request, Deadline deadline)
-    {
-        if (request.Node.Consensus.StateVersion >= EntryFormats.OfMovedExpiry)
-        {
-            return null;
-        }
-
-        var noOp = Transaction.Of(new Operation.Range(SystemTables.Tables, default, default, Limit: 1, KeysOnly: true));
-        var entry = EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfMovedExpiry, noOp);
-        return await ProposalPath.RunAsync<Result?>(request, entry, removesMany: false, deadline, ConcludeRaise);
-    }
-
-    private static Result? ConcludeRaise(RequestContext request, Proposal? proposal, Result? result) =>
-        proposal switch
-        {
-            null => result,
-            Proposal.Done => null,
-            Proposal.TooNew => new Result.Rejected(Rejections.OfProposal(proposal, isRetryable: true)!),
-            _ => new Result.Rejected(
-                new Problem(
-                    ProblemCode.NoLeader,
-                    $"the first move of an expiry needs a leader, which raises the state version to "
-                        + $"{EntryFormats.OfMovedExpiry}; nothing was done"
-                )
-                {
-                    Retryable = true,
-                }
-            ),
         };
 }

@@ -21,7 +21,7 @@ internal sealed class ReplicaScan(
 
     private readonly RowShape _shape = new(table.Definition);
     private RowPage? _page;
-    private byte[]? _last;
+    private byte[]? _lastKey;
     private long _skipped;
 
     /// <summary>How many rows were consumed so far.</summary>
@@ -34,7 +34,7 @@ internal sealed class ReplicaScan(
     public bool CanResume { get; set; }
 
     /// <summary>Whether the client expects pages, and this one has a row to continue after.</summary>
-    public bool CanEndEarly => CanResume && query.Limit is not null && _last is not null;
+    public bool CanEndEarly => CanResume && query.Limit is not null && _lastKey is not null;
 
     /// <summary>Fetches the first page, and responds with the scan.</summary>
     public static async ValueTask RunAsync(RequestContext request, Table table, RangeQuery query, RowOptions options)
@@ -48,7 +48,7 @@ internal sealed class ReplicaScan(
                     ? Problem.Malformed(header, $"{header} is about one row; a range has no entity tag")
                     : null
             )
-            ?? Bind(query, table, out filter);
+            ?? BindFilter(query, table, out filter);
         var scan = new ReplicaScan(request, table, query, options, filter);
         problem ??= await scan.FetchAsync();
         await (
@@ -99,28 +99,24 @@ internal sealed class ReplicaScan(
             if (output?.Write(responseRow, row.TtlMs, row.Conflicts) == false)
             {
                 // The output has no space for this row. After it was sent, the next page starts with this row again.
-                var remaining = query.Descending
-                    ? query.Rest with
-                    {
-                        End = (byte[])[.. key, 0],
-                    }
-                    : query.Rest with
-                    {
-                        Start = key,
-                    };
-                _page = _page with { Rest = remaining };
+                _page = _page with
+                {
+                    Rest = RangeFrom(key),
+                };
                 return true;
             }
 
             Count++;
-            _last = key;
+            _lastKey = key;
         }
 
         _skipped += _page.Skipped;
         // A scan over many deleted rows ends early, if the client expects pages and can be given a token.
-        if (_page.Rest is { } rest && _skipped >= MaxSkipped && CanResume && query.Limit is not null)
+        var expectsPages = CanResume && query.Limit is not null;
+        if (_page.Rest is { } rest && _skipped >= MaxSkipped && expectsPages)
         {
-            // The next request starts right after the last key that was scanned.
+            // A token names the last key that was scanned. In ascending order, the rest starts at that key plus a zero
+            // byte, which is cut off again.
             Next = new PageToken(revision, query.Hash, query.Descending ? rest.End : rest.Start[..^1]).ToString();
             return false;
         }
@@ -129,7 +125,22 @@ internal sealed class ReplicaScan(
     }
 
     /// <summary>Ends the response after the last row that was consumed, with a token for the following ones.</summary>
-    public void EndEarly(long revision) => Next = new PageToken(revision, query.Hash, _last).ToString();
+    public void EndEarly(long revision) => Next = new PageToken(revision, query.Hash, _lastKey).ToString();
+
+    /// <summary>The part of the query's range that is left, including this key.</summary>
+    private KeyRange RangeFrom(byte[] key)
+    {
+        if (!query.Descending)
+        {
+            return query.Rest with { Start = key };
+        }
+
+        // The end is exclusive, and appending a zero byte gives the next possible key.
+        return query.Rest with
+        {
+            End = (byte[])[.. key, 0],
+        };
+    }
 
     private static long BytesOf(RowPage page)
     {
@@ -142,7 +153,7 @@ internal sealed class ReplicaScan(
         return bytes;
     }
 
-    private static Problem? Bind(RangeQuery query, Table table, out RowFilter? filter)
+    private static Problem? BindFilter(RangeQuery query, Table table, out RowFilter? filter)
     {
         filter = null;
         if (query.Filters.IsEmpty)

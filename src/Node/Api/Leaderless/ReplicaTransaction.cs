@@ -12,14 +12,16 @@ namespace RaftCluster.Node.Api;
 internal static class ReplicaTransaction
 {
     /// <summary>Returns the table if the transaction is of this kind; otherwise null.</summary>
-    public static Table? TableOf(RequestContext request, TransactionInput input) =>
-        input is { If: [], Else: [], Then: [{ Parsed: Operation.Add first }, ..] }
-        && RequestRouter.Leaderless(request.Node, first.Table) is { Definition.Conflicts: ConflictRule.Merge } table
-        && input.Then.All(one =>
-            one.Parsed is Operation.Add add && add.Table == first.Table && add.Key.Span.SequenceEqual(first.Key.Span)
-        )
-            ? table
-            : null;
+    public static Table? TableOf(RequestContext request, TransactionInput input)
+    {
+        if (input is not { If: [], Else: [], Then: [{ Parsed: Operation.Add first }, ..] })
+        {
+            return null;
+        }
+
+        var table = RequestRouter.Leaderless(request.Node, first.Table);
+        return table is { Definition.Conflicts: ConflictRule.Merge } && AllAddToRowOf(first, input) ? table : null;
+    }
 
     /// <summary>Runs the transaction, and responds in the same form as a table with a leader.</summary>
     /// <param name="request">The request.</param>
@@ -37,7 +39,7 @@ internal static class ReplicaTransaction
     {
         var adds = input.Then.Select(static one => (Operation.Add)one.Parsed).ToList();
         var steps = adds.ConvertAll(static add => new RowStep(StepKind.Add, add.Column ?? "", add.Amount));
-        var fault = steps
+        var inputError = steps
             .Select((step, at) => RowSteps.Check(table.Definition, step)?.In(input.Then[at].Path))
             .OfType<ValidationError>()
             .FirstOrDefault();
@@ -45,7 +47,7 @@ internal static class ReplicaTransaction
         var problem =
             RequestAccess.CheckTransaction(request, input)
             ?? ReplicaOptions.OfWrite(request, table, n: null, out options)
-            ?? (fault is null ? null : Rejections.OfInput(fault))
+            ?? (inputError is null ? null : Rejections.OfInput(inputError))
             ?? ReplicaRowRequests.CheckSteps(request, steps, retry);
         if (problem is not null)
         {
@@ -73,4 +75,9 @@ internal static class ReplicaTransaction
                 : new Result.Rejected(ReplicaRejections.Of(outcome))
         );
     }
+
+    private static bool AllAddToRowOf(Operation.Add first, TransactionInput input) =>
+        input.Then.All(one =>
+            one.Parsed is Operation.Add add && add.Table == first.Table && add.Key.Span.SequenceEqual(first.Key.Span)
+        );
 }

@@ -28,9 +28,9 @@ internal static class RowSteps
         steps = [];
         if (json.ValueKind != JsonValueKind.Array)
         {
-            var fault = PatchInput.Read(definition, json, out var patch);
+            var error = PatchInput.Read(definition, json, out var patch);
             steps.Add(new RowStep(StepKind.Patch, "", patch));
-            return fault;
+            return error;
         }
 
         if (json.GetArrayLength() is 0 or > Transaction.MaximumOperations)
@@ -43,9 +43,9 @@ internal static class RowSteps
 
         foreach (var item in json.EnumerateArray())
         {
-            if (Read(definition, new ObjectReader(item), out var step) is { } fault)
+            if (ReadStep(definition, new ObjectReader(item), out var step) is { } error)
             {
-                return fault.In(JsonPaths.Item("", steps.Count));
+                return error.In(JsonPaths.Item("", steps.Count));
             }
 
             steps.Add(step);
@@ -91,38 +91,35 @@ internal static class RowSteps
             return null;
         }
 
-        // Give each sum, set or map without a default its empty value. Reading that row then fills in the other
-        // defaults, and fails if a column is required.
-        using var empty = JsonDocument.Parse(
-            JsonText.Write(json =>
-            {
-                json.WriteStartObject();
-                foreach (
-                    var column in definition.Columns.Where(static column =>
-                        column is { Default: null, Merge: not ColumnRule.Newest }
-                    )
-                )
-                {
-                    json.WritePropertyName(column.Utf8Name);
-                    json.WriteRawValue(
-                        column.Merge switch
-                        {
-                            ColumnRule.Sum => "0",
-                            ColumnRule.Set => "[]",
-                            _ => "{}",
-                        }
-                    );
-                }
-
-                json.WriteEndObject();
-            })
-        );
+        // Reading this row as if it were input fills in the other defaults, and fails if a column is required.
+        using var empty = JsonDocument.Parse(JsonText.Write(json => WriteEmptyValues(json, definition)));
         return RowInput.Read(definition, empty.RootElement, moment, out var row) is null
             ? row
             : (ReadOnlyMemory<byte>?)null;
     }
 
-    private static ValidationError? Read(TableDefinition definition, ObjectReader reader, out RowStep step)
+    // Writes a row in which each sum, set or map without a default has its empty value.
+    private static void WriteEmptyValues(Utf8JsonWriter json, TableDefinition definition)
+    {
+        json.WriteStartObject();
+        var columns = definition.Columns.Where(static one => one is { Default: null, Merge: not ColumnRule.Newest });
+        foreach (var column in columns)
+        {
+            json.WritePropertyName(column.Utf8Name);
+            json.WriteRawValue(
+                column.Merge switch
+                {
+                    ColumnRule.Sum => "0",
+                    ColumnRule.Set => "[]",
+                    _ => "{}",
+                }
+            );
+        }
+
+        json.WriteEndObject();
+    }
+
+    private static ValidationError? ReadStep(TableDefinition definition, ObjectReader reader, out RowStep step)
     {
         step = default;
         var name = reader.Text("op");

@@ -11,6 +11,11 @@ namespace RaftCluster.Node.Api;
 /// two attempts, and only the site that applied the write has its outcome. So this site stores a marker before it sends
 /// the write, and a retry first queries every site that has been the home since that marker.
 /// </summary>
+/// <remarks>
+/// Example: site C stores the marker at its revision 40, and sends the write to the home A. The response is lost, and B
+/// becomes the home. The retry finds the marker, learns from the table's definitions since revision 40 that A was the
+/// home, and gets the outcome from A. Without the marker it would go to B, and be applied twice.
+/// </remarks>
 /// <param name="Marker">The key of the marker, which is stored as the outcome of an empty transaction.</param>
 /// <param name="OutcomeKeys">The keys under which this site stores the outcomes if it applies the write itself.</param>
 internal sealed record HomeIdempotencyKeys(IdempotencyOptions Marker, IReadOnlyList<string> OutcomeKeys)
@@ -36,6 +41,7 @@ internal sealed record HomeIdempotencyKeys(IdempotencyOptions Marker, IReadOnlyL
         }
 
         var hash = request.HashOf(body);
+        // The hash is part of the key, because two different batches may start with the same item.
         var marker = itemKeys[0] with
         {
             Key = $"{MarkerPrefix}{itemKeys[0].Key}{MarkerPrefix}{hash}",
@@ -56,7 +62,9 @@ internal sealed record HomeIdempotencyKeys(IdempotencyOptions Marker, IReadOnlyL
         return rows.FindStoredOutcome(options with { Key = MarkerPrefix + options.Key }) is not null;
     }
 
-    /// <summary>Whether this site decided the write itself, while it was the home.</summary>
+    /// <summary>
+    /// Whether this site decided the write itself, while it was the home. A stored "not the home" is no decision.
+    /// </summary>
     public bool WasDecidedHere(NodeServices node)
     {
         using var rows = node.Store.Read();
@@ -70,7 +78,7 @@ internal sealed record HomeIdempotencyKeys(IdempotencyOptions Marker, IReadOnlyL
     /// <returns>
     /// The revision of the earlier marker, or the error that ends the write. Both are null for a first attempt.
     /// </returns>
-    public async ValueTask<(long? Earlier, Problem? Refusal)> FindOrStoreMarkerAsync(
+    public async ValueTask<(long? MarkerRevision, Problem? Rejection)> FindOrStoreMarkerAsync(
         RequestContext request,
         HomeRoute route,
         Deadline deadline
@@ -79,6 +87,7 @@ internal sealed record HomeIdempotencyKeys(IdempotencyOptions Marker, IReadOnlyL
         var outcome = FindMarker(request.Node);
         if (outcome is null && route.Site is not null)
         {
+            // The transaction writes nothing. It fails if the definition, and so perhaps the home, has changed.
             var marker = new Transaction([new TableRequirement(route.Table, route.DefinitionRevision)], [], [], []);
             outcome = await ProposeAsync(
                 request.Node,
@@ -87,13 +96,7 @@ internal sealed record HomeIdempotencyKeys(IdempotencyOptions Marker, IReadOnlyL
             );
             if (outcome is null)
             {
-                return (
-                    null,
-                    new Problem(ProblemCode.NoLeader, "no leader responded in time; nothing was done")
-                    {
-                        Retryable = true,
-                    }
-                );
+                return (null, NoLeaderResponded());
             }
         }
 
@@ -105,6 +108,7 @@ internal sealed record HomeIdempotencyKeys(IdempotencyOptions Marker, IReadOnlyL
                 null,
                 HomeWrite.HomeUnavailable($"the definition of {route.Table} has just changed; nothing was done")
             ),
+            // The marker was stored just now, or none is needed.
             _ => (null, null),
         };
     }
@@ -114,14 +118,14 @@ internal sealed record HomeIdempotencyKeys(IdempotencyOptions Marker, IReadOnlyL
     {
         using var rows = node.Store.Read();
         var homes = new List<string?>();
-        var sites = new List<string>();
+        var sitesOfLaterDefinitions = new List<string>();
         // Go back through the table's definitions, from the current one to the one in force at that revision.
         for (var at = rows.Position.Revision; at >= since; )
         {
             if (at < rows.OldestRevision)
             {
                 // That history is compacted, so any of the table's sites may have been the home.
-                homes.AddRange(sites);
+                homes.AddRange(sitesOfLaterDefinitions);
                 break;
             }
 
@@ -131,7 +135,8 @@ internal sealed record HomeIdempotencyKeys(IdempotencyOptions Marker, IReadOnlyL
             }
 
             homes.Add(HomeDefinition.SiteOf(table.Definition.Homes, route.Key));
-            sites.AddRange(table.Definition.Sites);
+            sitesOfLaterDefinitions.AddRange(table.Definition.Sites);
+            // Continue just before this definition was written.
             at = table.Revision - 1;
         }
 
@@ -155,6 +160,10 @@ internal sealed record HomeIdempotencyKeys(IdempotencyOptions Marker, IReadOnlyL
             : new Outcome.KeyReused(rows.Position.Revision);
     }
 
+    private static Problem NoLeaderResponded() =>
+        new(ProblemCode.NoLeader, "no leader responded in time; nothing was done") { Retryable = true };
+
+    /// <summary>Commits the marker through this cluster's leader; null if that is not confirmed in time.</summary>
     private static async ValueTask<Outcome?> ProposeAsync(NodeServices node, byte[] marker, Deadline deadline)
     {
         try

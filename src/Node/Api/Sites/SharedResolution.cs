@@ -23,9 +23,9 @@ internal sealed class SharedResolution(string table, byte[] key, JsonElement? va
     protected override Plan Prepare(RequestContext request, Table found, DefaultsContext moment)
     {
         var row = Array.Empty<byte>();
-        if (value is { } json && RowInput.Read(found.Definition, json, moment, out row) is { } fault)
+        if (value is { } json && RowInput.Read(found.Definition, json, moment, out row) is { } inputError)
         {
-            return Plan.Reject(Rejections.OfInput(fault));
+            return Plan.Reject(Rejections.OfInput(inputError));
         }
 
         if (CheckLength(request, row) is { } rejected)
@@ -55,22 +55,11 @@ internal sealed class SharedResolution(string table, byte[] key, JsonElement? va
         }
 
         // The version gets its stamp when the entry is applied, because another write may be applied first.
+        var resolution = SharedRecord.Resolve(key, seen, value is null ? (ReadOnlyMemory<byte>?)null : row);
         return Plan.Propose(
             EntryCodec.EncodeTransactionWithFormat(
                 EntryFormats.OfSharedTables,
-                // If the condition fails, the transaction reads the row instead, so that the error can report its
-                // revision.
-                new Transaction(
-                    found.Requirement is { } requirement ? [requirement] : [],
-                    Condition.From(found.Name, key, request.Options.When) is { } condition ? [condition] : [],
-                    [
-                        new Operation.MergeRow(
-                            found.Name,
-                            SharedRecord.Resolve(key, seen, value is null ? (ReadOnlyMemory<byte>?)null : row).ToArray()
-                        ),
-                    ],
-                    [new Operation.Range(found.Name, key, (byte[])[.. key, 0], Limit: 1, KeysOnly: true)]
-                )
+                ToTransaction(request, found, resolution)
             )
         );
     }
@@ -96,7 +85,18 @@ internal sealed class SharedResolution(string table, byte[] key, JsonElement? va
         }
 
         using var rows = request.Node.Store.Read();
+        // The outcome lacks the row's version, so it is read back. If that history is compacted already, report 1.
         var version = done.Revision < rows.OldestRevision ? null : rows.Get(TableName, key, done.Revision)?.Version;
         return new Result.Written(done.Revision, version ?? 1, Existed: true);
     }
+
+    // If the request's condition fails, the transaction reads the row instead, so that the error can report its
+    // revision. The range from the key to the key plus a zero byte has only that row.
+    private Transaction ToTransaction(RequestContext request, Table found, SharedRecord resolution) =>
+        new(
+            Requires: found.Requirement is { } requirement ? [requirement] : [],
+            If: Condition.From(found.Name, key, request.Options.When) is { } condition ? [condition] : [],
+            Then: [new Operation.MergeRow(found.Name, resolution.ToArray())],
+            Else: [new Operation.Range(found.Name, key, (byte[])[.. key, 0], Limit: 1, KeysOnly: true)]
+        );
 }

@@ -15,6 +15,7 @@ internal static class SharedTransactionSize
     /// Transactions up to this size always pass: a write of one large row can't be split, and a low disk elsewhere must
     /// not stop this site.
     /// </summary>
+    /// <remarks>It is the weight of the heaviest single write: a patch, see <see cref="WeightOf"/>.</remarks>
     private const long AlwaysAccepted = 3L * Transaction.MaximumComputedValueLength;
 
     /// <summary>About the length of a tombstone without its key.</summary>
@@ -28,6 +29,7 @@ internal static class SharedTransactionSize
             .GroupBy(static one => one.Site, static one => one.Name);
         foreach (var siteTables in tablesBySite)
         {
+            // MaxWeight is the heaviest transaction, in bytes, that the site has last reported it can apply.
             if (node.Sites?.LinkOf(siteTables.Key)?.MaxWeight is not { } reported)
             {
                 continue;
@@ -53,6 +55,7 @@ internal static class SharedTransactionSize
         return null;
     }
 
+    /// <summary>Whether the writes of one branch to these tables weigh more than the maximum.</summary>
     private static bool Exceeds(
         IRowReader rows,
         IEnumerable<Operation> branch,
@@ -66,16 +69,17 @@ internal static class SharedTransactionSize
             .ToList();
 
         // Most disks have space for this many rows of the maximum size, and then no row needs to be read.
-        if (writes.TrueForAll(static write => write.Keys.End is null) && writes.Count * AlwaysAccepted <= maximum)
+        var hasOnlySingleRows = writes.TrueForAll(static write => write.Keys.End is null);
+        if (hasOnlySingleRows && writes.Count * AlwaysAccepted <= maximum)
         {
             return false;
         }
 
-        return writes
-                .DistinctBy(static write =>
-                    (write.Keys.Table, Convert.ToHexString(write.Keys.Start.Span), write.Keys.End)
-                )
-                .Sum(write => WeightOf(rows, write.Operation, write.Keys)) > maximum;
+        // A row that the transaction writes twice is sent only once.
+        var distinctWrites = writes.DistinctBy(static write =>
+            (write.Keys.Table, Convert.ToHexString(write.Keys.Start.Span), write.Keys.End)
+        );
+        return distinctWrites.Sum(write => WeightOf(rows, write.Operation, write.Keys)) > maximum;
     }
 
     /// <summary>
@@ -95,6 +99,7 @@ internal static class SharedTransactionSize
         {
             Operation.Delete => stored / 2,
             Operation.Put put => stored + put.Value.Length,
+            // The other writes compute the new row from the stored one, so that counts twice.
             Operation.Patch patch => (2 * stored) + patch.Value.Length,
             _ => 2 * stored,
         };

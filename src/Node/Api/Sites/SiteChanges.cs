@@ -12,7 +12,8 @@ namespace RaftCluster.Node.Api;
 /// <param name="id">Its id; 0 if not specified.</param>
 /// <param name="lineage">Its first id, which a restore keeps; null if not specified.</param>
 /// <param name="accepted">
-/// The newest page format that it accepts, and the id of the table list that it already has.
+/// The newest page format that it accepts; and the id of the list of this site's shared tables that it has cached, so
+/// that the list need not be sent again (null for none).
 /// </param>
 internal sealed class SiteChanges(
     RequestContext request,
@@ -29,9 +30,14 @@ internal sealed class SiteChanges(
 
     private static readonly TimeSpan _confirmationTimeout = TimeSpan.FromSeconds(2);
 
+    /// <summary>The newest page format that both sites know.</summary>
     private byte Format => Math.Min(accepted.Format, PageFormats.OfNode(request.Node.Options.StateVersion));
 
     /// <summary>Responds with a page of a table as of a revision, or with a hash of its rows.</summary>
+    /// <param name="table">The table.</param>
+    /// <param name="revision">The revision to read at.</param>
+    /// <param name="after">The key after which the page starts.</param>
+    /// <param name="isDigest">Whether to send only the hash, which is enough for a comparison.</param>
     public async ValueTask CopyAsync(string table, long revision, byte[] after, bool isDigest)
     {
         SitePage? page = null;
@@ -54,6 +60,10 @@ internal sealed class SiteChanges(
     /// <summary>
     /// Responds with the changes from a revision on. If there are none, it waits for some (long polling).
     /// </summary>
+    /// <remarks>
+    /// Each round of the loop is one poll of the change log. Revisions that have nothing for the site are skipped, and
+    /// the loop waits for the next one. The last poll, after the wait has run out, responds even without changes.
+    /// </remarks>
     public async ValueTask FollowAsync(long from)
     {
         using var deadline = request.StartDeadline();
@@ -63,19 +73,19 @@ internal sealed class SiteChanges(
             request.Node.Health.Ending
         );
         var isLastPoll = request.Options.Wait == TimeSpan.Zero;
-        var moved = false;
+        var hasPassedWrite = false;
         var firstRequested = from;
-        var before = (HistoryMark?)null;
+        var markBeforeFirst = (HistoryMark?)null;
         while (true)
         {
             // A node that is cut off from its cluster must not say that there is nothing new.
             SitePage page = null!;
-            SitePageBuilder read = null!;
+            SitePageBuilder builder = null!;
             var problem = isLastPoll ? await ConfirmUpToDateAsync() : null;
             problem ??= BuildPage(changes =>
             {
                 page = changes.Follow(from);
-                read = changes;
+                builder = changes;
             });
             if (problem is not null)
             {
@@ -83,20 +93,21 @@ internal sealed class SiteChanges(
                 return;
             }
 
-            // The response covers all polls: it reports whether any of them passed a real write, and the transaction
-            // before the first requested one.
-            moved |= page.Head.Moved;
-            before = from == firstRequested ? page.Head.Before : before;
-            var hasNews = read.SawDefinitionChange || !page.Changes.IsEmpty;
+            // The head of the response must describe all polls together. Moved: any of them passed a real write.
+            // Before: the transaction just before the first requested revision, by which a rollback is noticed.
+            hasPassedWrite |= page.Head.Moved;
+            markBeforeFirst = from == firstRequested ? page.Head.Before : markBeforeFirst;
+            var hasNews = builder.SawDefinitionChange || !page.Changes.IsEmpty;
             var hasMoreRevisions = page.Head.Next <= page.Head.Revision;
             if (isLastPoll || hasNews || hasMoreRevisions)
             {
-                page = page with { Head = page.Head with { Moved = moved, Before = before } };
-                await (read.HasMoreChunks ? RespondInChunksAsync(page, read) : RespondAsync(page));
+                page = page with { Head = page.Head with { Moved = hasPassedWrite, Before = markBeforeFirst } };
+                await (builder.HasMoreChunks ? RespondInChunksAsync(page, builder) : RespondAsync(page));
                 return;
             }
 
-            if (page.Head.Next > from)
+            var hasSkippedRevisions = page.Head.Next > from;
+            if (hasSkippedRevisions)
             {
                 await Task.Delay(_pause, request.Node.Time, stop.Token)
                     .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -145,6 +156,24 @@ internal sealed class SiteChanges(
                 };
         }
 
+        if (CheckIdentities(localSite, site) is { } problem)
+        {
+            return problem;
+        }
+
+        read(
+            new SitePageBuilder(rows, request.Node.Definitions, localSite, site, id, request.Node.Consensus.Clock)
+            {
+                Format = Format,
+            }
+        );
+        return null;
+    }
+
+    // Checks that both clusters are still the ones that were linked.
+    private Problem? CheckIdentities(OwnSite localSite, SiteRow site)
+    {
+        // The local site row is from the backup of another cluster, and its id must not be used again.
         if (localSite.Cluster != request.Node.Options.ClusterId)
         {
             return new Problem(ProblemCode.NotCaughtUp, "this site was restored, and has no new id yet")
@@ -153,11 +182,13 @@ internal sealed class SiteChanges(
             };
         }
 
+        // After a restore, the links stay suspended until an operator confirms that this cluster is that site.
         if (site.IsSuspended)
         {
             return new Problem(ProblemCode.Conflict, ShareAdvice.OfRestored(localSite.Name));
         }
 
+        // A site's id is 0 until the first contact. After that, another lineage means another cluster of that name.
         if (site.Id != 0 && (lineage ?? site.Lineage) != site.Lineage)
         {
             return new Problem(
@@ -167,12 +198,6 @@ internal sealed class SiteChanges(
             );
         }
 
-        read(
-            new SitePageBuilder(rows, request.Node.Definitions, localSite, site, id, request.Node.Consensus.Clock)
-            {
-                Format = Format,
-            }
-        );
         return null;
     }
 
@@ -185,7 +210,9 @@ internal sealed class SiteChanges(
             Changes = page.Changes.ToArray(),
         };
         var rest = changes.ReadRest(request.Node.Store);
-        // A site of an older version must see in the first byte whether it can read the complete page.
+        // A site of an older version must see in the first byte whether it can read the complete page. So the chunks
+        // are read once in advance: reading one raises RequiredFormat if it has a newer change. A page that is too new
+        // is sent with that format and without the rest, and the site rejects it.
         var isTooNew = Format < PageFormats.Second && rest.Any(_ => changes.RequiredFormat > Format);
         return isTooNew ? RespondAsync(page with { Format = changes.RequiredFormat }) : RespondAsync(page, rest);
     }

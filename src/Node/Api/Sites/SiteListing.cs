@@ -23,6 +23,7 @@ internal static class SiteListing
             request,
             async (request, cancellation) =>
             {
+                // After a restore or a restart, the site first changes its id or origin. List the state after that.
                 if (!request.Node.Sites!.HasIdentity)
                 {
                     await request.Node.Sites.WaitForIdentityAsync(cancellation);

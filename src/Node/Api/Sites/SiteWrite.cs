@@ -17,54 +17,16 @@ internal sealed class SiteWrite(string name, ImmutableArray<Uri> urls) : Write
         using var rows = request.Node.Store.Read();
         var (localSite, others) = SiteRow.ReadAll(rows);
         var known = others.FirstOrDefault(other => other.Name == name);
-        // A name can't belong to both this cluster and another site.
-        var isNameTaken = urls.IsEmpty ? known is not null : localSite?.Name == name;
-        if (isNameTaken)
+        if (urls.IsEmpty)
         {
-            return Plan.Reject(
-                new Problem(
-                    ProblemCode.Conflict,
-                    urls.IsEmpty
-                        ? $"{name} is another site already; nothing was done"
-                        : $"{name} is this cluster's own name; nothing was done"
-                )
-            );
+            return known is null
+                ? NameLocalSite(request, rows, localSite, others)
+                : Reject($"{name} is another site already");
         }
 
-        var renamesThisSite = urls.IsEmpty && localSite is not null && localSite.Name != name;
-        if (renamesThisSite && (!others.IsEmpty || SitePageBuilder.SharedTables(rows, request.Node.Definitions).Any()))
-        {
-            return Plan.Reject(
-                new Problem(
-                    ProblemCode.Conflict,
-                    $"this site is known to others as {localSite!.Name}: "
-                        + $"unshare its tables and remove them first; nothing was done"
-                )
-            );
-        }
-
-        if (!urls.IsEmpty && known is null && others.Length >= MaxSites - 1)
-        {
-            return Plan.Reject(
-                new Problem(
-                    ProblemCode.Conflict,
-                    $"at most {MaxSites} sites are linked, this one among them; nothing was done"
-                )
-            );
-        }
-
-        // The link may advance its position meanwhile. Rolling that back is harmless: applying a change twice has no
-        // effect.
-        var put = urls.IsEmpty
-            ? (OwnSite.For(name, request.Node.Options.ClusterId, localSite) with { SetBackTime = null }).ToPut()
-            : ((known ?? new SiteRow(urls, 0, [])) with { Name = name, Urls = urls, IsSuspended = false }).ToPut();
-        // Naming a restored cluster confirms that it is that site, so its links resume. It also clears old warnings.
-        var resumed = others
-            .Where(other => urls.IsEmpty && (other.IsSuspended || other.GapTime is not null))
-            .Select(static other => (other with { IsSuspended = false, GapTime = null }).ToPut());
-        return Plan.Propose(
-            EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfSharedTables, Transaction.Of([put, .. resumed]))
-        );
+        return localSite?.Name == name
+            ? Reject($"{name} is this cluster's own name")
+            : RegisterRemoteSite(known, others.Length);
     }
 
     /// <inheritdoc/>
@@ -78,4 +40,55 @@ internal sealed class SiteWrite(string name, ImmutableArray<Uri> urls) : Write
         request.Node.Sites?.Wake();
         return new Result.Written(done.Revision, written.Version);
     }
+
+    private Plan NameLocalSite(
+        RequestContext request,
+        IRowReader rows,
+        OwnSite? localSite,
+        ImmutableArray<SiteRow> others
+    )
+    {
+        // Other sites, and the definitions of shared tables, refer to this site by its name.
+        if (localSite is not null && localSite.Name != name)
+        {
+            if (!others.IsEmpty || SitePageBuilder.SharedTables(rows, request.Node.Definitions).Any())
+            {
+                return Reject(
+                    $"this site is known to others as {localSite.Name}: unshare its tables and remove them first"
+                );
+            }
+        }
+
+        // Naming a restored cluster confirms that it is that site, so its links resume. It also clears the warnings
+        // about a rollback (SetBackTime) and about changes that were missed (GapTime).
+        var put = (OwnSite.For(name, request.Node.Options.ClusterId, localSite) with { SetBackTime = null }).ToPut();
+        var resumed = others
+            .Where(static other => other.IsSuspended || other.GapTime is not null)
+            .Select(static other => (other with { IsSuspended = false, GapTime = null }).ToPut());
+        return Propose(Transaction.Of([put, .. resumed]));
+    }
+
+    private Plan RegisterRemoteSite(SiteRow? known, int remoteSiteCount)
+    {
+        if (known is null && remoteSiteCount >= MaxSites - 1)
+        {
+            return Reject($"at most {MaxSites} sites are linked, this one among them");
+        }
+
+        // The link may advance its position in this row meanwhile. Overwriting that is harmless: applying a change
+        // twice has no effect.
+        var site = (known ?? new SiteRow(urls, 0, [])) with
+        {
+            Name = name,
+            Urls = urls,
+            IsSuspended = false,
+        };
+        return Propose(Transaction.Of(site.ToPut()));
+    }
+
+    private static Plan Propose(Transaction transaction) =>
+        Plan.Propose(EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfSharedTables, transaction));
+
+    private static Plan Reject(string why) =>
+        Plan.Reject(new Problem(ProblemCode.Conflict, $"{why}; nothing was done"));
 }

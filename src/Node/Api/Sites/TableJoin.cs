@@ -6,7 +6,7 @@ namespace RaftCluster.Node.Api;
 
 /// <summary>
 /// The write with which an operator permits a table to be merged with the other sites' table of the same name, although
-/// <see cref="TableAdmission"/> has blocked that.
+/// <see cref="TableAdmission"/> has blocked that. It blocks a table whose old rows could bring back deleted ones.
 /// </summary>
 /// <param name="site">This cluster's name, as the caller specified it.</param>
 /// <param name="table">The table.</param>
@@ -24,8 +24,8 @@ internal sealed class TableJoin(string site, string table) : Write
 
         var found = request.Node.Definitions.Find(rows, table, rows.Position.Revision);
         // The lineage records which other sites' tables this one has merged with, and stores the permission.
-        var (text, revision) = TableLineage.Read(rows, table);
-        var lineage = TableLineage.Of(text, found?.Definition.Sharing ?? default);
+        var (storedLineage, lineageRevision) = TableLineage.Read(rows, table);
+        var lineage = TableLineage.Of(storedLineage, found?.Definition.Sharing ?? default);
         if (found is { Definition.Sites.IsEmpty: true })
         {
             return Reject($"{table} is not shared: run 'raftctl table share' first");
@@ -37,9 +37,10 @@ internal sealed class TableJoin(string site, string table) : Write
             || request
                 .Node.Sites!.GetStatuses(rows)
                 .Exists(other => other.Link.AdvertisedTables.Any(remote => remote.Name == table));
-        // Only a table that has merged with nothing yet can be blocked, and only under version 2 of the merge rules or
-        // later.
-        if (localSite.Rules is null || !lineage.IsNew || !isKnown)
+        // Tables are blocked only from version 2 of the merge rules on (Rules is null before), and only while they have
+        // merged with no other table (the lineage is new).
+        var canBeBlocked = localSite.Rules is not null && lineage.IsNew;
+        if (!canBeBlocked || !isKnown)
         {
             return Reject($"{table} does not wait to join another site's table");
         }
@@ -50,8 +51,9 @@ internal sealed class TableJoin(string site, string table) : Write
             return Reject(ShareAdvice.OfOldRows(table, hasSums: true));
         }
 
+        // The transaction fails if the definition or the lineage has changed since they were read.
         var unchanged = new TableRequirement(table, found?.Revision ?? 0);
-        var join = (lineage with { MayJoin = true }).ToReplace(unchanged, revision);
+        var join = (lineage with { MayJoin = true }).ToReplace(unchanged, lineageRevision);
         return Plan.Propose(EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfSharedExpiry, join));
     }
 

@@ -11,6 +11,11 @@ namespace RaftCluster.Node.Core.Consistency;
 /// <param name="consensus">Provides the random number that the cluster drew.</param>
 /// <param name="time">The clock.</param>
 /// <param name="logger">Where it logs clients of an earlier cluster.</param>
+/// <remarks>
+/// The mark is 30 bits of the origin, the random number that the cluster drew at its creation. For example, cluster A
+/// is wiped and restarted as B. A client of A sends a token with the right cluster id but with A's mark, so B rejects
+/// it.
+/// </remarks>
 internal sealed partial class SessionHistory(
     History cluster,
     IClusterStatus consensus,
@@ -19,11 +24,14 @@ internal sealed partial class SessionHistory(
 )
 {
     /// <summary>The error for a client of an earlier cluster with the same members.</summary>
-    private const string Earlier =
+    private const string EarlierClusterError =
         "is of an earlier cluster with the same members: this one restarted with empty folders";
 
     /// <summary>No cluster is restored 2^30 times, so an epoch with this bit set is a random mark.</summary>
     private const int MarkBit = 1 << 30;
+
+    /// <summary>Leaves the upper 30 bits of the 64-bit origin, which fit below <see cref="MarkBit"/>.</summary>
+    private const int OriginShift = 34;
 
     private static readonly TimeSpan _betweenWarnings = TimeSpan.FromMinutes(10);
 
@@ -38,34 +46,38 @@ internal sealed partial class SessionHistory(
     /// </returns>
     public string? Check(SessionToken token)
     {
-        // The origin is the random number that the cluster drew at its creation. A node without data does not know it.
+        // The origin is null on a node without data, which does not know it yet.
         var origin = consensus.SessionOrigin;
         if (token.History == HistoryOf(origin ?? 0))
         {
             return null;
         }
 
+        // A mark stands for epoch 1. If the token differs even without it, another cluster or epoch gave it out.
         var isMarked = token.Epoch >= MarkBit;
-        var named = isMarked ? token.History with { Epoch = 1 } : token.History;
-        if (named != cluster)
+        var unmarked = isMarked ? token.History with { Epoch = 1 } : token.History;
+        if (unmarked != cluster)
         {
-            return $"is of {named}, and this is {cluster}: a restored backup and a recovery begin another history";
+            return $"is of {unmarked}, and this is {cluster}: a restored backup and a recovery begin another history";
         }
 
-        // A node without data can't decide. It also gives out tokens without a mark at revision 0, which stay valid.
+        // Only the marks differ. A node without data can't decide. Such a node also gives out tokens without a mark at
+        // revision 0, which stay valid.
         if (origin is null || (!isMarked && token.Revision == 0))
         {
             return null;
         }
 
         WarnOfEarlierClient();
-        return Earlier;
+        return EarlierClusterError;
     }
 
     /// <summary>Logs that a client has seen what this cluster never had.</summary>
     public void WarnOfEarlierClient()
     {
         var before = Volatile.Read(ref _warnedAt);
+
+        // Of several concurrent callers, only the one that swaps the timestamp logs.
         if (
             (before == 0 || time.GetElapsedTime(before) > _betweenWarnings)
             && Interlocked.CompareExchange(ref _warnedAt, time.GetTimestamp(), before) == before
@@ -76,7 +88,7 @@ internal sealed partial class SessionHistory(
     }
 
     private History HistoryOf(ulong origin) =>
-        origin == 0 ? cluster : cluster with { Epoch = MarkBit | (int)(origin >> 34) };
+        origin == 0 ? cluster : cluster with { Epoch = MarkBit | (int)(origin >> OriginShift) };
 
     [LoggerMessage(
         33,

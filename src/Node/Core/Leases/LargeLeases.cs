@@ -8,14 +8,18 @@ namespace RaftCluster.Node.Core.Leases;
 
 /// <summary>
 /// Removes the rows of a lease in steps, if its end would not fit into memory or on the disk. A lease with too many
-/// keys grew under 0.2.0, or on nodes with more memory.
+/// keys was filled under release 0.2.0, or on nodes with more memory.
 /// </summary>
 /// <param name="consensus">Proposes the steps.</param>
 /// <param name="store">The rows.</param>
 /// <param name="budget">The memory for the keys of one revision.</param>
+/// <remarks>
+/// Ending a lease deletes all its rows in one log entry. A step is an earlier entry that deletes only some of them. One
+/// instance serves one end, because it counts the rows that its steps have removed.
+/// </remarks>
 internal sealed class LargeLeases(IProposer consensus, IStateMachine store, long budget)
 {
-    private long _removed;
+    private long _removedRows;
 
     /// <summary>A quarter of what the process may use, and at most 1 GiB.</summary>
     public static long DefaultBudget => MemoryPlan.OfProcess.Consensus;
@@ -42,7 +46,7 @@ internal sealed class LargeLeases(IProposer consensus, IStateMachine store, long
         // Concurrent puts can take a lease slightly beyond the budget, so an extra eighth is tolerated. Once a first
         // step is needed, the limit falls to the size of one step, so that the final entry is small too.
         var maxMemory = budget + (budget / 8);
-        for (; NextStep(id, term, maxMemory, maxCost) is { } step; maxMemory = Math.Min(budget, StepMemory))
+        while (NextStep(id, term, maxMemory, maxCost) is { } step)
         {
             var entry = EntryCodec.EncodeTransaction(Transaction.Of(step));
             entry = Fences.IsEmpty ? entry : EntryCodec.EncodeFramed(null, Fences.AsSpan(), entry);
@@ -55,10 +59,10 @@ internal sealed class LargeLeases(IProposer consensus, IStateMachine store, long
                         return new Proposal.Unknown("the lease or the leader changed while its rows were removed");
                     }
 
-                    _removed += ended.Rows;
+                    _removedRows += ended.Rows;
                     break;
                 case Proposal.TooNew:
-                    // A member of version 0.2.0 can't apply steps.
+                    // A member of version 0.2.0 can't apply steps, so the lease must end in one entry.
                     return null;
                 case Proposal.NoSpace when term > 0:
                     // No client waits for an expiry, and the lease service resumes it later.
@@ -66,6 +70,8 @@ internal sealed class LargeLeases(IProposer consensus, IStateMachine store, long
                 default:
                     return Conclude(response);
             }
+
+            maxMemory = Math.Min(budget, StepMemory);
         }
 
         return null;
@@ -78,13 +84,13 @@ internal sealed class LargeLeases(IProposer consensus, IStateMachine store, long
     public Proposal Conclude(Proposal last) =>
         last switch
         {
-            _ when _removed == 0 => last,
+            _ when _removedRows == 0 => last,
             Proposal.Done
             {
                 Outcome: Outcome.Transacted { Results: [OperationResult.LeasesEnded ended] } outcome
             } done => done with
             {
-                Outcome = outcome with { Results = [ended with { Rows = ended.Rows + _removed }] },
+                Outcome = outcome with { Results = [ended with { Rows = ended.Rows + _removedRows }] },
             },
             Proposal.Accepted => last,
             _ => new Proposal.Unknown("only some rows of the lease were removed"),
@@ -104,13 +110,15 @@ internal sealed class LargeLeases(IProposer consensus, IStateMachine store, long
         {
             memory += RemovalMemory.OfLeasedRow(row.Key.Length);
             cost?.Remove(row);
-            if ((memory > maxMemory || cost?.Bytes > maxCost) && rows.Count > 0)
+            var isTooLarge = memory > maxMemory || cost?.Bytes > maxCost;
+            if (isTooLarge && rows.Count > 0)
             {
                 return view.Get(SystemTables.Leases, LeaseRecord.KeyOf(id), view.Position.Revision) is { } lease
                     ? new Operation.TrimLease(id, lease.Created, term, rows.ToImmutable())
                     : null;
             }
 
+            // Rows beyond one step are only measured. The first row is always included, so that a step makes progress.
             if (memory <= StepMemory || rows.Count == 0)
             {
                 rows.Add(row);

@@ -4,9 +4,13 @@ using RaftCluster.StateMachine.Leases;
 
 namespace RaftCluster.Node.Core.Leases;
 
-/// <content>Proposes the end of leases whose time is over.</content>
+/// <content>
+/// Proposes the end of expired leases. They normally end in batches. A batch that the disk has no space for is halved,
+/// and a single lease that still does not fit is postponed: a second loop removes its rows in steps.
+/// </content>
 public sealed partial class LeaseService
 {
+    /// <summary>Ends the leases as they expire, for as long as this node leads in the tenure's term.</summary>
     private async Task EndDueAsync(Tenure tenure)
     {
         while (true)
@@ -14,9 +18,10 @@ public sealed partial class LeaseService
             await tenure.WaitForDueAsync().ConfigureAwait(false);
             while (TakeDue(tenure) is { Count: > 0 } due)
             {
-                foreach (var together in due.Count == 1 ? [due] : GroupByMemory(due))
+                List<List<DueLease>> batches = due.Count == 1 ? [due] : GroupByMemory(due);
+                foreach (var batch in batches)
                 {
-                    await EndAsync(tenure, together).ConfigureAwait(false);
+                    await EndAsync(tenure, batch).ConfigureAwait(false);
                 }
             }
         }
@@ -31,6 +36,8 @@ public sealed partial class LeaseService
         await foreach (var lease in tenure.Postponed.Reader.ReadAllAsync(tenure.Cancellation).ConfigureAwait(false))
         {
             var steps = new LargeLeases(_consensus, _store, Budget);
+
+            // maxCost limits the disk bytes of one step. It is unlimited until a rejection names the disk's limit.
             for (var maxCost = long.MaxValue; IsEnding(tenure, lease); )
             {
                 var response = await TryEndAsync(tenure, [lease], steps, maxCost).ConfigureAwait(false);
@@ -42,6 +49,7 @@ public sealed partial class LeaseService
                 }
                 else if (response is not Proposal.Done)
                 {
+                    // No smaller limit was named. Pause, and start again without one.
                     maxCost = long.MaxValue;
                     await Task.Delay(Pause, _time, tenure.Cancellation).ConfigureAwait(false);
                 }
@@ -122,6 +130,8 @@ public sealed partial class LeaseService
 
                     return;
                 default:
+                    // The outcome is unknown, and the end may still commit, so the leases must not be kept alive. Retry
+                    // for those that have not ended meanwhile.
                     await Task.Delay(Pause, _time, tenure.Cancellation).ConfigureAwait(false);
                     lock (_gate)
                     {
@@ -133,6 +143,7 @@ public sealed partial class LeaseService
         }
     }
 
+    /// <summary>Makes one attempt to end leases. A single lease that is too large first loses rows in steps.</summary>
     /// <param name="tenure">This term's state.</param>
     /// <param name="leases">The leases.</param>
     /// <param name="steps">Removes the rows of a single lease that is too large.</param>
@@ -140,13 +151,13 @@ public sealed partial class LeaseService
     private async Task<Proposal> TryEndAsync(Tenure tenure, List<DueLease> leases, LargeLeases steps, long maxCost)
     {
         using var limit = new CancellationTokenSource(ProposalTimeout, _time);
-        using var expiry = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, tenure.Cancellation);
+        using var attempt = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, tenure.Cancellation);
         var end = EntryCodec.EncodeTransaction(Transaction.Of(DueLease.End(leases, tenure.Term)));
-        var stopped = leases is [var alone]
-            ? await steps.TrimAsync(alone.Id, tenure.Term, expiry.Token, maxCost).ConfigureAwait(false)
+        var trimFailure = leases is [var alone]
+            ? await steps.TrimAsync(alone.Id, tenure.Term, attempt.Token, maxCost).ConfigureAwait(false)
             : null;
         var response =
-            stopped ?? await _consensus.ProposeAsync(end, Durability.Quorum, expiry.Token).ConfigureAwait(false);
+            trimFailure ?? await _consensus.ProposeAsync(end, Durability.Quorum, attempt.Token).ConfigureAwait(false);
         if (response is Proposal.Done)
         {
             lock (_gate)
@@ -155,6 +166,7 @@ public sealed partial class LeaseService
             }
         }
 
+        // Conclude reports a rejection after some steps as unknown. NoSpace is exempt, because the callers react to it.
         return response is Proposal.NoSpace ? response : steps.Conclude(response);
     }
 }

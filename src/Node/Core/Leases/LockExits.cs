@@ -41,6 +41,8 @@ public sealed class LockExits(IProposer consensus, IStateMachine store)
     private const int MaxOneByOne = 32;
 
     private readonly Lock _gate = new();
+
+    /// <summary>The next batch of each lock, by its name. A lock has an item exactly while its job runs.</summary>
     private readonly Dictionary<string, List<Leaver>> _leaving = new(StringComparer.Ordinal);
 
     /// <summary>Removes a waiter. If it holds the lock by now, it keeps it.</summary>
@@ -70,6 +72,7 @@ public sealed class LockExits(IProposer consensus, IStateMachine store)
         return await leaver.Task.ConfigureAwait(false);
     }
 
+    /// <summary>The job of one lock: removes batch after batch, until no waiter wants to leave.</summary>
     private async Task RunAsync(string name)
     {
         while (TakeBatch(name) is { } leavers)
@@ -84,6 +87,7 @@ public sealed class LockExits(IProposer consensus, IStateMachine store)
             }
             finally
             {
+                // This affects only the leavers that have no result yet.
                 Array.ForEach(leavers, static leaver => leaver.TrySetResult(new LockExit.Unknown()));
             }
         }
@@ -118,6 +122,10 @@ public sealed class LockExits(IProposer consensus, IStateMachine store)
         }
     }
 
+    /// <summary>
+    /// Removes one batch. Ending its leases together is cheap, but safe only if the lock's row is unchanged: a waiter
+    /// that has just been granted the lock would lose it. The fallback decides each waiter when the entry is applied.
+    /// </summary>
     private async Task LeaveAsync(string name, Leaver[] leavers, CancellationToken cancellation)
     {
         for (var tries = 0; tries < MaxTries; tries++)
@@ -128,21 +136,21 @@ public sealed class LockExits(IProposer consensus, IStateMachine store)
             }
         }
 
-        foreach (var some in leavers.Chunk(MaxOneByOne))
+        foreach (var chunk in leavers.Chunk(MaxOneByOne))
         {
-            var leave = Transaction.Of([.. some.Select(leaver => new Operation.LeaveQueue(name, leaver.Owner))]);
+            var leave = Transaction.Of([.. chunk.Select(leaver => new Operation.LeaveQueue(name, leaver.Owner))]);
             if (await ProposeAsync(leave, cancellation).ConfigureAwait(false) is not { } done)
             {
                 return;
             }
 
-            for (var at = 0; at < some.Length; at++)
+            for (var at = 0; at < chunk.Length; at++)
             {
-                some[at]
+                chunk[at]
                     .TrySetResult(
                         done.Results[at] is OperationResult.LockHeld held
                             ? new LockExit.Holds(
-                                new LockHolder(some[at].Owner, held.Lease, held.SinceMicros),
+                                new LockHolder(chunk[at].Owner, held.Lease, held.SinceMicros),
                                 held.Fence,
                                 done.Revision
                             )
@@ -165,9 +173,9 @@ public sealed class LockExits(IProposer consensus, IStateMachine store)
             row = rows.Get(SystemTables.Locks, key, rows.Position.Revision);
         }
 
-        var now = row is null ? LockRow.Free : LockRow.Read(row.Value.Span);
+        var lockRow = row is null ? LockRow.Free : LockRow.Read(row.Value.Span);
         var owners = leavers.Select(static leaver => leaver.Owner).ToHashSet(StringComparer.Ordinal);
-        var isSame = Condition.OnNumber(
+        var rowIsUnchanged = Condition.OnNumber(
             SystemTables.Locks,
             key,
             ConditionSubject.Revision,
@@ -176,11 +184,11 @@ public sealed class LockExits(IProposer consensus, IStateMachine store)
         );
         // Ending a waiter's lease removes it from the queue. The term 0 makes this a revocation, not an expiry.
         var end = new Operation.EndLeases(
-            [.. now.Waiters.Where(waiter => owners.Contains(waiter.Owner)).Select(static waiter => waiter.Lease)],
+            [.. lockRow.Waiters.Where(waiter => owners.Contains(waiter.Owner)).Select(static waiter => waiter.Lease)],
             Term: 0
         );
         if (
-            await ProposeAsync(new Transaction([], [isSame], [end], []), cancellation).ConfigureAwait(false)
+            await ProposeAsync(new Transaction([], [rowIsUnchanged], [end], []), cancellation).ConfigureAwait(false)
             is not { } done
         )
         {
@@ -195,8 +203,8 @@ public sealed class LockExits(IProposer consensus, IStateMachine store)
         foreach (var leaver in leavers)
         {
             leaver.TrySetResult(
-                now.Holder is { } holder && holder.Owner == leaver.Owner
-                    ? new LockExit.Holds(holder, now.Fence, done.Revision)
+                lockRow.Holder is { } holder && holder.Owner == leaver.Owner
+                    ? new LockExit.Holds(holder, lockRow.Fence, done.Revision)
                     : new LockExit.Left(done.Revision)
             );
         }

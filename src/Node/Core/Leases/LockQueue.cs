@@ -59,13 +59,15 @@ public sealed class LockQueue(LeaseService leases, IStateMachine store)
                     return new LockWaitResult.Lost();
                 }
 
+                // The owner still waits. Keep its lease alive, and read the row again when the lease ahead of it ends,
+                // or its own does. Both waits also complete when this node stops leading.
                 var lease = row.Waiters[position].Lease;
                 hold ??= await leases.HoldAsync(lease, cancellation).ConfigureAwait(false);
-                var before = position == 0 ? row.Holder!.Lease : row.Waiters[position - 1].Lease;
-                var next = await Task.WhenAny(leases.WhenEnded(before), leases.WhenEnded(lease))
+                var leaseAhead = position == 0 ? row.Holder!.Lease : row.Waiters[position - 1].Lease;
+                var firstEnded = await Task.WhenAny(leases.WhenEnded(leaseAhead), leases.WhenEnded(lease))
                     .WaitAsync(cancellation)
                     .ConfigureAwait(false);
-                await next.ConfigureAwait(false);
+                await firstEnded.ConfigureAwait(false);
                 await Task.Yield();
             }
 

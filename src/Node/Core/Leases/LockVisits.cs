@@ -28,7 +28,9 @@ public sealed class LockVisits(IProposer consensus, LockQueue queue, TimeProvide
     private readonly Lock _gate = new();
     private readonly Dictionary<(string Lock, string Owner), Visitor> _visitors = [];
     private readonly Dictionary<string, long> _queueBytes = new(StringComparer.Ordinal);
-    private int _inGrace;
+
+    /// <summary>How many grace periods are running. While there is none, a release need not read the queue.</summary>
+    private int _gracePeriods;
 
     /// <summary>Registers a request. Dispose the result when the request ends.</summary>
     /// <param name="name">The lock.</param>
@@ -70,7 +72,7 @@ public sealed class LockVisits(IProposer consensus, LockQueue queue, TimeProvide
     /// </summary>
     public Task SkipGoneAsync(string name)
     {
-        if (Volatile.Read(ref _inGrace) == 0 || queue.Read(name).Row is not { } row)
+        if (Volatile.Read(ref _gracePeriods) == 0 || queue.Read(name).Row is not { } row)
         {
             return Task.CompletedTask;
         }
@@ -87,6 +89,9 @@ public sealed class LockVisits(IProposer consensus, LockQueue queue, TimeProvide
         }
     }
 
+    /// <summary>
+    /// Ends one request. If it was the owner's last one and abandoned a lease, this starts the grace period.
+    /// </summary>
     private void Leave(Visitor visitor, bool isResponded, long abandonedLease)
     {
         lock (_gate)
@@ -99,48 +104,51 @@ public sealed class LockVisits(IProposer consensus, LockQueue queue, TimeProvide
                 return;
             }
 
+            // Nothing to clean up: the client has its response, or it left no lease behind.
             if (visitor.IsResponded || visitor.AbandonedLease == 0)
             {
                 Forget(visitor);
                 return;
             }
 
-            Interlocked.Increment(ref _inGrace);
+            Interlocked.Increment(ref _gracePeriods);
         }
 
         BackgroundTasks.StartJob(
             "abandoned lock request",
             () => RemoveAfterGraceAsync(visitor),
-            () => LeaveToLease(visitor)
+            () => EndGraceWithoutRemoval(visitor)
         );
     }
 
+    /// <summary>Removes a gone owner when its grace period ends, or earlier if it is granted the lock.</summary>
     private async Task RemoveAfterGraceAsync(Visitor visitor)
     {
         if (await WaitForGrantAsync(visitor).ConfigureAwait(false) is LockWaitResult.NotLeader)
         {
             // The owner may already have retried at the next leader.
-            LeaveToLease(visitor);
+            EndGraceWithoutRemoval(visitor);
             return;
         }
 
         await RemoveAsync([visitor]).ConfigureAwait(false);
-        Interlocked.Decrement(ref _inGrace);
+        Interlocked.Decrement(ref _gracePeriods);
     }
 
     /// <summary>
     /// Ends the grace period without a removal. The position in the queue ends when its lease expires.
     /// </summary>
-    private void LeaveToLease(Visitor visitor)
+    private void EndGraceWithoutRemoval(Visitor visitor)
     {
         lock (_gate)
         {
             Forget(visitor);
         }
 
-        Interlocked.Decrement(ref _inGrace);
+        Interlocked.Decrement(ref _gracePeriods);
     }
 
+    /// <summary>Waits for the lock in the gone owner's place, which keeps its lease alive.</summary>
     /// <returns>Null when the grace period ends first.</returns>
     private async Task<LockWaitResult?> WaitForGrantAsync(Visitor visitor)
     {
@@ -165,7 +173,8 @@ public sealed class LockVisits(IProposer consensus, LockQueue queue, TimeProvide
         long[] leases;
         lock (_gate)
         {
-            gone.RemoveAll(visitor => visitor.Requests > 0 || visitor.Removal is not null || !IsKnown(visitor));
+            // Skip the owners that have retried, that are being removed already, or that were forgotten.
+            gone.RemoveAll(visitor => visitor.Requests > 0 || visitor.Removal is not null || !IsTracked(visitor));
             leases = [.. gone.Select(visitor => visitor.AbandonedLease)];
             foreach (var visitor in gone)
             {
@@ -195,11 +204,12 @@ public sealed class LockVisits(IProposer consensus, LockQueue queue, TimeProvide
         }
     }
 
-    private bool IsKnown(Visitor visitor) => _visitors.GetValueOrDefault((visitor.Lock, visitor.Owner)) == visitor;
+    private bool IsTracked(Visitor visitor) => _visitors.GetValueOrDefault((visitor.Lock, visitor.Owner)) == visitor;
 
+    /// <summary>Stops tracking an owner, unless it has an open request or its removal is in flight.</summary>
     private void Forget(Visitor visitor)
     {
-        if (visitor is { Requests: 0, Removal: null } && IsKnown(visitor))
+        if (visitor is { Requests: 0, Removal: null } && IsTracked(visitor))
         {
             _visitors.Remove((visitor.Lock, visitor.Owner));
             CountBytes(visitor.Lock, -visitor.Bytes);

@@ -11,9 +11,16 @@ internal static class DefinitionWriter
 {
     private enum Form
     {
+        /// <summary>The response about one table.</summary>
         ForCaller,
+
+        /// <summary>An item of the list of tables. It writes quorums as numbers, which older clients need.</summary>
         ForList,
+
+        /// <summary>For other sites. It adds the details of the homes.</summary>
         ForSites,
+
+        /// <summary>For storage. It also adds the sharing's metadata, and the columns' values in older rows.</summary>
         Stored,
     }
 
@@ -112,7 +119,9 @@ internal static class DefinitionWriter
     private static void Write(Utf8JsonWriter json, ColumnDefault.Constant constant, Form form)
     {
         using var value = JsonDocument.Parse(constant.Json, StrictJson.Options);
-        var isPlain =
+
+        // For example, the constant "now" would be read back as the generated time.
+        var readsBackUnchanged =
             DefinitionReader.ReadDefault(value.RootElement) is ColumnDefault.Constant read
             && read.Json.AsSpan().SequenceEqual(constant.Json);
         // A definition that a caller has read must be accepted for a new table too.
@@ -120,7 +129,7 @@ internal static class DefinitionWriter
             form is Form.ForCaller or Form.ForList
             && value.RootElement.ValueKind == JsonValueKind.String
             && DefaultMistakes.IsRejected(value.RootElement.GetString()!);
-        if (isPlain && !isRejected)
+        if (readsBackUnchanged && !isRejected)
         {
             value.RootElement.WriteTo(json);
             return;

@@ -27,7 +27,11 @@ internal sealed class Definitions
 
     private readonly ConcurrentDictionary<string, Table> _cache = new(StringComparer.Ordinal);
     private readonly Lock _gate = new();
+
+    /// <summary>The bytes of all cached tables, including dropped ones. Guarded by the lock.</summary>
     private long _cachedBytes;
+
+    /// <summary>The bytes of the existing tables, as measured when the cache last exceeded the budget.</summary>
     private long _liveBytes;
 
     /// <summary>The budget of all definitions. In memory, columns take several times their text.</summary>
@@ -77,9 +81,9 @@ internal sealed class Definitions
     /// <param name="rows">The row's view, used to check whether the existing tables need more than the budget.</param>
     public Table Of(string name, Row row, IRowReader? rows = null)
     {
-        if (_cache.TryGetValue(name, out var read) && read.Revision == row.Revision)
+        if (_cache.TryGetValue(name, out var cached) && cached.Revision == row.Revision)
         {
-            return read;
+            return cached;
         }
 
         var table = Read(name, row);

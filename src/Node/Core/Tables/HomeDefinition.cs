@@ -81,6 +81,7 @@ internal static class HomeDefinition
 
         if (definition.Leaderless is not null)
         {
+            // LeaderlessDefinition.Check rejects this combination, with its own message.
             return null;
         }
 
@@ -92,6 +93,7 @@ internal static class HomeDefinition
             );
         }
 
+        // Every key needs a home, so the empty prefix, which matches all keys, must be there.
         if (definition.Homes.All(static home => home.Prefix.Length > 0))
         {
             return new ValidationError("home", "names no site for the remaining keys: add \"\":\"SITE\"");
@@ -129,27 +131,29 @@ internal static class HomeDefinition
             return null;
         }
 
-        var known = before?.Homes ?? [];
-        if (known.FirstOrDefault(home => requested.Homes.All(other => other.Prefix != home.Prefix)) is { } lacking)
+        var oldHomes = before?.Homes ?? [];
+        if (oldHomes.FirstOrDefault(home => requested.Homes.All(other => other.Prefix != home.Prefix)) is { } omitted)
         {
             return new ValidationError(
                 "home",
-                $"can't lose '{lacking.Prefix}': " + $"say where its rows are written from now on"
+                $"can't lose '{omitted.Prefix}': " + $"say where its rows are written from now on"
             );
         }
 
         var decided = ImmutableArray.CreateBuilder<TableHome>();
         foreach (var home in requested.Homes)
         {
-            var same = known.FirstOrDefault(other => other.Prefix == home.Prefix);
-            if (same?.Site == home.Site)
+            var existingHome = oldHomes.FirstOrDefault(other => other.Prefix == home.Prefix);
+            if (existingHome?.Site == home.Site)
             {
-                decided.Add(same);
+                decided.Add(existingHome);
                 continue;
             }
 
-            // If the table had no homes before, its existing rows belong to this site.
-            var currentSite = known.IsEmpty ? localSite : SiteOf(known, Encoding.UTF8.GetBytes(home.Prefix));
+            // The home moves, or the prefix is new. Only the site that writes these keys now may give them away, and
+            // not while its own writes are blocked (IsHeld). If the table had no homes before, its rows belong to this
+            // site.
+            var currentSite = oldHomes.IsEmpty ? localSite : SiteOf(oldHomes, Encoding.UTF8.GetBytes(home.Prefix));
             if (currentSite == localSite && before is { Sharing.IsHeld: true } && !isForced)
             {
                 return new ValidationError(
@@ -167,7 +171,9 @@ internal static class HomeDefinition
                 );
             }
 
-            var turn = (same?.Turn ?? 1) + 1;
+            // The higher turn makes the other sites adopt the move. In a hand-over the new home also learns whose
+            // writes it must wait for; a home that is taken by force waits for none.
+            var turn = (existingHome?.Turn ?? 1) + 1;
             var isHandedOver = currentSite == localSite && before is not null && home.Site != localSite;
             decided.Add(new TableHome(home.Prefix, home.Site, turn, isHandedOver ? localSite : null));
         }
@@ -197,11 +203,14 @@ internal static class HomeDefinition
         var merged = local.ToDictionary(static home => home.Prefix, StringComparer.Ordinal);
         foreach (var home in remote)
         {
+            // The higher turn wins. The site's name breaks a tie, so that all sites choose alike.
             var isLater =
                 !merged.TryGetValue(home.Prefix, out var known)
                 || home.Turn > known.Turn
                 || (home.Turn == known.Turn && string.CompareOrdinal(home.Site, known.Site) > 0);
-            // Writing before all of the previous home's writes have arrived would cause conflicts.
+            // A home that A hands to this site is adopted only from A's own report, which follows all of A's writes.
+            // Writing earlier would cause conflicts. There is nothing to wait for if the home was taken by force, or if
+            // A has left the table.
             var mayTake =
                 home.Site != localSite
                 || home.From is null

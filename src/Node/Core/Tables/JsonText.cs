@@ -12,7 +12,10 @@ namespace RaftCluster.Node.Core.Tables;
 /// </summary>
 internal static class JsonText
 {
-    private const int Segment = 64 << 10;
+    private const int SegmentBytes = 64 << 10;
+
+    /// <summary>The length of an escaped UTF-16 code unit: a backslash, <c>u</c> and four hex digits.</summary>
+    private const int EscapeLength = 6;
 
     /// <summary>The writer options for that form.</summary>
     public static JsonWriterOptions Options { get; } =
@@ -27,15 +30,15 @@ internal static class JsonText
     /// </summary>
     public static void WriteText(Utf8JsonWriter json, ReadOnlySpan<byte> text)
     {
-        if (text.Length <= Segment)
+        if (text.Length <= SegmentBytes)
         {
             json.WriteStringValue(text);
             return;
         }
 
-        for (; text.Length > Segment; text = text[Segment..])
+        for (; text.Length > SegmentBytes; text = text[SegmentBytes..])
         {
-            json.WriteStringValueSegment(text[..Segment], isFinalSegment: false);
+            json.WriteStringValueSegment(text[..SegmentBytes], isFinalSegment: false);
         }
 
         json.WriteStringValueSegment(text, isFinalSegment: true);
@@ -45,7 +48,7 @@ internal static class JsonText
     public static void WriteValue(Utf8JsonWriter json, JsonElement value)
     {
         // A short value of any kind takes the default case, and is written in one piece.
-        switch (JsonMarshal.GetRawUtf8Value(value).Length > Segment ? value.ValueKind : JsonValueKind.Undefined)
+        switch (JsonMarshal.GetRawUtf8Value(value).Length > SegmentBytes ? value.ValueKind : JsonValueKind.Undefined)
         {
             case JsonValueKind.Object:
                 json.WriteStartObject();
@@ -90,11 +93,12 @@ internal static class JsonText
             json = json[at..];
             if (json[1] == 'u' && char.IsHighSurrogate(UnitOf(json)))
             {
-                text.Advance(new Rune(UnitOf(json), UnitOf(json[6..])).EncodeToUtf8(text.GetSpan(4)));
-                json = json[12..];
+                text.Advance(new Rune(UnitOf(json), UnitOf(json[EscapeLength..])).EncodeToUtf8(text.GetSpan(4)));
+                json = json[(2 * EscapeLength)..];
             }
             else
             {
+                // Any other escape stays. Copy its second byte too, because that may be a backslash itself.
                 text.Write(json[..2]);
                 json = json[2..];
             }
@@ -104,7 +108,7 @@ internal static class JsonText
         return text.WrittenSpan.ToArray();
 
         static char UnitOf(ReadOnlySpan<byte> escape) =>
-            (char)ushort.Parse(escape[2..6], NumberStyles.HexNumber, CultureInfo.InvariantCulture);
+            (char)ushort.Parse(escape[2..EscapeLength], NumberStyles.HexNumber, CultureInfo.InvariantCulture);
     }
 
     /// <summary>Returns the bytes that <paramref name="write"/> writes.</summary>

@@ -7,7 +7,7 @@ namespace RaftCluster.Node.Core.Tables;
 
 /// <summary>The facts about the cluster that a table's replica counts are validated against.</summary>
 /// <param name="Voters">How many voters it has.</param>
-/// <param name="Members">How many of its members have a weight.</param>
+/// <param name="Members">How many of its members have a weight, and so can be given partitions.</param>
 /// <param name="SupportsPlacement">Whether every member's version supports placed tables.</param>
 internal readonly record struct ClusterSize(int Voters, int Members, bool SupportsPlacement);
 
@@ -63,13 +63,15 @@ internal static class PlacedDefinition
         ref LeaderlessSettings requested
     )
     {
+        // This is decided once, when the table is created: by a number as n, if all members support placement.
         var isPlaced = before is null ? requested.N > 0 && cluster.SupportsPlacement : before.Partitions > 0;
-        var error = isPlaced ? CheckPlaced(before, cluster, requested) : CheckOfVoters(before, cluster, requested);
+        var error = isPlaced ? CheckPlaced(before, cluster, requested) : CheckNotPlaced(before, cluster, requested);
         if (error is not null)
         {
             return error;
         }
 
+        // A placed table keeps its partitions, and also its n if the request omits it. Other tables store no n.
         var partitions = before?.Partitions ?? (requested.Partitions > 0 ? requested.Partitions : DefaultPartitions);
         requested = isPlaced
             ? requested with
@@ -109,6 +111,7 @@ internal static class PlacedDefinition
                 "leaderless.n",
                 $"is at most {MaxReplicas}"
             ),
+            // An existing table may keep or lower its n, even if the cluster has shrunk below it.
             { N: { } n } when n > cluster.Members && n > (before?.N ?? 0) => new ValidationError(
                 "leaderless.n",
                 $"is at most {cluster.Members}, the number of members with a weight: add members first"
@@ -122,16 +125,14 @@ internal static class PlacedDefinition
         };
 
     // Checks a table that is not placed. Every voter has a replica of it, so the request may not ask for anything else.
-    private static ValidationError? CheckOfVoters(
+    private static ValidationError? CheckNotPlaced(
         LeaderlessSettings? before,
         ClusterSize cluster,
         LeaderlessSettings requested
     )
     {
-        if (
-            requested.Partitions == 0
-            && (requested.N is null or LeaderlessSettings.All || requested.N == cluster.Voters)
-        )
+        var meansAllVoters = requested.N is null or LeaderlessSettings.All || requested.N == cluster.Voters;
+        if (requested.Partitions == 0 && meansAllVoters)
         {
             return null;
         }

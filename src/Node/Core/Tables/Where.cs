@@ -35,6 +35,8 @@ internal sealed record Where(string Column, Comparison Comparison, string Text)
     public static bool TryParse(string? name, out Comparison comparison)
     {
         var at = Array.IndexOf(Operators, name);
+
+        // The operators are in the order of the enum, which starts at 1.
         comparison = (Comparison)(at + 1);
         return at >= 0;
     }
@@ -42,7 +44,10 @@ internal sealed record Where(string Column, Comparison Comparison, string Text)
     /// <summary>Turns the text into the JSON that a table's rows are compared with.</summary>
     /// <param name="definition">The table's definition.</param>
     /// <param name="operand">The JSON.</param>
-    /// <param name="text">The operand to use instead if the row's value is a string; empty to use the same.</param>
+    /// <param name="text">
+    /// The operand to use instead if the row's value is a string; empty to use the same. For <c>age:eq:5</c> in a
+    /// column of any type, the operand is <c>5</c> and this is <c>"5"</c>, so both kinds of rows match.
+    /// </param>
     /// <returns>The validation error; null if there is none.</returns>
     public ValidationError? Bind(
         TableDefinition definition,
@@ -70,6 +75,7 @@ internal sealed record Where(string Column, Comparison Comparison, string Text)
             return null;
         }
 
+        // The value is JSON of the column's type, such as 5 or "Ann".
         var json = Encoding.UTF8.GetBytes(Text);
         if (StrictJson.Check(json) is null && Fits(type, json))
         {
@@ -81,6 +87,7 @@ internal sealed record Where(string Column, Comparison Comparison, string Text)
             return null;
         }
 
+        // Anything else, such as Ann without quotes, can only be a string.
         operand = JsonText.Write(writer => writer.WriteStringValue(Text));
         return type is ColumnType.String or ColumnType.Any
             ? null

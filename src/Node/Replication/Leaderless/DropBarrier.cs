@@ -8,7 +8,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// </summary>
 internal sealed class DropBarrier(LeaderlessServices services)
 {
-    private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan _pollInterval = TimeSpan.FromMilliseconds(20);
 
     /// <summary>
     /// Waits for a majority of each partition's owners, and for a limited time for all members. This node has already
@@ -28,24 +28,20 @@ internal sealed class DropBarrier(LeaderlessServices services)
         CancellationToken cancellation
     )
     {
-        // Each partition has its own set of owners. A table without a layout has one set: the voters.
-        var ownerSets =
-            layout?.Partitions.Select(one => one.Owners.Select(disk => disk.Node).ToArray()).ToList()
-            ??
-            [
-                [.. services.Gossip.Membership.Nodes],
-            ];
+        var ownerSets = OwnerSetsOf(layout);
         using var polling = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         var rejections = services.Gossip.Members.ToDictionary(
             node => node,
             node => WaitForRejectionAsync(node, table, polling.Token)
         );
+
         // First wait for all members, but only for a limited time.
-        Task members = Task.WhenAll(rejections.Values);
-        await members
+        Task allMembers = Task.WhenAll(rejections.Values);
+        await allMembers
             .WaitAsync(timeoutForAll, services.Time, cancellation)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        // Then wait as long as it takes for a majority of each set.
+
+        // Then wait as long as it takes for a majority of each set, which every majority write must overlap.
         await foreach (var _ in Task.WhenEach(rejections.Values))
         {
             if (ownerSets.TrueForAll(MajorityRejects))
@@ -62,6 +58,18 @@ internal sealed class DropBarrier(LeaderlessServices services)
         // An owner that is no longer a member accepts no writes.
         bool Rejects(string node) =>
             rejections.GetValueOrDefault(node) is null or { IsCompletedSuccessfully: true, Result: true };
+    }
+
+    /// <summary>The owners of each partition. A table without a layout has one set of owners: the voters.</summary>
+    private List<string[]> OwnerSetsOf(TableLayout? layout)
+    {
+        if (layout is null)
+        {
+            string[] voters = [.. services.Gossip.Membership.Nodes];
+            return [voters];
+        }
+
+        return [.. layout.Partitions.Select(partition => partition.Owners.Select(disk => disk.Node).ToArray())];
     }
 
     /// <summary>Polls a member until it rejects the table as dropped; false if the wait is cancelled.</summary>
@@ -90,7 +98,7 @@ internal sealed class DropBarrier(LeaderlessServices services)
                     return true;
                 }
 
-                await Task.Delay(_pause, services.Time, cancellation).ConfigureAwait(false);
+                await Task.Delay(_pollInterval, services.Time, cancellation).ConfigureAwait(false);
             }
         }
         catch (Exception ended) when (ended is OperationCanceledException or ObjectDisposedException)

@@ -10,6 +10,11 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// members, and the progress of <see cref="TombstoneSweep"/>, which removes the tombstones of deleted rows. Each value
 /// only rises, so a node keeps the greatest that it has received.
 /// </summary>
+/// <remarks>
+/// For example, a frame with a row that was read in generation 4 is delayed. The row is deleted, and a sweep starts
+/// generation 5 and makes it the minimum before it removes the tombstone. The frame is then rejected, so the row stays
+/// deleted.
+/// </remarks>
 /// <param name="Members">The newest committed configuration of members.</param>
 /// <param name="Generation">
 /// The sweep generation: a counter that a sweep raises once all members have its tombstones. A record that is read
@@ -20,7 +25,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// forgotten.
 /// </param>
 /// <param name="TimestampFloor">
-/// The latest time of a forgotten tombstone. New writes get later timestamps, whatever the clock says.
+/// The latest time of a forgotten tombstone, in microseconds since 1970. New writes get later timestamps, whatever the
+/// clock says.
 /// </param>
 internal sealed record GossipState(
     ReplicaNodes Members,

@@ -44,6 +44,8 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
     {
         _nodes = nodes;
         _store = store;
+
+        // The local replica, what it knows of the cluster, and the connections to the other replicas.
         Tables = new TableRouter(store);
         _local = new LocalReplicaManager(options, nodes, Tables, time, logger);
         var gossip = new Gossip(options, nodes, Tables, _local);
@@ -51,6 +53,9 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
         var guard = new FolderGuard(options, nodes, Tables, _local, gossip, layouts, logger);
         var peers = new ReplicaPeers(nodes, guard, Tables, layouts, time, options.QueueMemory);
         _services = new LeaderlessServices(options, Tables, _local, gossip, guard, peers, layouts, time, logger);
+
+        // Repairs, the server for other replicas, and placement. They can wake the maintenance loop, which needs them
+        // and so is created later; hence the callbacks.
         _antiEntropy = new AntiEntropy(_services, logger);
         _handOff = new HintedHandoff(_services, _antiEntropy.RequestComparison);
         var transition = new VoteTransition(_services, _antiEntropy);
@@ -62,6 +67,8 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
         _leaving = new LeavingGate(_services, _server, disks, () => _maintenance!.Wake());
         var quorums = new Quorums(_services, _handOff);
         Placement = new Placement(_services, disks, placed, quorums);
+
+        // The background jobs, and the loop that runs them.
         HintedRows = new HintedRowDelivery(_services);
         Sweep = new TombstoneSweep(_services, _server);
         Reclaimer = new SpaceReclaimer(_services);
@@ -77,9 +84,13 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
             new FolderMerge(_services, quorums, logger),
             new LostTables(_services, store)
         );
+
+        // What clients and operators call.
         Rows = new LeaderlessRows(_services, quorums, transition);
         Pages = new RowPages(_services, _server);
         Admin = new ReplicaAdmin(_services, _server, _antiEntropy, Rows, placed);
+
+        // Start receiving requests only now that all components exist.
         nodes.ReplicaHandler = this;
         store.DefinitionsChanged = OnDefinitionsChanged;
         OnDefinitionsChanged();
@@ -153,9 +164,15 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
             : UnfilledTables;
 
     /// <summary>How many tables wait for the other replicas to refill this one.</summary>
-    private int UnfilledTables =>
-        (_nodes.Current.LocalIndex >= 0 ? Tables.FullyReplicated.Count(table => _local.IsIncomplete(table.Created)) : 0)
-        + Tables.Placed.Count(Placement.NeedsRefill);
+    private int UnfilledTables
+    {
+        get
+        {
+            var isVoter = _nodes.Current.LocalIndex >= 0;
+            var onAllVoters = isVoter ? Tables.FullyReplicated.Count(table => _local.IsIncomplete(table.Created)) : 0;
+            return onAllVoters + Tables.Placed.Count(Placement.NeedsRefill);
+        }
+    }
 
     /// <summary>
     /// The files in the data folder to which this node has saved rows that the cluster no longer has.
@@ -206,13 +223,15 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
         await _maintenance.DisposeAsync();
         await _jobs.DisposeAsync();
         // Let the queued writes reach the other nodes: a ping on the same channel returns only after them.
-        if (_local.Current?.Tables.States.Keys.FirstOrDefault() is > 0 and var table)
+        // A ping must name a table, and any will do.
+        if (_local.Current?.Tables.States.Keys.FirstOrDefault() is > 0 and var anyTable)
         {
+            // Placed tables can be on any member, and the others only on voters.
             IEnumerable<string> receivers =
                 Tables.Placed.Count > 0
                     ? _services.Gossip.Members.Remove(_services.Options.Node)
                     : _services.Gossip.Membership.Others;
-            var ping = ReplicaRequest.ForTable(ReplicaRequestKind.Ping, table);
+            var ping = ReplicaRequest.ForTable(ReplicaRequestKind.Ping, anyTable);
             Task sent = Task.WhenAll(
                 receivers.Select(node => _services.Peers.RequestAsync(node, ping, PeerChannel.CopyWrites))
             );

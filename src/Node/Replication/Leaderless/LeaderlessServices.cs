@@ -43,7 +43,7 @@ internal sealed record LeaderlessServices(
     /// <summary>The rate limit of partition moves.</summary>
     public TokenBucket MoveRateLimit { get; } = TokenBucket.PerSecond(Options.MoveRate, capacity: 0, Time);
 
-    /// <summary>Detects a rollback of this node's folder, with the help of other members.</summary>
+    /// <summary>Detects a rollback of this node's folder, by other members that remember how far it wrote.</summary>
     public Witnesses Witnesses { get; } = new(Options.Node, Local, Gossip, Peers, Time);
 
     /// <summary>

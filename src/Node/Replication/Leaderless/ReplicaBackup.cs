@@ -18,11 +18,15 @@ internal sealed class ReplicaBackup : IReplicaRows
     /// <summary>This many bytes may be written to a file even on a low disk.</summary>
     private const long BytesAllowedOnLowDisk = 1 << 20;
 
+    private const int FileBufferBytes = 128 << 10;
+
     private readonly LeaderlessServices _services;
     private readonly RowPages _pages;
     private readonly ReplicaServer _server;
     private readonly Table[] _tables;
-    private readonly bool _isLocal;
+
+    /// <summary>Whether a local backup was requested: one that accepts fewer replicas than a majority.</summary>
+    private readonly bool _acceptsMinority;
 
     /// <summary>
     /// Each voter's responses to one ping for each table. They tell its clock, and how complete its replica of each
@@ -41,7 +45,7 @@ internal sealed class ReplicaBackup : IReplicaRows
         _services = services;
         _pages = pages;
         _tables = tables;
-        _isLocal = isLocal;
+        _acceptsMinority = isLocal;
         _server = server;
         var pings = Array.ConvertAll(tables, table => ReplicaRequest.ForTable(ReplicaRequestKind.Ping, table.Created));
         _pings =
@@ -77,6 +81,7 @@ internal sealed class ReplicaBackup : IReplicaRows
             return null;
         }
 
+        // After a start, other members must first have had the chance to detect that this folder was rolled back.
         await services.Witnesses.WaitForGreetingAsync(stop).ConfigureAwait(false);
         if (services.Gossip.FormerHistory is not null)
         {
@@ -84,31 +89,29 @@ internal sealed class ReplicaBackup : IReplicaRows
         }
 
         var backup = new ReplicaBackup(services, pages, server, tables, isLocal);
-        for (var at = 0; at < tables.Length; at++)
+        for (var tableIndex = 0; tableIndex < tables.Length; tableIndex++)
         {
-            if (Partitions.ArePlaced(tables[at]))
+            var table = tables[tableIndex];
+            if (Partitions.ArePlaced(table))
             {
                 // Reading an empty range checks that enough owners of each partition respond.
-                var emptyRange = StorageKeyRange.Of(tables[at].Created) with
+                var emptyRange = StorageKeyRange.Of(table.Created) with
                 {
-                    To = StorageKeys.Of(tables[at].Created, []),
+                    To = StorageKeys.Of(table.Created, []),
                 };
                 await backup
-                    .ReadPlacedAsync(tables[at], emptyRange, new RowOptions(Sloppy: isLocal), stop)
+                    .ReadPlacedAsync(table, emptyRange, new RowOptions(Sloppy: isLocal), stop)
                     .ConfigureAwait(false);
                 continue;
             }
 
             // Wait only until enough have responded, so that a silent node does not delay the start.
-            while (
-                Array.FindAll(backup._pings, ping => !ping.IsCompleted) is { Length: > 0 } pending
-                && !backup.IsEnough(backup.CountUsableReplicas(at))
-            )
+            while (backup.PendingPings() is { Length: > 0 } pending && !backup.HasEnoughReplicas(tableIndex))
             {
                 await Task.WhenAny(pending).WaitAsync(stop).ConfigureAwait(false);
             }
 
-            backup.ThrowIfTooFew(tables[at], backup.CountUsableReplicas(at));
+            backup.ThrowIfTooFew(table, backup.CountUsableReplicas(tableIndex));
         }
 
         return backup;
@@ -125,14 +128,14 @@ internal sealed class ReplicaBackup : IReplicaRows
             .DefaultIfEmpty()
             .Min();
         var output = new ArrayBufferWriter<byte>();
-        foreach (var (at, table) in _tables.Index())
+        foreach (var (tableIndex, table) in _tables.Index())
         {
             for (var remaining = StorageKeyRange.Of(table.Created); !remaining.IsEmpty; )
             {
                 var page = await (
                     Partitions.ArePlaced(table)
                         ? ReadPlacedAsync(table, remaining, new RowOptions(R: RowOptions.All, Sloppy: true), stop)
-                        : ReadPageAsync(table, remaining, CountUsableReplicas(at), stop)
+                        : ReadPageAsync(table, remaining, CountUsableReplicas(tableIndex), stop)
                 ).ConfigureAwait(false);
                 output.ResetWrittenCount();
                 foreach (var row in page.Rows.Where(row => BelongsInBackup(row.Record, now)))
@@ -150,7 +153,7 @@ internal sealed class ReplicaBackup : IReplicaRows
     public async Task<ReplicasFile> SaveAsync(CancellationToken stop)
     {
         var path = Path.Combine(_services.Options.Data, $"{LocalReplicaManager.BackupPrefix}{Guid.NewGuid():n}");
-        // Opening the replica deletes such files, so it must happen first.
+        // Opening the replica deletes the leftover files of earlier backups, so it must happen before this one exists.
         _services.Local.Open();
         try
         {
@@ -159,7 +162,7 @@ internal sealed class ReplicaBackup : IReplicaRows
                 FileMode.CreateNew,
                 FileAccess.Write,
                 FileShare.Read,
-                128 << 10
+                FileBufferBytes
             );
             await foreach (var page in ReadAsync(stop).ConfigureAwait(false))
             {
@@ -167,8 +170,7 @@ internal sealed class ReplicaBackup : IReplicaRows
                 {
                     throw new IOException(
                         $"the disk of {_services.Options.Node} has no space to gather the tables without a leader in a "
-                            + $"file: request format 3, "
-                            + "which needs none, with the newest raftctl or with 'Accept: "
+                            + "file: request format 3, which needs none, with the newest raftctl or with 'Accept: "
                             + "application/vnd.raftcluster.backup; format=3'"
                     );
                 }
@@ -212,13 +214,14 @@ internal sealed class ReplicaBackup : IReplicaRows
         stop.ThrowIfCancellationRequested();
         ThrowIfTooFew(table, pages.Count);
         var replica = _services.Local.Open();
-        if (
-            _services.Gossip.Membership.LocalIndex < 0
-            || pages.Count == 0
-            || replica.Tables.CompletenessOf(table.Created) != Completeness.Complete
-        )
+        var hasLocalPage =
+            _services.Gossip.Membership.LocalIndex >= 0
+            && pages.Count > 0
+            && replica.Tables.CompletenessOf(table.Created) == Completeness.Complete;
+        if (!hasLocalPage)
         {
-            // A replica that does not count for reads may still be the only one with a row.
+            // The read may have left the local replica out, as a learner's or an incomplete one. It may still be the
+            // only one with a row.
             pages.Add(ReplicaPage.Read(replica, range));
         }
 
@@ -243,20 +246,24 @@ internal sealed class ReplicaBackup : IReplicaRows
             throw DroppedError(table);
         }
 
-        if (!_isLocal && _services.Layouts.Of(table.Created) is { IsLoading: true })
+        if (!_acceptsMinority && _services.Layouts.Of(table.Created) is { IsLoading: true })
         {
             throw new IOException(
                 $"the rows of {table.Name} are not loaded since the restore: run 'raftctl backup load' first"
             );
         }
 
-        return _isLocal || page.CheckQuorums(default) is not { } few
-            ? RowPages.Merge(page.Pages)
-            : throw new IOException(
+        // The default options check for a majority, however many owners were queried.
+        if (!_acceptsMinority && page.CheckQuorums(default) is { } few)
+        {
+            throw new IOException(
                 $"only {few.Responded} of {few.Total} owners of a partition of {table.Name} respond, "
-                    + $"so the backup might lack "
-                    + $"acknowledged writes: see 'raftctl table copies {table.Name}', or request a local backup"
+                    + "so the backup might lack acknowledged writes: "
+                    + $"see 'raftctl table copies {table.Name}', or request a local backup"
             );
+        }
+
+        return RowPages.Merge(page.Pages);
     }
 
     private static IOException DroppedError(Table table) =>
@@ -266,24 +273,27 @@ internal sealed class ReplicaBackup : IReplicaRows
     /// How many voters have responded so far with a replica that counts for reads, of the table with this index in
     /// <see cref="_tables"/>.
     /// </summary>
-    private int CountUsableReplicas(int table) =>
+    private int CountUsableReplicas(int tableIndex) =>
         _pings.Count(ping =>
             ping is { IsCompletedSuccessfully: true, Result: { } replies }
-            && replies[table].Completeness != Completeness.Incomplete
+            && replies[tableIndex].Completeness != Completeness.Incomplete
         );
 
-    private bool IsEnough(int replicas) => _isLocal || replicas >= _services.Gossip.Membership.Majority;
+    private Task<ReplicaResponse[]?>[] PendingPings() => Array.FindAll(_pings, ping => !ping.IsCompleted);
+
+    private bool HasEnoughReplicas(int tableIndex) => AreEnough(CountUsableReplicas(tableIndex));
+
+    private bool AreEnough(int replicas) => _acceptsMinority || replicas >= _services.Gossip.Membership.Majority;
 
     private void ThrowIfTooFew(Table table, int replicas)
     {
-        if (!IsEnough(replicas))
+        if (!AreEnough(replicas))
         {
             throw _services.Tables.IsDropped(table.Created)
                 ? DroppedError(table)
                 : new IOException(
                     $"only {replicas} of {_services.Gossip.Membership.Nodes.Length} replicas of "
-                        + $"{table.Name} respond and are "
-                        + $"complete, so the backup might lack "
+                        + $"{table.Name} respond and are complete, so the backup might lack "
                         + $"acknowledged writes: see 'raftctl table copies {table.Name}', or request a local backup"
                 );
         }

@@ -5,25 +5,23 @@ using RaftCluster.Node.Consensus.Transport;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// Encodes and decodes the frames that replicas exchange. After the header of all peer frames, the body is
+/// Encodes and decodes the frames (batches) that replicas exchange. After the common header, the body is
 /// <c>checksum:u64, length:i32, the sender's gossip state, count:i32</c>, and that many requests or responses.
 /// docs/internals/formats/peer.md has the format.
 /// </summary>
 internal static class ReplicaFrames
 {
-    /// <summary>A request is <c>kind:u8, key length:u16, key, argument:u64, length:i32, record</c>.</summary>
-    private const int MinRequestLength = 1 + 2 + 8 + 4;
+    private const int ChecksumLength = sizeof(ulong);
 
     /// <summary>A response is <c>kind:u8, completeness:u8, length:i32, record</c>.</summary>
-    private const int MinResponseLength = 1 + 1 + 4;
+    private const int MinResponseLength = sizeof(byte) + sizeof(byte) + sizeof(int);
 
     /// <summary>Writes a frame of requests.</summary>
     /// <param name="gossipState">The sender's <see cref="GossipState"/>.</param>
     /// <param name="requests">The requests.</param>
     public static byte[] EncodeRequests(ReadOnlySpan<byte> gossipState, IReadOnlyList<ReplicaRequest> requests)
     {
-        // After the header: the checksum (8), the length of the gossip state (4), that state, and the count (4).
-        var length = Frame.HeadLength + 8 + 4 + gossipState.Length + 4;
+        var length = Frame.HeadLength + PrefixLengthOf(gossipState);
         foreach (var request in requests)
         {
             length += request.Length;
@@ -35,14 +33,7 @@ internal static class ReplicaFrames
         var rest = WritePrefix(body, gossipState, requests.Count);
         foreach (var request in requests)
         {
-            rest[0] = (byte)request.Kind;
-            BinaryPrimitives.WriteUInt16LittleEndian(rest[1..], checked((ushort)request.StorageKey.Length));
-            request.StorageKey.CopyTo(rest[3..]);
-            rest = rest[(3 + request.StorageKey.Length)..];
-            BinaryPrimitives.WriteUInt64LittleEndian(rest, request.Argument);
-            BinaryPrimitives.WriteInt32LittleEndian(rest[8..], request.Record.Length);
-            request.Record.Span.CopyTo(rest[12..]);
-            rest = rest[(12 + request.Record.Length)..];
+            rest = WriteRequest(rest, request);
         }
 
         WriteChecksum(body);
@@ -56,7 +47,7 @@ internal static class ReplicaFrames
         var reader = VerifyChecksum(body.Span);
         var stateLength = reader.Length();
         var gossipState = body.Slice(reader.Position, reader.Bytes(stateLength).Length);
-        var requests = new ReplicaRequest[reader.Count(MinRequestLength)];
+        var requests = new ReplicaRequest[reader.Count(ReplicaRequest.FixedLength)];
         for (var at = 0; at < requests.Length; at++)
         {
             var kind = (ReplicaRequestKind)reader.Byte();
@@ -73,8 +64,7 @@ internal static class ReplicaFrames
     /// <summary>Writes a frame of responses.</summary>
     public static byte[] EncodeResponses(ReadOnlySpan<byte> gossipState, IReadOnlyList<ReplicaResponse> responses)
     {
-        // After the header: the checksum (8), the length of the gossip state (4), that state, and the count (4).
-        var length = Frame.HeadLength + 8 + 4 + gossipState.Length + 4;
+        var length = Frame.HeadLength + PrefixLengthOf(gossipState);
         foreach (var response in responses)
         {
             length += MinResponseLength + response.Record.Length;
@@ -86,11 +76,7 @@ internal static class ReplicaFrames
         var rest = WritePrefix(body, gossipState, responses.Count);
         foreach (var response in responses)
         {
-            rest[0] = (byte)response.Kind;
-            rest[1] = (byte)response.Completeness;
-            BinaryPrimitives.WriteInt32LittleEndian(rest[2..], response.Record.Length);
-            response.Record.Span.CopyTo(rest[MinResponseLength..]);
-            rest = rest[(MinResponseLength + response.Record.Length)..];
+            rest = WriteResponse(rest, response);
         }
 
         WriteChecksum(body);
@@ -111,9 +97,9 @@ internal static class ReplicaFrames
 
         for (var at = 0; at < responses.Length; at++)
         {
-            var reply = (ReplicaResponseKind)reader.Byte();
+            var kind = (ReplicaResponseKind)reader.Byte();
             var completeness = (Completeness)reader.Byte();
-            responses[at] = new ReplicaResponse(reply, reader.Bytes(reader.Length()).ToArray())
+            responses[at] = new ReplicaResponse(kind, reader.Bytes(reader.Length()).ToArray())
             {
                 Completeness = completeness,
             };
@@ -127,19 +113,52 @@ internal static class ReplicaFrames
     /// </summary>
     private static Span<byte> WritePrefix(Span<byte> body, ReadOnlySpan<byte> gossipState, int count)
     {
-        BinaryPrimitives.WriteInt32LittleEndian(body[8..], gossipState.Length);
-        gossipState.CopyTo(body[12..]);
-        BinaryPrimitives.WriteInt32LittleEndian(body[(12 + gossipState.Length)..], count);
-        return body[(16 + gossipState.Length)..];
+        var rest = WriteWithLength(body[ChecksumLength..], gossipState);
+        BinaryPrimitives.WriteInt32LittleEndian(rest, count);
+        return rest[sizeof(int)..];
+    }
+
+    /// <summary>The length of the checksum, the gossip state with its length, and the count.</summary>
+    private static int PrefixLengthOf(ReadOnlySpan<byte> gossipState) =>
+        ChecksumLength + sizeof(int) + gossipState.Length + sizeof(int);
+
+    /// <summary>Writes <c>kind:u8, key length:u16, key, argument:u64, length:i32, record</c>.</summary>
+    /// <returns>The space after it.</returns>
+    private static Span<byte> WriteRequest(Span<byte> rest, ReplicaRequest request)
+    {
+        rest[0] = (byte)request.Kind;
+        rest = rest[sizeof(byte)..];
+        BinaryPrimitives.WriteUInt16LittleEndian(rest, checked((ushort)request.StorageKey.Length));
+        rest = rest[sizeof(ushort)..];
+        request.StorageKey.CopyTo(rest);
+        rest = rest[request.StorageKey.Length..];
+        BinaryPrimitives.WriteUInt64LittleEndian(rest, request.Argument);
+        return WriteWithLength(rest[sizeof(ulong)..], request.Record.Span);
+    }
+
+    /// <summary>Writes a response, and returns the space after it.</summary>
+    private static Span<byte> WriteResponse(Span<byte> rest, ReplicaResponse response)
+    {
+        rest[0] = (byte)response.Kind;
+        rest[1] = (byte)response.Completeness;
+        return WriteWithLength(rest[2..], response.Record.Span);
+    }
+
+    /// <summary>Writes <c>length:i32, bytes</c>, and returns the space after them.</summary>
+    private static Span<byte> WriteWithLength(Span<byte> rest, ReadOnlySpan<byte> bytes)
+    {
+        BinaryPrimitives.WriteInt32LittleEndian(rest, bytes.Length);
+        bytes.CopyTo(rest[sizeof(int)..]);
+        return rest[(sizeof(int) + bytes.Length)..];
     }
 
     private static void WriteChecksum(Span<byte> body) =>
-        BinaryPrimitives.WriteUInt64LittleEndian(body, XxHash3.HashToUInt64(body[8..]));
+        BinaryPrimitives.WriteUInt64LittleEndian(body, XxHash3.HashToUInt64(body[ChecksumLength..]));
 
     private static FrameReader VerifyChecksum(ReadOnlySpan<byte> body)
     {
         var reader = new FrameReader(body);
-        return reader.UInt64() == XxHash3.HashToUInt64(body[8..])
+        return reader.UInt64() == XxHash3.HashToUInt64(body[ChecksumLength..])
             ? reader
             : throw new InvalidDataException("a frame between replicas has a wrong checksum");
     }

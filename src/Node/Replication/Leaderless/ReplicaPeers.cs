@@ -29,6 +29,10 @@ internal sealed class ReplicaPeers(
             );
 
     /// <summary>Sends a request to another replica.</summary>
+    /// <param name="node">The other node.</param>
+    /// <param name="request">The request.</param>
+    /// <param name="channel">The connection to use.</param>
+    /// <param name="keepsRecord">If false, only the first byte of the returned record is kept, to save memory.</param>
     /// <returns>The response; null when none came.</returns>
     public Task<ReplicaResponse?> RequestAsync(
         string node,
@@ -38,7 +42,7 @@ internal sealed class ReplicaPeers(
     )
     {
         var waiter = new Waiter(keepsRecord);
-        QueueTo(node, channel).Submit(request, waiter, 0);
+        QueueTo(node, channel).Submit(request, waiter, replicaIndex: 0);
         return waiter.Task;
     }
 
@@ -76,19 +80,19 @@ internal sealed class ReplicaPeers(
     public int[] OrderByPreference(ReplicaSet replicaSet, PeerChannel channel)
     {
         var order = new int[replicaSet.Nodes.Length - (replicaSet.LocalIndex < 0 ? 0 : 1)];
-        var first = 0;
-        var last = order.Length;
+        var front = 0;
+        var back = order.Length;
         for (var offset = 1; offset <= order.Length; offset++)
         {
             var at = (replicaSet.LocalIndex + offset) % replicaSet.Nodes.Length;
             // Healthy replicas fill the order from the front, and the others from the back.
             if (QueueTo(replicaSet.Nodes[at], channel).IsHealthy)
             {
-                order[first++] = at;
+                order[front++] = at;
             }
             else
             {
-                order[--last] = at;
+                order[--back] = at;
             }
         }
 

@@ -3,7 +3,8 @@ using RaftCluster.StateMachine.Replicas;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// The kinds of requests that one replica sends to another. Each summary says what the receiver does.
+/// The kinds of requests that one replica sends to another. Each summary says what the receiver does. A layout lists
+/// the owners of a placed table's partitions. A sweep generation counts the rounds of <see cref="TombstoneSweep"/>.
 /// </summary>
 internal enum ReplicaRequestKind : byte
 {
@@ -95,6 +96,11 @@ internal readonly record struct ReplicaRequest(
 )
 {
     /// <summary>
+    /// The length in a frame without key and record: <c>kind:u8, key length:u16, argument:u64, record length:i32</c>.
+    /// </summary>
+    public const int FixedLength = sizeof(byte) + sizeof(ushort) + sizeof(ulong) + sizeof(int);
+
+    /// <summary>
     /// The bit of <see cref="Argument"/> that stores <see cref="IsAwaitedByRead"/>. Nodes before 0.4.0 treat a
     /// generation with this bit as outdated, and reject the write.
     /// </summary>
@@ -106,8 +112,8 @@ internal readonly record struct ReplicaRequest(
     /// <summary>Whether a read is waiting for this write as its repair, so that even a low disk accepts it.</summary>
     public bool IsAwaitedByRead => (Argument & AwaitedByReadFlag) != 0;
 
-    /// <summary>Its approximate length in a frame.</summary>
-    public int Length => 1 + 2 + StorageKey.Length + 8 + 4 + Record.Length;
+    /// <summary>Its length in a frame.</summary>
+    public int Length => FixedLength + StorageKey.Length + Record.Length;
 
     /// <summary>Requests a row's record. The replica does not send it if it equals <paramref name="known"/>.</summary>
     public static ReplicaRequest Read(byte[] storageKey, ReadOnlyMemory<byte> known) =>
@@ -125,76 +131,4 @@ internal readonly record struct ReplicaRequest(
     /// <summary>Creates a request that refers to a table or a partition, and to no row.</summary>
     public static ReplicaRequest ForTable(ReplicaRequestKind kind, long table) =>
         new(kind, StorageKeys.Of(table, []), 0, default);
-}
-
-/// <summary>The kinds of responses of a replica.</summary>
-internal enum ReplicaResponseKind : byte
-{
-    /// <summary>The request is rejected. The record holds the reason, as a <see cref="ReplicaRejection"/>.</summary>
-    Rejected = 0,
-
-    /// <summary>
-    /// The replica's record has the hash that the request carried, so it is not sent. For a query, it means yes.
-    /// </summary>
-    Same = 1,
-
-    /// <summary>The payload follows. For a read, it is empty if the replica lacks the row.</summary>
-    Record = 2,
-
-    /// <summary>The write is on the replica's disk.</summary>
-    Stored = 3,
-}
-
-/// <summary>Why a replica rejects a request.</summary>
-internal enum ReplicaRejection : byte
-{
-    /// <summary>The replica is not ready: it has yet to finish comparisons, or to set abandoned rows aside.</summary>
-    NotYet = 1,
-
-    /// <summary>The table was dropped.</summary>
-    TableDropped = 2,
-
-    /// <summary>The replica's disk is below its reserve.</summary>
-    DiskLow = 3,
-
-    /// <summary>The record may be older than a tombstone that is forgotten.</summary>
-    Outdated = 4,
-
-    /// <summary>The response frame is full, so the request must be sent again.</summary>
-    FrameFull = 5,
-
-    /// <summary>The read belongs to an attempt of a write that its client has since retried.</summary>
-    Superseded = 6,
-}
-
-/// <summary>A replica's response to a <see cref="ReplicaRequest"/>.</summary>
-/// <param name="Kind">The kind of response.</param>
-/// <param name="Record">The payload.</param>
-internal readonly record struct ReplicaResponse(ReplicaResponseKind Kind, ReadOnlyMemory<byte> Record)
-{
-    /// <summary>Whether the replica performed the request.</summary>
-    public bool IsAccepted => Kind != ReplicaResponseKind.Rejected;
-
-    /// <summary>How far reads can trust the replica's rows of the table, as of just before it read them.</summary>
-    public Completeness Completeness { get; init; }
-
-    /// <summary>For a placed table, the id of the responding disk; otherwise 0.</summary>
-    public ulong Disk { get; init; }
-
-    /// <summary>The response that the replica has the same as the sender.</summary>
-    public static ReplicaResponse Same { get; } = new(ReplicaResponseKind.Same, default);
-
-    /// <summary>Whether this is a rejection for the given reason.</summary>
-    public bool IsRejected(ReplicaRejection reason) =>
-        Kind == ReplicaResponseKind.Rejected && Record.Span is [var code] && code == (byte)reason;
-
-    /// <summary>Creates a rejection.</summary>
-    public static ReplicaResponse Reject(ReplicaRejection reason) =>
-        new(ReplicaResponseKind.Rejected, new[] { (byte)reason });
-
-    /// <summary>Creates a response with a record.</summary>
-    public static ReplicaResponse WithRecord(ReadOnlyMemory<byte> record) => new(ReplicaResponseKind.Record, record);
-
-    /// <summary>The response that a write is on disk.</summary>
-    public static ReplicaResponse Stored { get; } = new(ReplicaResponseKind.Stored, default);
 }

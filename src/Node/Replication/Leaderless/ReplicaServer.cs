@@ -1,12 +1,12 @@
 using RaftCluster.Node.Consensus;
 using RaftCluster.StateMachine.Replicas;
-using RaftCluster.StateMachine.Storage.Replicas;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// Serves the requests to this node's replica of the tables without a leader. They arrive in frames from other nodes,
-/// or directly from this node. All writes of a frame are applied together, and share one sync.
+/// Serves the requests to this node's replica of the tables without a leader. They arrive in frames (batches) from
+/// other nodes, or directly from this node. All writes of a frame are applied together, and share one sync. This file
+/// handles frames; <c>ReplicaServer.Requests.cs</c> has the single kinds of requests.
 /// </summary>
 /// <param name="services">The shared services.</param>
 /// <param name="antiEntropy">Knows which comparisons have finished.</param>
@@ -14,7 +14,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <param name="delivery">Knows whether this node has rows that the voters may lack.</param>
 /// <param name="jobs">Fills and compares partitions.</param>
 /// <param name="wakeMaintenance">Starts the comparisons that are due.</param>
-internal sealed class ReplicaServer(
+internal sealed partial class ReplicaServer(
     LeaderlessServices services,
     AntiEntropy antiEntropy,
     VoteTransition transition,
@@ -32,20 +32,26 @@ internal sealed class ReplicaServer(
     public async ValueTask<byte[]> RespondAsync(ReadOnlyMemory<byte> body)
     {
         var (gossipState, requests) = ReplicaFrames.DecodeRequests(body);
-        // Check the sender's history, and that this node's folder was not rolled back, before anything is served.
+
+        // A frame starts with its sender's gossip state (the members and sweeps that it knows) and identity. Before
+        // anything is served, they show whether either folder is from before a recovery, or was rolled back.
         var sender = await services.Guard.ReceiveAsync(gossipState).ConfigureAwait(false);
-        // A sender whose disk was abandoned may not know that yet, and its rows must stay out of those tables.
+
+        // A table may have continued without the sender's disk (--accept-loss). The sender may not know that yet, and
+        // its rows must stay out of such tables.
         var abandonedTables =
             sender is null || services.Gossip.State.Losses.IsEmpty
                 ? []
                 : services.Abandoned.TablesUnknownTo(sender.Node, services.Guard.GossipStateOf(gossipState));
-        var responses = await RespondAsync(requests, abandonedTables).ConfigureAwait(false);
+        var responses = await ServeAsync(requests, abandonedTables).ConfigureAwait(false);
+
         // Encode the gossip state only now, after the writes. If the members changed meanwhile, a comparison for that
         // change may have scanned past these rows before they were written. The sender then learns of the change from
         // this response, and repeats its write with the new members.
         var frame = ReplicaFrames.EncodeResponses(services.Guard.EncodeFor(sender?.Node), responses);
-        // Remember the sender's new mark only now. The response had to carry its previous mark, by which the sender
-        // detects that its folder was rolled back.
+
+        // Remember the sender's new mark (how far it has written) only now. The response had to carry its previous
+        // mark, by which the sender detects that its folder was rolled back.
         services.Guard.RememberMark(sender);
         return frame;
     }
@@ -73,7 +79,7 @@ internal sealed class ReplicaServer(
             return null;
         }
 
-        var responses = await RespondAsync([.. requests], abandonedTables: []).ConfigureAwait(false);
+        var responses = await ServeAsync([.. requests], abandonedTables: []).ConfigureAwait(false);
         return Array.TrueForAll(responses, response => response.IsAccepted)
             ? Array.ConvertAll(responses, response => response with { Disk = services.Local.Open().Origin })
             : null;
@@ -91,20 +97,21 @@ internal sealed class ReplicaServer(
     /// finally serves the layout and disk requests. <paramref name="abandonedTables"/> lists the tables that have
     /// abandoned the sender's disk.
     /// </summary>
-    private async ValueTask<ReplicaResponse[]> RespondAsync(ReplicaRequest[] requests, long[] abandonedTables)
+    private async ValueTask<ReplicaResponse[]> ServeAsync(ReplicaRequest[] requests, long[] abandonedTables)
     {
         // The sender may rely on this node keeping the gossip state that it has sent.
         await services.Gossip.PersistAsync().ConfigureAwait(false);
         var responses = new ReplicaResponse[requests.Length];
         var writes = new List<ReplicaWrite>();
-        var merges = new List<(int, IncomingMerge)>();
+        var merges = new List<(int At, IncomingMerge Merge)>();
         var responseBytes = 0L;
         for (var at = 0; at < requests.Length; at++)
         {
             var request = requests[at];
-            var table = StorageKeys.TableOf(requests[at].StorageKey);
+            var table = StorageKeys.TableOf(request.StorageKey);
             if (request.Kind is ReplicaRequestKind.Layout or ReplicaRequestKind.Disk)
             {
+                // These are served last.
 #if CHAOS
                 responses[at] = request.Kind == ReplicaRequestKind.Layout ? services.Layouts.Respond(request) : default;
 #endif
@@ -113,6 +120,7 @@ internal sealed class ReplicaServer(
 
             if (services.Tables.IsDropped(table))
             {
+                // Store the drop first, so that the replica still rejects the table after a restart.
                 await services.Local.PersistDropAsync(table).ConfigureAwait(false);
                 responses[at] = ReplicaResponse.Reject(ReplicaRejection.TableDropped);
                 continue;
@@ -142,19 +150,14 @@ internal sealed class ReplicaServer(
             }
             else
             {
-                // Read the completeness first, so that it holds for the rows that are read afterwards.
+                // Read the completeness first. Otherwise a refill could finish in between, and a row that was still
+                // missing would be reported as absent from a complete replica.
                 var completeness = replica.Tables.CompletenessOf(StorageKeys.PartitionOf(request.StorageKey));
                 var response =
                     request.Kind == ReplicaRequestKind.Read
                         ? Read(replica, request)
                         : await ServeQueryAsync(replica, table, request).ConfigureAwait(false);
-                var exceedsFrame = responseBytes > 0 && responseBytes + response.Record.Length > MaxResponseBytes;
-                responses[at] = exceedsFrame
-                    ? ReplicaResponse.Reject(ReplicaRejection.FrameFull)
-                    : response with
-                    {
-                        Completeness = completeness,
-                    };
+                responses[at] = FitIntoFrame(response with { Completeness = completeness }, responseBytes);
                 responseBytes += response.Record.Length;
             }
         }
@@ -169,9 +172,16 @@ internal sealed class ReplicaServer(
         return responses;
     }
 
+    /// <summary>Replaces a response that would overfill the frame by a rejection. The first one always fits.</summary>
+    private static ReplicaResponse FitIntoFrame(in ReplicaResponse response, long usedBytes) =>
+        usedBytes > 0 && usedBytes + response.Record.Length > MaxResponseBytes
+            ? ReplicaResponse.Reject(ReplicaRejection.FrameFull)
+            : response;
+
     /// <summary>
-    /// Serves the layout and disk requests. This runs after the sync, because a new owner may have scanned past these
-    /// rows before they were written, and the sender must then learn of the move.
+    /// Serves the requests for a layout (the owners of a placed table's partitions) and for this disk's id. This runs
+    /// after the sync. A partition may have started to move meanwhile, and its new owner may have copied the rows
+    /// before these writes. The sender must then learn of the move, so that it also writes to the new owner.
     /// </summary>
     private void RespondWithLayoutsAndDisk(ReplicaRequest[] requests, ReplicaResponse[] responses)
     {
@@ -197,105 +207,6 @@ internal sealed class ReplicaServer(
                     options.Zone ?? options.Node
                 ).ToResponse();
             }
-        }
-    }
-
-    /// <summary>
-    /// Returns a row's record, unless the sender has the same. A read for a write also names that write's attempt, and
-    /// is rejected if a retry was announced.
-    /// </summary>
-    private ReplicaResponse Read(LocalReplica replica, in ReplicaRequest request)
-    {
-        var record = replica.Find(request.StorageKey);
-        if (
-            WriteAttempt.Read(request.Record.Span) is { } attempt
-            && !services.Local.Attempts.TryRecordRead(attempt, record.Span)
-        )
-        {
-            return ReplicaResponse.Reject(ReplicaRejection.Superseded);
-        }
-
-        return ReplicaRecord.HashOf(record.Span) == request.Argument
-            ? ReplicaResponse.Same
-            : ReplicaResponse.WithRecord(record);
-    }
-
-    /// <summary>Builds the change that removes a tombstone, unless its record no longer has the given hash.</summary>
-    private ReplicaWrite Forget(byte[] storageKey, ulong hash) =>
-        new(
-            storageKey,
-            stored =>
-            {
-                if (ReplicaRecord.HashOf(stored.Span) != hash)
-                {
-                    return stored;
-                }
-
-                services.Metrics.Forgotten.Add();
-                return default;
-            }
-        );
-
-    /// <summary>
-    /// Serves a request that is neither a read nor a write of one row. <see cref="ReplicaRequestKind"/> describes each
-    /// kind.
-    /// </summary>
-    private async ValueTask<ReplicaResponse> ServeQueryAsync(LocalReplica replica, long table, ReplicaRequest request)
-    {
-        var partition = StorageKeys.PartitionOf(request.StorageKey);
-        var rest = StorageKeyRange.Of(partition) with { From = request.StorageKey };
-        switch (request.Kind)
-        {
-            case ReplicaRequestKind.Compare or ReplicaRequestKind.CompareDescending:
-                return ReplicaPage.RespondToCompare(replica, request);
-            case ReplicaRequestKind.Count:
-                return ReplicaResponse.WithRecord(ReplicaStatistics.CountPage(replica, rest, services.Clock.Now));
-            case ReplicaRequestKind.Conflicts:
-                var conflictKeys = StorageKeys.IsPlaced(partition)
-                    ? PartitionList.FindConflicts(replica, request.StorageKey, (int)request.Argument)
-                    : replica.Conflicts.FindFirst(replica, rest, ReplicaPage.MaxRows);
-                return ReplicaResponse.WithRecord(
-                    RowHashes.Write(
-                        [.. conflictKeys.Select(storageKey => new StoredReplicaRow(storageKey, []))],
-                        isComplete: true
-                    )
-                );
-            case ReplicaRequestKind.Ping:
-                await replica.DrainAsync().ConfigureAwait(false);
-                return new PingReply(services.Clock.Now, delivery.IsPending(services.Gossip.Membership)).ToResponse();
-            case ReplicaRequestKind.Fence:
-                services.Layouts.Learn(table, request.Record.Span);
-                await services.Layouts.PersistAsync(table).ConfigureAwait(false);
-                await replica.DrainAsync().ConfigureAwait(false);
-                return ReplicaResponse.Stored;
-            case ReplicaRequestKind.Fill or ReplicaRequestKind.Repair:
-                return jobs.Respond(request);
-            case ReplicaRequestKind.HintedRows:
-                return HintedRowDelivery.Respond(replica, partition);
-            case ReplicaRequestKind.List:
-                return PartitionList.Respond(replica, request);
-            case ReplicaRequestKind.AnnounceRetry:
-                return ReplicaResponse.WithRecord(services.Local.Attempts.Announce(request.Record.Span));
-            case ReplicaRequestKind.AcceptLoss:
-                await replica
-                    .ChangeTablesAsync(tables => tables.Has(table) ? tables.With(table, Completeness.Complete) : tables)
-                    .ConfigureAwait(false);
-                return ReplicaResponse.Stored;
-            case ReplicaRequestKind.IsCaughtUp or ReplicaRequestKind.PrepareVoteChange:
-                // The request names the newest table, which this node may not know yet.
-                var isDone = false;
-                if (services.Tables.Leaderless.Any(known => known.Created == table))
-                {
-                    isDone =
-                        request.Kind == ReplicaRequestKind.IsCaughtUp
-                            ? antiEntropy.IsCaughtUp(services.Gossip.Membership)
-                            : transition.Prepare(services.Gossip.Membership);
-                }
-
-                wakeMaintenance();
-                return isDone ? ReplicaResponse.Same : ReplicaResponse.Reject(ReplicaRejection.NotYet);
-            default:
-                throw new InvalidDataException($"a replica received a request of the unknown kind {request.Kind}");
         }
     }
 }

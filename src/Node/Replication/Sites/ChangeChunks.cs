@@ -20,8 +20,11 @@ internal sealed class ChangeChunks(long maxBytes)
     private readonly Queue<(ReadOnlyMemory<byte> Changes, long Weight)> _fullChunks = new();
     private readonly Dictionary<string, bool> _isSmallTable = new(StringComparer.Ordinal);
     private ArrayBufferWriter<byte> _openChunk = new();
-    private long _bytes;
-    private long _weight;
+
+    /// <summary>The bytes of the open chunk's changes, and of the local rows that they replace.</summary>
+    private long _openChunkSize;
+
+    private long _openChunkWeight;
     private StagedChunks _staged;
 
     /// <summary>The changes after the full chunks, except for those that are staged.</summary>
@@ -42,24 +45,24 @@ internal sealed class ChangeChunks(long maxBytes)
 
         Add(change);
         var replaced = isSmall ? 0 : rows.Get(change.Table, record.Key.Span, rows.Position.Revision)?.Value.Length ?? 0;
-        _bytes += replaced;
-        // A delete counts half of the old value, which only moves into the history. Any other change counts all of it,
-        // because the merge may write that value again.
-        _weight += record.Versions.Newest!.IsDelete ? replaced / 2 : replaced;
+        _openChunkSize += replaced;
+        // The weight is a rough estimate. A delete only moves the old value into the history, so it counts less (half).
+        // Any other change counts all of it, because the merge may write that value again.
+        _openChunkWeight += record.Versions.Newest!.IsDelete ? replaced / 2 : replaced;
     }
 
     /// <summary>Adds a change that replaces no row.</summary>
     public void Add(SiteChange change)
     {
         change.WriteTo(_openChunk);
-        _bytes += change.Record.Length;
-        _weight += change.Record.Length;
+        _openChunkSize += change.Record.Length;
+        _openChunkWeight += change.Record.Length;
     }
 
     /// <summary>Ends the current chunk if it is full.</summary>
     public void EndChunkIfFull()
     {
-        if (_bytes >= maxBytes)
+        if (_openChunkSize >= maxBytes)
         {
             EndChunk();
         }
@@ -70,10 +73,10 @@ internal sealed class ChangeChunks(long maxBytes)
     {
         if (_openChunk.WrittenCount > 0)
         {
-            _fullChunks.Enqueue((_openChunk.WrittenMemory, _weight));
+            _fullChunks.Enqueue((_openChunk.WrittenMemory, _openChunkWeight));
             _openChunk = new ArrayBufferWriter<byte>();
-            _bytes = 0;
-            _weight = 0;
+            _openChunkSize = 0;
+            _openChunkWeight = 0;
         }
     }
 
@@ -110,7 +113,15 @@ internal sealed class ChangeChunks(long maxBytes)
     )
     {
         site = await ApplyFullAsync(local, site, tables, stop);
-        (site, _staged, var unstaged) = await local.StageAsync(site, _staged with { Weight = _weight }, Rest, stop);
+        (site, _staged, var unstaged) = await local.StageAsync(
+            site,
+            _staged with
+            {
+                Weight = _openChunkWeight,
+            },
+            Rest,
+            stop
+        );
         // Keep only the bytes that were not staged. They are a slice of the buffer, so they are copied before it is
         // reset.
         if (unstaged.Length < _openChunk.WrittenCount)
@@ -127,5 +138,5 @@ internal sealed class ChangeChunks(long maxBytes)
     /// Applies the last chunk together with the site's row. Call it after <see cref="ApplyFullAsync"/>.
     /// </summary>
     public Task ApplyRestAsync(LocalSite local, SiteRow site, IEnumerable<Table> tables, CancellationToken stop) =>
-        local.ApplyAsync(site, _staged with { Weight = _weight }, Rest, tables, stop);
+        local.ApplyAsync(site, _staged with { Weight = _openChunkWeight }, Rest, tables, stop);
 }

@@ -9,9 +9,9 @@ namespace RaftCluster.Node.Replication.Sites;
 /// changes only when the head shows which it is. Until then, that site is marked as silent about the table.
 /// </summary>
 /// <remarks>
-/// Example: eu, us and asia share <c>orders</c>, and the pages that us sends to eu stop listing it. If us no longer
-/// shares it at all, us has left, and eu removes us from the definition. If us still shares it with asia under a higher
-/// edition, eu was removed, and stops sharing the table. Otherwise eu waits.
+/// Example: sites A, B and C share <c>orders</c>, and the pages that B sends to A stop listing it. If B no longer
+/// shares it at all, B has left, and A removes B from the definition. If B still shares it with C under a higher
+/// edition, A was removed, and stops sharing the table. Otherwise A waits.
 /// </remarks>
 /// <param name="local">This cluster.</param>
 internal sealed class Departures(LocalSite local)
@@ -33,34 +33,31 @@ internal sealed class Departures(LocalSite local)
         var copied = site.Copied;
         foreach (var copy in site.Copied.Where(copy => !advertised.Contains(copy.Table)))
         {
-            var isUndecided = false;
-            if (
-                local.FindTable(copy.Table) is { } table
-                && IsOfCurrentSharing(copy, table)
-                && table.Definition.Sites.Contains(site.Name)
-            )
+            if (FindTableStillSharedWith(site, copy) is not { } table)
             {
-                var newDefinition = DefinitionAfterDeparture(
-                    table.Definition,
-                    self.Name,
-                    site.Name,
-                    copy.There,
-                    head,
-                    AreOthersSilent(table, self, site)
-                );
-                isUndecided = newDefinition is null;
-                if (newDefinition is not null)
-                {
-                    _ = await local.DefineAsync(table.Name, table, WithMergeRulesRetained(table, newDefinition), stop);
-                }
+                // The local definition already agrees that the two sites don't share it.
+                copied = copied.Remove(copy);
+                continue;
             }
 
-            // While the reason is unknown, stop following the table (Here = 0), and remember the local base origin in
-            // Silent. One of Here and Silent is always 0, so the | picks the other, also if the entry was silent
-            // already.
-            copied = isUndecided
-                ? copied.Replace(copy, copy with { Here = 0, Silent = copy.Here | copy.Silent })
-                : copied.Remove(copy);
+            var areOthersSilent = AreOthersSilent(table, self, site);
+            var next = DefinitionAfterDeparture(
+                table.Definition,
+                self.Name,
+                site.Name,
+                copy.There,
+                head,
+                areOthersSilent
+            );
+            if (next is null)
+            {
+                // The reason is unknown. Stop following the table, and decide at a later page.
+                copied = copied.Replace(copy, copy.Silenced());
+                continue;
+            }
+
+            _ = await local.DefineAsync(table.Name, table, WithMergeRulesRetained(table, next), stop);
+            copied = copied.Remove(copy);
         }
 
         if (copied.SequenceEqual(site.Copied))
@@ -68,7 +65,7 @@ internal sealed class Departures(LocalSite local)
             return false;
         }
 
-        _ = await local.ApplyAsync(site with { Copied = copied }, default, [], stop);
+        _ = await local.StoreRowAsync(site with { Copied = copied }, stop);
         return true;
     }
 
@@ -91,10 +88,7 @@ internal sealed class Departures(LocalSite local)
     /// The error for a table that a site has stopped sending without a reason; null if there is none.
     /// </summary>
     public static LinkException? FindSilentTableError(SiteRow site, PageHead head) =>
-        site.Copied.FirstOrDefault(copy =>
-            copy.Silent != 0 && head.Tables.All(advertised => advertised.Name != copy.Table)
-        )
-            is { Table: var table }
+        site.Copied.FirstOrDefault(copy => copy.Silent != 0 && !IsAdvertised(head, copy.Table)) is { Table: var table }
             ? new LinkException(
                 LinkReason.Definition,
                 $"it no longer shares {table} with this site, and has not said why. If this site was taken out, run "
@@ -106,14 +100,14 @@ internal sealed class Departures(LocalSite local)
     /// <summary>
     /// The new definition after a site has stopped advertising a table; null while the reason is unknown.
     /// </summary>
-    /// <param name="mine">The current definition.</param>
+    /// <param name="current">The current definition.</param>
     /// <param name="self">This site's name.</param>
     /// <param name="remoteSite">The other site's name.</param>
     /// <param name="remoteBase">The id (base origin) of its sharing of the table.</param>
     /// <param name="head">The head of its page.</param>
     /// <param name="areOthersSilent">Whether the table's other sites have stopped, too.</param>
     private static TableDefinition? DefinitionAfterDeparture(
-        TableDefinition mine,
+        TableDefinition current,
         string self,
         string remoteSite,
         ulong remoteBase,
@@ -122,32 +116,43 @@ internal sealed class Departures(LocalSite local)
     )
     {
         // The head's list Without has the tables that the other site still shares, but not with this one.
-        if (head.Without is not { } without)
+        if (head.Without is not { } sharedWithOthersOnly)
         {
             // A site of version 0.2.0 sends no such list. But only the table's owner (the first of its sites) removes
             // sites, so the owner knows that the other one has left.
-            if (mine.Sites[0] == self)
+            if (current.Sites[0] == self)
             {
-                return SitesDefinition.Without(mine, remoteSite, self);
+                return SitesDefinition.Without(current, remoteSite, self);
             }
         }
-        else if (without.FirstOrDefault(sharing => sharing.Base == remoteBase) is not { } continued)
+        else if (sharedWithOthersOnly.FirstOrDefault(sharing => sharing.Base == remoteBase) is not { } continued)
         {
             // The other site no longer shares the table with any site: it has left.
-            return SitesDefinition.Without(mine, remoteSite, self);
+            return SitesDefinition.Without(current, remoteSite, self);
         }
-        else if (continued.Edition > mine.Sharing.Edition)
+        else if (continued.Edition > current.Sharing.Edition)
         {
             // It still shares the table, under a newer definition that omits this site: this site was removed.
-            return SitesDefinition.Unshared(mine);
+            return SitesDefinition.Unshared(current);
         }
 
         // No reason is stated. If all other sites are silent too, no site is left to share with.
-        return areOthersSilent ? SitesDefinition.Unshared(mine) : null;
+        return areOthersSilent ? SitesDefinition.Unshared(current) : null;
     }
 
-    private static bool IsOfCurrentSharing(CopiedTable copy, Table table) =>
-        copy.Here == table.Definition.Sharing.Base || IsSilent(copy, table);
+    /// <summary>The table of a copy, if it still has the same sharing here, and that still names the site.</summary>
+    private Table? FindTableStillSharedWith(SiteRow site, CopiedTable copy)
+    {
+        if (local.FindTable(copy.Table) is not { } table)
+        {
+            return null;
+        }
+
+        var isOfCurrentSharing = copy.Here == table.Definition.Sharing.Base || IsSilent(copy, table);
+        return isOfCurrentSharing && table.Definition.Sites.Contains(site.Name) ? table : null;
+    }
+
+    private static bool IsAdvertised(PageHead head, string table) => head.Tables.Any(one => one.Name == table);
 
     private static bool IsSilent(CopiedTable copy, Table table) =>
         copy.Silent != 0 && copy.Silent == table.Definition.Sharing.Base;
@@ -169,12 +174,17 @@ internal sealed class Departures(LocalSite local)
                 continue;
             }
 
-            // Act only if the other site has received the current local definition. Otherwise its report may be out of
-            // date, because that definition may have added it again.
-            var mine = table.Definition;
-            if (mine.Sharing.Base == left.Base && mine.Sites.Contains(site.Name) && head.Confirmed >= table.Revision)
+            var current = table.Definition;
+            var isAboutCurrentSharing = current.Sharing.Base == left.Base && current.Sites.Contains(site.Name);
+            // If the other site has not received the current definition, its report may be out of date, because that
+            // definition may have added it again.
+            var knowsCurrentDefinition = head.Confirmed >= table.Revision;
+            if (isAboutCurrentSharing && knowsCurrentDefinition)
             {
-                var newDefinition = WithMergeRulesRetained(table, SitesDefinition.Without(mine, site.Name, self.Name));
+                var newDefinition = WithMergeRulesRetained(
+                    table,
+                    SitesDefinition.Without(current, site.Name, self.Name)
+                );
                 _ = await local.DefineAsync(table.Name, table, newDefinition, stop);
             }
         }

@@ -6,7 +6,7 @@ namespace RaftCluster.Node.Replication.Sites;
 /// Identifies a transaction in a site's history, to detect a rollback. A site whose folders were rolled back reuses its
 /// revisions, but with other times.
 /// <para>
-/// Example: us has read revision 100 of eu, written at 10:00. Then eu is rolled back to revision 90, and writes a new
+/// Example: site B has read revision 100 of A, written at 10:00. Then A is rolled back to revision 90, and writes a new
 /// revision 100 at 11:00. The two marks have the same revision and different times.
 /// </para>
 /// </summary>

@@ -10,8 +10,8 @@ namespace RaftCluster.Node.Replication.Sites;
 /// of its sites) take over the rows of a home that has left. In each case this site must first catch up with all other
 /// sites of the table.
 /// <para>
-/// Example: eu is the home of a row, and is restored from a backup. Its last write of the row now exists only at us. So
-/// eu rejects writes of its rows until that write has come back. The block is <c>IsHeld</c> in the table's sharing
+/// Example: site A is the home of a row, and is restored from a backup. Its last write of the row now exists only at B.
+/// So A rejects writes of its rows until that write has come back. The block is <c>IsHeld</c> in the table's sharing
 /// state.
 /// </para>
 /// </summary>
@@ -57,68 +57,73 @@ internal sealed class HomeManager(LocalSite local, Func<string, PageHead?> caugh
             Sharing = definition.Sharing with { IsHeld = isBlocked },
         };
 
-    // The definition that unblocks writes or takes over homes; null if nothing is due, or this site has not caught up.
+    /// <summary>
+    /// The definition that unblocks writes or takes over homes; null if nothing is due, or this site has not caught up.
+    /// </summary>
     private TableDefinition? NextDefinition(Table table)
     {
-        var mine = table.Definition;
-        var departed = mine.Homes.Where(home => !mine.Sites.Contains(home.Site)).ToList();
-        if (!mine.Sharing.IsHeld && departed.Count == 0)
+        var current = table.Definition;
+        var isBlocked = current.Sharing.IsHeld;
+        var abandoned = current.Homes.Where(home => !current.Sites.Contains(home.Site)).ToList();
+        if (!isBlocked && abandoned.Count == 0)
         {
             return null;
         }
 
-        if (FindRemoteDefinitions(table) is not var (self, theirs))
+        if (FindRemoteDefinitions(table) is not var (self, remoteDefinitions))
         {
             return null;
         }
 
-        if (mine.Sharing.IsHeld)
+        if (isBlocked)
         {
-            return WithWritesBlocked(mine, isBlocked: false);
+            return WithWritesBlocked(current, isBlocked: false);
         }
 
-        // Keep only the homes that are safe to take over. A home is not if another site still lists its site as a
+        // Two sites must never write one row. So leave a home alone while another site still lists its site as a
         // member, or has a different entry for it, for example because the home was handed to that site.
-        departed.RemoveAll(home =>
-            theirs.Exists(other => other.Sites.Contains(home.Site) || !other.Homes.Contains(home))
+        abandoned.RemoveAll(home =>
+            remoteDefinitions.Exists(remote => remote.Sites.Contains(home.Site) || !remote.Homes.Contains(home))
         );
-        // Only the owner takes over. Turn counts the moves of a home, and the other sites adopt the higher count.
-        return mine.Sites[0] != self || departed.Count == 0
-            ? null
-            : mine with
-            {
-                Homes =
-                [
-                    .. mine.Homes.Select(home =>
-                        departed.Contains(home) ? new TableHome(home.Prefix, self, home.Turn + 1, null) : home
-                    ),
-                ],
-            };
+        var isOwner = current.Sites[0] == self;
+        return isOwner && abandoned.Count > 0 ? WithHomesMoved(current, abandoned, self) : null;
     }
+
+    /// <summary>
+    /// Moves homes to a site. <c>Turn</c> counts a home's moves, and other sites adopt the higher count.
+    /// </summary>
+    private static TableDefinition WithHomesMoved(TableDefinition definition, List<TableHome> moved, string site) =>
+        definition with
+        {
+            Homes =
+            [
+                .. definition.Homes.Select(home =>
+                    moved.Contains(home) ? new TableHome(home.Prefix, site, home.Turn + 1, null) : home
+                ),
+            ],
+        };
 
     /// <summary>
     /// This site's name, and the table's definition at each other site; null until it has caught up with all of them.
     /// </summary>
-    private (string Own, List<TableDefinition> Theirs)? FindRemoteDefinitions(Table table)
+    private (string Self, List<TableDefinition> RemoteDefinitions)? FindRemoteDefinitions(Table table)
     {
         using var rows = local.Store.Read();
         var self = OwnSite.Read(rows)?.Name;
-        var theirs = new List<TableDefinition>();
+        var definitions = new List<TableDefinition>();
         foreach (var site in table.Definition.Sites.Where(site => site != self))
         {
-            if (
-                caughtUpHead(site)?.Tables.FirstOrDefault(advertised => advertised.Name == table.Name)
-                    is not { } advertised
-                || SiteRow.Read(rows, site)?.Copied.Any(copy => copy.Here == table.Definition.Sharing.Base) != true
-            )
+            // Being caught up with a site says nothing about a table whose initial copy is not complete.
+            var advertised = caughtUpHead(site)?.Tables.FirstOrDefault(one => one.Name == table.Name);
+            if (advertised is null || SiteRow.Read(rows, site)?.HasCopyOf(table) != true)
             {
                 return null;
             }
 
-            theirs.Add(StoredDefinition.Read(Encoding.UTF8.GetBytes(advertised.Definition)));
+            definitions.Add(StoredDefinition.Read(Encoding.UTF8.GetBytes(advertised.Definition)));
         }
 
-        return self is null ? null : (self, theirs);
+        return self is null ? null : (self, definitions);
     }
 
     private static List<Table> FindTablesWithHomes(LocalSite local)

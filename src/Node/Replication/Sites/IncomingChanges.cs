@@ -12,7 +12,10 @@ namespace RaftCluster.Node.Replication.Sites;
 /// </summary>
 internal static class IncomingChanges
 {
-    /// <summary>How far another site's times may be ahead. Its writes would win all conflicts for that long.</summary>
+    /// <summary>
+    /// How far another site's clock may be ahead, because its writes would win all conflicts for that long. The same
+    /// limit applies to the times of its writes, until all sites accept future times.
+    /// </summary>
     public static readonly TimeSpan MaxClockLead = TimeSpan.FromSeconds(60);
 
     /// <summary>
@@ -36,62 +39,20 @@ internal static class IncomingChanges
     public static SharedRecord Check(in SiteChange change, Table table, long now, IRowReader rows)
     {
         var record = Parse(change.Record, SharedRecord.Read);
-        var row = record.Versions;
-        var isKindThatSitesSend =
-            change.Kind
-            is SiteChangeKind.Row
-                or SiteChangeKind.Lost
-                or SiteChangeKind.CopiedLost
-                or SiteChangeKind.Replaced;
-        var hasBadSize =
-            record.Key.Length is 0 or > FieldLimits.MaximumKeyLength || row.Versions.Length is 0 or > byte.MaxValue;
-
-        // Writes without a stamp, and the list of agreed versions, never leave the cluster that has them. Times start
-        // at 1, so Has(Stamp.At(1, origin)) tests whether the vector has that origin at all.
-        var hasLocalParts =
-            row.Seen.Has(Stamp.At(1, SharedRecord.Unstamped)) || record.IsResolution || !record.Agreed.IsEmpty;
-        var hasWrongForm = row.Merged is not null && table.Definition.Conflicts != ConflictRule.Merge;
-        if (!isKindThatSitesSend || hasBadSize || hasLocalParts || hasWrongForm)
+        if (!IsKindThatSitesSend(change.Kind) || !IsWellFormed(record, table))
         {
             throw new LinkException(LinkReason.Malformed, $"it sends a row of {change.Table} that can't be one");
         }
 
-        var latest = SharedRows.LatestIn(row.Seen);
-        var secondsAhead = (latest - now) / 1_000_000;
-
-        // A write from the future is accepted if all sites accept such writes. Its stamp stays the same even after the
-        // sender's clock is corrected, so waiting would only delay the same result.
-        if (secondsAhead > MaxClockLead.TotalSeconds && (latest > MaximumTime || !PageFormats.AcceptsFutureTimes(rows)))
-        {
-            var remedy =
-                latest > MaximumTime
-                    ? "Follow 'A clock was far ahead' in docs/operate/site-recovery.md"
-                    : "The link continues when all sites have state version 6, or when that time has come";
-            throw new LinkException(
-                LinkReason.Clock,
-                $"it has a write of {change.Table} whose time is {secondsAhead} s ahead: a clock is wrong, "
-                    + $"or was. {remedy}"
-            );
-        }
-
-        // Read each value to its end, which throws if it is no JSON.
-        foreach (var version in row.Versions)
-        {
-            var json = new Utf8JsonReader(version.Content.Span);
-            while (!version.IsDelete && json.Read())
-            {
-                // Merging by columns reads the names, and must not fail then.
-                if (table.Definition.Conflicts == ConflictRule.Merge && json.TokenType == JsonTokenType.PropertyName)
-                {
-                    _ = json.GetString();
-                }
-            }
-        }
-
+        ThrowIfTooFarAhead(change.Table, record, now, rows);
+        ThrowIfNotJson(record, table);
         return record;
     }
 
-    /// <summary>Reads and validates one change in the initial copy of a table, as <see cref="Check"/> does.</summary>
+    /// <summary>
+    /// Like <see cref="Check"/>, for a change in a table copy. A copy has only rows and lost versions of its one table:
+    /// the other kinds describe what a transaction in the change log did.
+    /// </summary>
     public static SharedRecord CheckCopied(in SiteChange change, Table table, long now, IRowReader rows) =>
         change.Table == table.Name && change.Kind is SiteChangeKind.Row or SiteChangeKind.Lost
             ? Check(change, table, now, rows)
@@ -107,6 +68,7 @@ internal static class IncomingChanges
     /// </summary>
     public static SiteChange? ForgottenTombstonesChange(LocalSite local, Table table, PageHead firstPageHead)
     {
+        // Version 1 of the merge rules (Rules is null) has no such change.
         if (firstPageHead.Forgotten is not { } encoded || local.Rules is null)
         {
             return null;
@@ -114,10 +76,9 @@ internal static class IncomingChanges
 
         using var rows = local.Store.Read();
         var seen = Parse(encoded, SharedRecord.Read).Versions.Seen;
-        // Reject a vector with future times, which would push the stamps of later local writes beyond them. Also reject
-        // one that has the origin Unstamped at any time (1 is the earliest), which no site may send.
+        // A vector with future times would push the stamps of later local writes beyond them.
         var isAhead = TimeSpan.FromMicroseconds(SharedRows.LatestIn(seen) - local.Now) > MaxClockLead;
-        if (isAhead || seen.Has(Stamp.At(1, SharedRecord.Unstamped)))
+        if (isAhead || HasUnstampedWrite(seen))
         {
             return null;
         }
@@ -130,37 +91,134 @@ internal static class IncomingChanges
     /// Whether a change would add anything to the local rows. With three or more sites, each change arrives over
     /// several links.
     /// </summary>
-    public static bool IsNew(IRowReader rows, Table table, SiteChangeKind kind, SharedRecord theirs)
-    {
-        var revision = rows.Position.Revision;
-        var stamp = theirs.Versions.Newest!.Stamp;
-        if (kind != SiteChangeKind.Row)
+    public static bool IsNew(IRowReader rows, Table table, SiteChangeKind kind, SharedRecord incoming) =>
+        kind switch
         {
-            // A change that drops a lost version always counts, because an earlier change of the same page may bring
-            // that version. A lost version is new if it is not stored, or names more writes that it lost to.
-            return kind == SiteChangeKind.Replaced
-                || rows.Get(SystemTables.Conflicts, SharedRows.LostKey(table.Name, theirs.Key.Span, stamp), revision)
-                    is not { } stored
-                || ConflictRecord.AddWinners(ConflictRecord.Read(stored.Value), ConflictRecord.WinnersOf(theirs))
-                    is not null;
-        }
-
-        var mine = SharedRows.Read(rows, table.Name, theirs.Key, revision, table.Definition.Sharing.Base);
-        // A tombstone that this site has already forgotten must not be stored again.
-        var isForgotten =
-            mine.Versions.Newest is null
-            && theirs.IsTombstone
-            && SharedRows.Forgotten(rows, table.Name, revision).Has(stamp);
-        return !isForgotten && mine.Lacks(theirs) && !mine.MustDelayRevival(theirs);
-    }
+            SiteChangeKind.Row => IsNewRow(rows, table, incoming),
+            // This drops a lost version. It always counts, because an earlier change of the same page may bring that.
+            SiteChangeKind.Replaced => true,
+            _ => IsNewLostVersion(rows, table, incoming),
+        };
 
     /// <summary>
     /// Whether the local row has the same versions, and only lacks the deadline, which older sites did not send.
     /// </summary>
-    public static bool LacksOnlyDeadline(IRowReader rows, Table table, SharedRecord theirs)
+    public static bool LacksOnlyDeadline(IRowReader rows, Table table, SharedRecord incoming)
     {
-        var mine = SharedRows.Read(rows, table.Name, theirs.Key, rows.Position.Revision, table.Definition.Sharing.Base);
-        return mine.Expiries.IsEmpty && !mine.Lacks(theirs with { Expiries = Expiries.None });
+        var stored = SharedRows.Read(
+            rows,
+            table.Name,
+            incoming.Key,
+            rows.Position.Revision,
+            table.Definition.Sharing.Base
+        );
+        return stored.Expiries.IsEmpty && !stored.Lacks(incoming with { Expiries = Expiries.None });
+    }
+
+    private static bool IsNewRow(IRowReader rows, Table table, SharedRecord incoming)
+    {
+        var revision = rows.Position.Revision;
+        var stamp = incoming.Versions.Newest!.Stamp;
+        var stored = SharedRows.Read(rows, table.Name, incoming.Key, revision, table.Definition.Sharing.Base);
+        var isTombstoneOfUnknownRow = stored.Versions.Newest is null && incoming.IsTombstone;
+        if (isTombstoneOfUnknownRow && SharedRows.Forgotten(rows, table.Name, revision).Has(stamp))
+        {
+            // This site has already forgotten that tombstone, and must not store it again.
+            return false;
+        }
+
+        // A record can revive a row that has expired here, because the other site has kept it alive. If that site has
+        // not seen all writes of the row yet, the merge would skip the record. It sends the row again once it has.
+        return stored.Lacks(incoming) && !stored.MustDelayRevival(incoming);
+    }
+
+    /// <summary>A lost version is new if it is not stored, or names more winners than the stored one.</summary>
+    private static bool IsNewLostVersion(IRowReader rows, Table table, SharedRecord incoming)
+    {
+        var key = SharedRows.LostKey(table.Name, incoming.Key.Span, incoming.Versions.Newest!.Stamp);
+        if (rows.Get(SystemTables.Conflicts, key, rows.Position.Revision) is not { } stored)
+        {
+            return true;
+        }
+
+        var winners = ConflictRecord.AddWinners(ConflictRecord.Read(stored.Value), ConflictRecord.WinnersOf(incoming));
+        return winners is not null;
+    }
+
+    /// <summary>
+    /// Sites send a row's versions, a lost version (<c>CopiedLost</c> if the sender has it from a third site's table
+    /// copy), or the removal of a lost version (<c>Replaced</c>). The other kinds of row changes are local ones.
+    /// </summary>
+    private static bool IsKindThatSitesSend(SiteChangeKind kind) =>
+        kind is SiteChangeKind.Row or SiteChangeKind.Lost or SiteChangeKind.CopiedLost or SiteChangeKind.Replaced;
+
+    private static bool IsWellFormed(SharedRecord record, Table table)
+    {
+        var row = record.Versions;
+        var hasValidKey = record.Key.Length is > 0 and <= FieldLimits.MaximumKeyLength;
+        var hasValidVersionCount = row.Versions.Length is > 0 and <= byte.MaxValue;
+        if (!hasValidKey || !hasValidVersionCount)
+        {
+            return false;
+        }
+
+        // Two things never leave their cluster: a resolution that has no stamp yet, and the list Agreed, in which a
+        // merge notes the versions that it dropped for another one with the same value.
+        if (HasUnstampedWrite(row.Seen) || record.IsResolution || !record.Agreed.IsEmpty)
+        {
+            return false;
+        }
+
+        // Only a table that merges by columns has merged rows.
+        return row.Merged is null || table.Definition.Conflicts == ConflictRule.Merge;
+    }
+
+    /// <summary>
+    /// Whether a vector has the placeholder origin of a resolution. Times start at 1, so any write of it covers time 1.
+    /// </summary>
+    private static bool HasUnstampedWrite(VersionVector seen) => seen.Has(Stamp.At(1, SharedRecord.Unstamped));
+
+    private static void ThrowIfTooFarAhead(string table, SharedRecord record, long now, IRowReader rows)
+    {
+        var latest = SharedRows.LatestIn(record.Versions.Seen);
+        var secondsAhead = (latest - now) / TimeSpan.MicrosecondsPerSecond;
+        if (secondsAhead <= MaxClockLead.TotalSeconds)
+        {
+            return;
+        }
+
+        // The write keeps its stamp even after the sender's clock is corrected, so waiting would only delay the same
+        // result. The link waits only while some site runs a release that would stall at such a time.
+        var isBeyondMaximum = latest > MaximumTime;
+        if (!isBeyondMaximum && PageFormats.AcceptsFutureTimes(rows))
+        {
+            return;
+        }
+
+        var remedy = isBeyondMaximum
+            ? "Follow 'A clock was far ahead' in docs/operate/site-recovery.md"
+            : "The link continues when all sites have state version 6, or when that time has come";
+        throw new LinkException(
+            LinkReason.Clock,
+            $"it has a write of {table} whose time is {secondsAhead} s ahead: a clock is wrong, or was. {remedy}"
+        );
+    }
+
+    /// <summary>Reads each value to its end, which throws if it is no JSON.</summary>
+    private static void ThrowIfNotJson(SharedRecord record, Table table)
+    {
+        foreach (var version in record.Versions.Versions)
+        {
+            var json = new Utf8JsonReader(version.Content.Span);
+            while (!version.IsDelete && json.Read())
+            {
+                // Merging by columns decodes the names, and must not fail then.
+                if (table.Definition.Conflicts == ConflictRule.Merge && json.TokenType == JsonTokenType.PropertyName)
+                {
+                    _ = json.GetString();
+                }
+            }
+        }
     }
 
     /// <summary>

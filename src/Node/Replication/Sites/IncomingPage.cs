@@ -1,4 +1,5 @@
 using RaftCluster.Node.Core.Tables;
+using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Sites;
 
 namespace RaftCluster.Node.Replication.Sites;
@@ -57,6 +58,7 @@ internal sealed class IncomingPage(LocalSite local, OwnSite self, List<LinkedTab
         {
             if (change.Kind == SiteChangeKind.Commit)
             {
+                // A chunk may end only here, so that each transaction is applied atomically.
                 Chunks.Add(change);
                 Chunks.EndChunkIfFull();
                 TransactionCount++;
@@ -68,22 +70,38 @@ internal sealed class IncomingPage(LocalSite local, OwnSite self, List<LinkedTab
                 // With two sites no change arrives twice, so the check for duplicates is skipped.
                 if (table.Definition.Sites.Length == 2 || IncomingChanges.IsNew(rows, table, change.Kind, record))
                 {
-                    // From version 2 of the merge rules on (Rules is not null), a lost version is marked as coming from
-                    // the log, so that it is skipped if this site has already moved past it.
-                    var isJustLost = change.Kind == SiteChangeKind.Lost && self.Rules is not null;
-                    Chunks.Add(rows, isJustLost ? change with { Kind = SiteChangeKind.JustLost } : change, record);
-                    _written[table.Name] = table;
-                    if (
-                        self.Rules is not null
-                        && SharedLeases.FindLeaseExpiredEarly(local, rows, table, record) is > 0 and var id
-                    )
-                    {
-                        leasesToRenew.Add(id);
-                    }
+                    Buffer(rows, table, change, record, leasesToRenew);
                 }
             }
         }
 
         return leasesToRenew;
+    }
+
+    private void Buffer(
+        IRowReader rows,
+        Table table,
+        SiteChange change,
+        SharedRecord record,
+        HashSet<long> leasesToRenew
+    )
+    {
+        // Version 1 of the merge rules (Rules is null) knows neither JustLost nor deadlines.
+        var usesLaterRules = self.Rules is not null;
+        if (usesLaterRules && change.Kind == SiteChangeKind.Lost)
+        {
+            // Mark the lost version as coming from the log, so that it is skipped if a write here has replaced it.
+            change = change with
+            {
+                Kind = SiteChangeKind.JustLost,
+            };
+        }
+
+        Chunks.Add(rows, change, record);
+        _written[table.Name] = table;
+        if (usesLaterRules && SharedLeases.FindLeaseExpiredEarly(local, rows, table, record) is > 0 and var lease)
+        {
+            leasesToRenew.Add(lease);
+        }
     }
 }

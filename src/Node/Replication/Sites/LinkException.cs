@@ -3,7 +3,10 @@ namespace RaftCluster.Node.Replication.Sites;
 /// <summary>Why the link (the replication from another site) is stalled, as a code for metrics and programs.</summary>
 internal enum LinkReason
 {
-    /// <summary>The site was not contacted yet.</summary>
+    /// <summary>
+    /// The site was not contacted yet, or something has changed here during a step. The link retries without reporting
+    /// it.
+    /// </summary>
     Starting,
 
     /// <summary>It does not respond, or not in time.</summary>

@@ -27,7 +27,9 @@ internal sealed record LinkState(LinkException? Fault, long CaughtUpAt)
     /// </summary>
     public TimeSpan HistoryAhead { get; init; }
 
-    /// <inheritdoc cref="PageHead.MaxWeight"/>
+    /// <summary>
+    /// The weight, in bytes, of the largest transaction that its disks have space for; null if unknown.
+    /// </summary>
     public long? MaxWeight { get; init; }
 
     /// <summary>How many of its revisions were not processed yet.</summary>
@@ -58,6 +60,10 @@ internal sealed record LinkState(LinkException? Fault, long CaughtUpAt)
 
     /// <summary>What the site's own last comparison found; null for none.</summary>
     public ComparedRows? RemoteComparison { get; init; }
+
+    /// <summary>The status of a link that has not sent a request yet.</summary>
+    public static LinkState NotContacted(TimeProvider time) =>
+        new(new LinkException(LinkReason.Starting, "it was not contacted yet"), time.GetTimestamp());
 
     /// <summary>
     /// The tables that the other site has not accepted: it has received their definitions from this site, and still

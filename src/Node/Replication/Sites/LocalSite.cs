@@ -28,8 +28,11 @@ internal sealed record LocalSite(
     Func<byte[], long, string?> CheckDiskSpace
 )
 {
-    // A longer list of copied tables moves out of the site's row: see MayStoreCopiedSeparately.
+    /// <summary>A longer list of copied tables moves out of the site's row.</summary>
     private const int MaxCopiedTablesInRow = 4;
+
+    /// <summary>The version of the merge rules that adds deadlines. The next one adds clients' leases.</summary>
+    private const int RulesWithDeadlines = 2;
 
     private static readonly TimeSpan _proposalTimeout = TimeSpan.FromSeconds(60);
 
@@ -40,13 +43,13 @@ internal sealed record LocalSite(
     /// </summary>
     private readonly ConcurrentDictionary<string, long> _maxTriedWeight = new(StringComparer.Ordinal);
 
-    /// <inheritdoc cref="Core.Leases.LeaseService.IsKeptAlive"/>
+    /// <summary>Whether this leader has received a keep-alive for a lease (by its id) that is still alive.</summary>
     public Func<long, bool> IsKeptAlive { get; init; } = static _ => false;
 
     /// <summary>The revision that this node had applied when it became the leader.</summary>
     public Func<long> LeaderSince { get; init; } = static () => 0;
 
-    /// <inheritdoc cref="LostVersionRetention.IsDiskLow"/>
+    /// <summary>Whether the cluster rejects writes for lack of disk space.</summary>
     public Func<bool> IsDiskLow { get; init; } = static () => false;
 
     /// <summary>
@@ -60,7 +63,7 @@ internal sealed record LocalSite(
     /// <summary>The cluster's clock, in microseconds since 1970.</summary>
     public long Now => SitePageBuilder.Now(Consensus.Clock);
 
-    /// <inheritdoc cref="OwnSite.Rules"/>
+    /// <summary>The version of the merge rules that this site applies: 2 or 3, or null for version 1.</summary>
     public int? Rules
     {
         get
@@ -69,6 +72,11 @@ internal sealed record LocalSite(
             return OwnSite.Read(rows)?.Rules;
         }
     }
+
+    /// <summary>Writes a site's row without any changes, if it is unchanged since it was read.</summary>
+    /// <returns>The row with its new revision.</returns>
+    public Task<SiteRow> StoreRowAsync(SiteRow site, CancellationToken stop) =>
+        ApplyAsync(site, changes: default, tables: [], stop);
 
     /// <summary>
     /// Applies a site's changes and writes its row (with the link's position) atomically, and only if the row is
@@ -85,7 +93,7 @@ internal sealed record LocalSite(
         ReadOnlyMemory<byte> changes,
         IEnumerable<Table> tables,
         CancellationToken stop
-    ) => ApplyAsync(site, default, changes, tables, stop);
+    ) => ApplyAsync(site, staged: default, changes, tables, stop);
 
     /// <summary>
     /// Applies changes and writes the site's row like the other overload, after the chunks in
@@ -168,10 +176,7 @@ internal sealed record LocalSite(
         return FindTable(table);
     }
 
-    /// <summary>
-    /// Writes a transaction in entry format 4, or 5 once this site uses later merge rules. Format 4 is the oldest with
-    /// shared tables. It also added tables without a leader, after which its constant <c>OfLeaderless</c> is named.
-    /// </summary>
+    /// <summary>Writes a transaction, in the oldest entry format that has shared tables.</summary>
     /// <returns>The revision afterwards.</returns>
     /// <exception cref="LinkException">It was not written, or may not have been.</exception>
     public Task<long> ProposeAsync(Transaction transaction, CancellationToken stop) =>
@@ -185,37 +190,41 @@ internal sealed record LocalSite(
         ProposeAsync(transaction, EntryFormats.OfSpareOrigin, stop);
 
     /// <summary>
-    /// Switches this site to version 2 or 3 of the merge rules. The entry has format 5 or 6 respectively, so nodes that
-    /// don't know those rules can't apply it.
+    /// Switches this site to a later version of the merge rules. The entry has the format that introduced that version,
+    /// so that nodes which don't know those rules can't apply it.
     /// </summary>
     public Task AdoptRulesAsync(int rules, CancellationToken stop)
     {
         using var rows = Store.Read();
-        var format = rules > 2 ? EntryFormats.OfHeldVersions : EntryFormats.OfSharedExpiry;
+        var format = rules > RulesWithDeadlines ? EntryFormats.OfHeldVersions : EntryFormats.OfSharedExpiry;
         return ProposeAsync((OwnSite.Read(rows)! with { Rules = rules }).ToReplace(rows), format, stop);
     }
 
     private async Task<long> ProposeAsync(Transaction transaction, byte format, CancellationToken stop, long weight = 0)
     {
-        // Once the site uses later merge rules, every entry has a format that older nodes don't apply.
+        // Nodes that know only version 1 of the merge rules would merge differently, so they must not apply the entry.
+        var usesLaterRules = Rules is not null;
         var encoded = EntryCodec.EncodeTransactionWithFormat(
-            Rules is null ? format : Math.Max(format, EntryFormats.OfSharedExpiry),
+            usesLaterRules ? Math.Max(format, EntryFormats.OfSharedExpiry) : format,
             transaction
         );
         // Only changes of rows are checked against the free disk space. An entry that only stores a position or a name
         // needs almost none. It must also pass on a full disk, because a stored confirmation lets history be compacted.
-        if (
-            (weight > 0 || transaction.Then is [Operation.MergeChanges { Changes.IsEmpty: false }, ..])
-            && CheckDiskSpace(encoded, weight) is { } spaceProblem
-        )
+        var changesRows = weight > 0 || transaction.Then is [Operation.MergeChanges { Changes.IsEmpty: false }, ..];
+        if (changesRows && CheckDiskSpace(encoded, weight) is { } spaceProblem)
         {
             throw new LinkException(LinkReason.Here, spaceProblem);
         }
 
         using var limit = new TimeLimit(_proposalTimeout, Time, stop);
-        return await Consensus.ProposeAsync(encoded, Durability.Quorum, limit.Token) switch
+        return RevisionOrThrow(await Consensus.ProposeAsync(encoded, Durability.Quorum, limit.Token));
+    }
+
+    private static long RevisionOrThrow(Proposal proposal) =>
+        proposal switch
         {
             Proposal.Done { Outcome: Outcome.Transacted { Succeeded: true } done } => done.Revision,
+            // A condition has failed. With the reason Starting, a link retries without reporting a fault.
             Proposal.Done => throw new LinkException(
                 LinkReason.Starting,
                 "the site or a table was changed here meanwhile"
@@ -231,7 +240,6 @@ internal sealed record LocalSite(
             Proposal.Overloaded => throw new LinkException(LinkReason.Here, "too many writes wait in this cluster"),
             _ => throw new LinkException(LinkReason.Here, "this cluster commits no writes now"),
         };
-    }
 
     /// <summary>
     /// Whether to store the list of copied tables in a separate row. A short list stays in the site's row, so that a
@@ -239,11 +247,18 @@ internal sealed record LocalSite(
     /// </summary>
     private bool MayStoreCopiedSeparately(SiteRow site)
     {
-        if (site.IsCopiedApart || site.Copied.Length <= MaxCopiedTablesInRow)
+        // Once it has moved out, it never moves back.
+        if (site.IsCopiedApart)
         {
-            return site.IsCopiedApart;
+            return true;
         }
 
+        if (site.Copied.Length <= MaxCopiedTablesInRow)
+        {
+            return false;
+        }
+
+        // Older nodes would not find the list. A site accepts the second page format only once it has none of those.
         using var rows = Store.Read();
         return OwnSite.Read(rows)?.Format >= PageFormats.Second;
     }

@@ -46,22 +46,23 @@ internal sealed class LostVersionRetention(IProposer consensus, IStateMachine st
     /// </summary>
     public async ValueTask RunAsync(CancellationToken stop)
     {
-        var isDue = _checkedAt is not { } last || time.GetElapsedTime(last) >= _period;
+        var isPeriodOver = _checkedAt is not { } last || time.GetElapsedTime(last) >= _period;
         _lowDiskChecks = IsDiskLow() ? _lowDiskChecks + 1 : 0;
-        // While the disk stays low, the versions up to the oldest retained revision are removed too; 0 otherwise.
-        var compactedRevision = _lowDiskChecks >= ChecksWhileLow ? OldestRevision() : 0;
+        // While the disk stays low, the versions that lost up to the oldest retained revision go too, whatever their
+        // age.
+        var removeUpToRevision = _lowDiskChecks >= ChecksWhileLow ? OldestRevision() : 0;
         var isComplete = true;
         foreach (var (table, count) in store.Conflicts.Lost)
         {
-            if (isDue || count > MaxVersions || compactedRevision > _removedUpToRevision)
+            if (isPeriodOver || count > MaxVersions || removeUpToRevision > _removedUpToRevision)
             {
-                isComplete &= await RemoveDueAsync(table, compactedRevision, stop);
+                isComplete &= await RemoveDueAsync(table, removeUpToRevision, stop);
             }
         }
 
-        _checkedAt = isDue ? time.GetTimestamp() : _checkedAt;
+        _checkedAt = isPeriodOver ? time.GetTimestamp() : _checkedAt;
         // After an incomplete removal, the next run tries again.
-        _removedUpToRevision = isComplete ? compactedRevision : 0;
+        _removedUpToRevision = isComplete ? removeUpToRevision : 0;
     }
 
     private long OldestRevision()
@@ -71,9 +72,9 @@ internal sealed class LostVersionRetention(IProposer consensus, IStateMachine st
     }
 
     /// <returns>Whether all due versions were removed.</returns>
-    private async ValueTask<bool> RemoveDueAsync(string table, long compactedRevision, CancellationToken stop)
+    private async ValueTask<bool> RemoveDueAsync(string table, long removeUpToRevision, CancellationToken stop)
     {
-        foreach (var keys in InBatches(FindDue(table, compactedRevision)))
+        foreach (var keys in InBatches(FindDue(table, removeUpToRevision)))
         {
             using var limit = new TimeLimit(_proposalTimeout, time, stop);
             var removal = Transaction.Of([
@@ -115,12 +116,12 @@ internal sealed class LostVersionRetention(IProposer consensus, IStateMachine st
     }
 
     // The keys and sizes of a table's lost versions that are too old, too many, or not newer than the given revision.
-    private List<(byte[] Key, int Length)> FindDue(string table, long compactedRevision)
+    private List<(byte[] Key, int Length)> FindDue(string table, long removeUpToRevision)
     {
         using var rows = store.Read();
-        var oldest = rows.Position.Time - (MaxAge.Ticks / TimeSpan.TicksPerMicrosecond);
+        var oldestRetainedTime = rows.Position.Time - (MaxAge.Ticks / TimeSpan.TicksPerMicrosecond);
         var due = new List<(byte[], int)>();
-        var retained = new List<(long Noted, byte[] Key, int Length)>();
+        var retained = new List<(long LostAt, byte[] Key, int Length)>();
         foreach (var row in rows.Range(SystemTables.Conflicts, SharedRows.KeysOf(table), rows.Position.Revision))
         {
             if (LostAt(row.Value) is not { } lostAt)
@@ -128,7 +129,7 @@ internal sealed class LostVersionRetention(IProposer consensus, IStateMachine st
                 continue;
             }
 
-            if (lostAt < oldest || row.Revision <= compactedRevision)
+            if (lostAt < oldestRetainedTime || row.Revision <= removeUpToRevision)
             {
                 due.Add((row.Key.ToArray(), row.Value.Length));
             }
@@ -141,7 +142,7 @@ internal sealed class LostVersionRetention(IProposer consensus, IStateMachine st
         if (retained.Count > MaxVersions)
         {
             // Remove a tenth more than needed, or each new version would cause another full scan.
-            retained.Sort(static (one, other) => one.Noted.CompareTo(other.Noted));
+            retained.Sort(static (one, other) => one.LostAt.CompareTo(other.LostAt));
             due.AddRange(
                 retained
                     .Take((int)(retained.Count - MaxVersions + (MaxVersions / 10)))
@@ -152,7 +153,10 @@ internal sealed class LostVersionRetention(IProposer consensus, IStateMachine st
         return due;
     }
 
-    /// <summary>When a version lost; null for the record of an open conflict.</summary>
+    /// <summary>
+    /// When a version lost, in microseconds since 1970: the member <c>noted</c> of its JSON in <c>$conflicts</c>. Null
+    /// for the record of an open conflict, whose versions have not lost yet.
+    /// </summary>
     private static long? LostAt(ReadOnlyMemory<byte> record)
     {
         var reader = new Utf8JsonReader(record.Span);

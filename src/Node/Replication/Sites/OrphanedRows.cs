@@ -11,8 +11,8 @@ namespace RaftCluster.Node.Replication.Sites;
 /// no such report will come: that site has left the table, or it is this site and the client's lease ended before the
 /// row arrived.
 /// <para>
-/// Example: a client of us puts a row on its lease, and eu stores the row on a proxy lease. Then us leaves the table.
-/// Nothing would ever end the row at eu, so eu expires it after one TTL of that lease.
+/// Example: a client of site B puts a row on its lease, and A stores the row on a proxy lease. Then B leaves the table.
+/// Nothing would ever end the row at A, so A expires it after one TTL of that lease.
 /// </para>
 /// </summary>
 /// <param name="local">This cluster.</param>
@@ -27,7 +27,7 @@ internal sealed partial class OrphanedRows(LocalSite local, ILogger log)
     /// </summary>
     private const int PauseFactor = 50;
 
-    /// <summary>When this leader first found orphaned rows on each lease.</summary>
+    /// <summary>For the id of each lease, the timestamp at which this leader first found orphaned rows on it.</summary>
     private Dictionary<long, long> _foundAt = [];
 
     private (long Ended, TimeSpan Took) _lastSearch;
@@ -45,7 +45,7 @@ internal sealed partial class OrphanedRows(LocalSite local, ILogger log)
         var now = local.Time.GetTimestamp();
         var orphans = FindOrphans();
         _lastSearch = (local.Time.GetTimestamp(), local.Time.GetElapsedTime(now));
-        var newlyFound = orphans.Count(one => one.Grace > TimeSpan.Zero && !_foundAt.ContainsKey(one.Lease));
+        var newlyFound = orphans.Count(one => !one.HasLeaseEnded && !_foundAt.ContainsKey(one.Lease));
         if (newlyFound > 0)
         {
             LogOrphans(log, newlyFound);
@@ -60,7 +60,7 @@ internal sealed partial class OrphanedRows(LocalSite local, ILogger log)
 
     /// <summary>
     /// The table of a row on a lease. The record of an open conflict is on the lease of a concurrent version, and has
-    /// the table in its key.
+    /// the table's name at the start of its key, up to a zero byte.
     /// </summary>
     private static string TableOf(RowName row) =>
         row.Table == SystemTables.Conflicts
@@ -104,12 +104,13 @@ internal sealed partial class OrphanedRows(LocalSite local, ILogger log)
         {
             // If the lease is known to have ended, all its rows expire. Otherwise only those of tables that its site
             // has left.
-            var leaseSite = orphans.Grace == TimeSpan.Zero ? (ulong?)null : orphans.LeaseSite;
+            var leaseSite = orphans.HasLeaseEnded ? (ulong?)null : orphans.LeaseSite;
             ending = [.. RowsNotSharedWith(rows, orphans.Lease, leaseSite)];
         }
 
         foreach (var chunk in ending.Chunk(RowsPerBatch))
         {
+            // The term 0 removes the rows as a revocation does, whichever leader applies the entry.
             var trim = new Operation.TrimLease(orphans.Lease, orphans.Created, Term: 0, [.. chunk]);
             _ = await local.ProposeAsync(Transaction.Of(trim), stop);
         }
@@ -123,12 +124,12 @@ internal sealed partial class OrphanedRows(LocalSite local, ILogger log)
         rows.RowsOfLease(lease)
             .Where(static row => row.Table != SystemTables.Locks)
             .GroupBy(TableOf)
-            .Where(table =>
-                local
-                    .Definitions.Find(rows, table.Key, rows.Position.Revision)
-                    ?.Definition.Sites.Any(site => SiteNames.HashOf(site) == leaseSite) != true
-            )
-            .SelectMany(static table => table);
+            .Where(rowsOfTable => !IsSharedWith(rows, rowsOfTable.Key, leaseSite))
+            .SelectMany(static rowsOfTable => rowsOfTable);
+
+    private bool IsSharedWith(IRowReader rows, string table, ulong? siteHash) =>
+        local.Definitions.Find(rows, table, rows.Position.Revision) is { } found
+        && found.Definition.Sites.Any(site => SiteNames.HashOf(site) == siteHash);
 
     [LoggerMessage(
         2323,
@@ -141,7 +142,10 @@ internal sealed partial class OrphanedRows(LocalSite local, ILogger log)
     /// <summary>A proxy lease with orphaned rows.</summary>
     /// <param name="Lease">Its id.</param>
     /// <param name="Created">The revision that created it.</param>
-    /// <param name="LeaseSite">The site of the client's lease.</param>
+    /// <param name="LeaseSite">The hash of the name of the site that has the client's lease.</param>
     /// <param name="Grace">How long the rows stay; zero if the client's lease is known to have ended.</param>
-    private sealed record Orphans(long Lease, long Created, ulong LeaseSite, TimeSpan Grace);
+    private sealed record Orphans(long Lease, long Created, ulong LeaseSite, TimeSpan Grace)
+    {
+        public bool HasLeaseEnded => Grace == TimeSpan.Zero;
+    }
 }

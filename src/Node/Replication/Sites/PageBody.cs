@@ -12,7 +12,12 @@ namespace RaftCluster.Node.Replication.Sites;
 /// <param name="time">Measures the idle timeout.</param>
 internal sealed class PageBody(int maxBytes, TimeProvider time) : IDisposable
 {
+    /// <summary>The buffer starts at no more than this size, whatever length the response declares.</summary>
+    private const int MaxInitialBufferBytes = 4 << 20;
+
+    /// <summary>A chunk can end within a change. This holds such a start back until the rest has arrived.</summary>
     private readonly ChangeJoiner _joiner = new();
+
     private ArrayBufferWriter<byte> _bytes = null!;
     private HttpResponseMessage? _response;
     private Stream _body = Stream.Null;
@@ -35,9 +40,8 @@ internal sealed class PageBody(int maxBytes, TimeProvider time) : IDisposable
     {
         _response = response;
         _idleTimeout = idleTimeout;
-        // The buffer starts at no more than 4 MiB, whatever length the response declares. The extra byte leaves space
-        // for the read that finds the end, so the buffer need not grow for it.
-        _bytes = new((int)Math.Min(response.Content.Headers.ContentLength ?? maxBytes, 4 << 20) + 1);
+        // The extra byte leaves space for the read that finds the end, so the buffer need not grow for it.
+        _bytes = new((int)Math.Min(response.Content.Headers.ContentLength ?? maxBytes, MaxInitialBufferBytes) + 1);
         _body = await response.Content.ReadAsStreamAsync(stop);
         await FillAsync(maxBytes, stop);
         // The head may be longer than one chunk, and must be complete before it is parsed.

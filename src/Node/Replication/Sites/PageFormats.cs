@@ -3,6 +3,10 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>The format versions of a <see cref="SitePage"/>, and which of them a site accepts.</summary>
+/// <remarks>
+/// A cluster's state version decides its page format: 4 allows the first, 5 the second, and 6 the third. Each page
+/// format has a version of the merge rules with the same number, which a site adopts once it needs it.
+/// </remarks>
 internal static class PageFormats
 {
     /// <summary>The original format, which every site accepts.</summary>
@@ -17,7 +21,8 @@ internal static class PageFormats
     /// <summary>Adds expiries that refer to clients' leases. A site accepts it from state version 6 on.</summary>
     public const byte Third = 3;
 
-    private const int StateVersionOfSecond = 5;
+    private const int StateVersionOfSecond = EntryFormats.OfSharedExpiry;
+    private const int StateVersionOfThird = EntryFormats.OfHeldVersions;
 
     /// <summary>
     /// The newest page format that a cluster with this state version accepts. It depends on the state version, and not
@@ -27,7 +32,7 @@ internal static class PageFormats
     public static byte OfNode(int stateVersion) =>
         stateVersion switch
         {
-            >= EntryFormats.OfHeldVersions => Third,
+            >= StateVersionOfThird => Third,
             StateVersionOfSecond => Second,
             _ => First,
         };

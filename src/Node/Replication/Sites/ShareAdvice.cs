@@ -10,10 +10,10 @@ namespace RaftCluster.Node.Replication.Sites;
 internal static class ShareAdvice
 {
     /// <summary>The other site shares a table, and the local table of that name is not shared.</summary>
-    public static string OfUnshared(string table, TableDefinition theirs, string remoteSite) =>
+    public static string OfUnshared(string table, TableDefinition remote, string remoteSite) =>
         $"it shares {table}, and the table {table} here is not shared: "
-        + $"{HowToShare(table, theirs, remoteSite)} here to merge "
-        + $"the two{(MergeDefinition.HasSums(theirs) ? ", whose sums then add up" : "")}, or drop one of them";
+        + $"{HowToShare(table, remote, remoteSite)} here to merge "
+        + $"the two{(MergeDefinition.HasSums(remote) ? ", whose sums then add up" : "")}, or drop one of them";
 
     /// <summary>The other site still shares a table that this one has left.</summary>
     public static string OfLeftHere(string table) =>
@@ -67,13 +67,14 @@ internal static class ShareAdvice
         + $"{site}, stop the old one and run 'raftctl site name {site}' at the new one";
 
     /// <summary>Both tables are shared, and their definitions differ.</summary>
-    public static string OfDifferent(string table, TableDefinition mine, TableDefinition theirs, string remoteSite) =>
-        mine.Conflicts == theirs.Conflicts
+    public static string OfDifferent(string table, TableDefinition local, TableDefinition remote, string remoteSite) =>
+        local.Conflicts == remote.Conflicts
             ? $"both sites have defined the table {table}, and the definitions differ: "
                 + $"make them the same with PUT /v1/tables/{table}?force=true, or unshare it at one site"
-            : $"it shares {table} with the rule {theirs.Conflicts.Name()}, and this site with {mine.Conflicts.Name()}: "
+            : $"it shares {table} with the rule {remote.Conflicts.Name()}, "
+                + $"and this site with {local.Conflicts.Name()}: "
                 + $"to follow it, run 'raftctl table unshare {table}', "
-                + $"and then {HowToShare(table, theirs, remoteSite)}";
+                + $"and then {HowToShare(table, remote, remoteSite)}";
 
     /// <summary>
     /// The advice if one site has left a table, and shares a later one of the same name. Keeping the earlier table
@@ -94,30 +95,26 @@ internal static class ShareAdvice
         + "have to add those sites again";
 
     // The command or request that shares the local table in the same way as the other site does.
-    private static string HowToShare(string table, TableDefinition theirs, string remoteSite)
+    private static string HowToShare(string table, TableDefinition remote, string remoteSite)
     {
-        var rule = theirs.Conflicts.Name();
-        // The command has no option for the rules of columns, and a shell would misread key prefixes with other
-        // characters.
-        if (
-            MergeDefinition.RulesOf(theirs).Values.Any(static column => column != ColumnRule.Newest)
-            || theirs.Homes.Any(static home =>
-                !home.Prefix.All(static letter =>
-                    char.IsAsciiLetterOrDigit(letter) || letter is '/' or '_' or '.' or ':'
-                )
-            )
-        )
+        var rule = remote.Conflicts.Name();
+        // The command has no option for the rules of columns.
+        var hasColumnRules = MergeDefinition.RulesOf(remote).Values.Any(static column => column != ColumnRule.Newest);
+        if (hasColumnRules || !remote.Homes.All(static home => IsSafeInShell(home.Prefix)))
         {
             return $"PUT its definition, which has the rule {rule}, to /v1/tables/{table}"
-                + (MergeDefinition.HasSums(theirs) ? " with this site first in sites" : "");
+                + (MergeDefinition.HasSums(remote) ? " with this site first in sites" : "");
         }
 
         var homes = string.Concat(
-            theirs.Homes.Select(static home =>
+            remote.Homes.Select(static home =>
                 home.Prefix.Length == 0 ? $" {home.Site}" : $" {home.Prefix}={home.Site}"
             )
         );
         return $"run 'raftctl table share {table} --with {remoteSite} --conflicts "
             + $"{rule}{(homes.Length > 0 ? " --home" : "")}{homes}'";
     }
+
+    private static bool IsSafeInShell(string prefix) =>
+        prefix.All(static letter => char.IsAsciiLetterOrDigit(letter) || letter is '/' or '_' or '.' or ':');
 }

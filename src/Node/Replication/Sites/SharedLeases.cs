@@ -11,8 +11,8 @@ namespace RaftCluster.Node.Replication.Sites;
 /// renewal here must go through the log and move that deadline. A lease has a shared id once its deadline is
 /// replicated.
 /// <para>
-/// Example: a row is put at eu at 10:00 with a TTL of five minutes, so us would expire it at 10:05. A keep-alive at eu
-/// at 10:04 moves the deadline in the row's record to 10:09, and the link carries that record to us.
+/// Example: a row is put at site A at 10:00 with a TTL of five minutes, so B would expire it at 10:05. A keep-alive at
+/// A at 10:04 moves the deadline in the row's record to 10:09, and the link carries that record to B.
 /// </para>
 /// </summary>
 internal static class SharedLeases
@@ -20,7 +20,7 @@ internal static class SharedLeases
     /// <summary>The usual bound on another site's clock offset, in microseconds. An alert fires beyond it.</summary>
     private const long UsualClockOffset = 1_000_000;
 
-    private const int MaximumRenewals = 100;
+    private const int RenewalsPerEntry = 100;
 
     /// <summary>
     /// The transaction that moves the deadline of the shared rows on a lease that a put has created. It is null for
@@ -37,7 +37,7 @@ internal static class SharedLeases
     /// <summary>Moves the deadlines of leases to a full TTL from now, through the log.</summary>
     public static async Task RenewAsync(LocalSite local, IEnumerable<long> leases, CancellationToken stop)
     {
-        foreach (var chunk in leases.Chunk(MaximumRenewals))
+        foreach (var chunk in leases.Chunk(RenewalsPerEntry))
         {
             _ = await local.ProposeAsync(
                 Transaction.Of([.. chunk.Select(static id => new Operation.RenewExpiry(id))]),
@@ -68,28 +68,23 @@ internal static class SharedLeases
         var leases = new List<long>();
         foreach (var (id, created, lease) in LeaseRecord.All(rows))
         {
-            // Only a lease that a put has created, and whose deadline is not replicated yet, can have such keep-alives.
-            if (lease is not { Implicit: true, SharedId: 0 })
+            if (!IsRenewedOnlyInMemory(lease))
             {
                 continue;
             }
 
-            // This leader does not know which keep-alives an earlier leader received. So assume that there were some,
-            // if the lease is older than both the sharing and this leader's term. That holds only for one TTL after the
-            // sharing started (1000 converts it to microseconds). Later, a renewal would only bring back rows that the
-            // other sites have expired.
-            bool MayHaveBeenKeptAlive(HistoryMark? sharing) =>
-                created < sharing?.Revision
-                && local.Now < sharing?.Time + (1000 * lease.TtlMs)
-                && IsOfEarlierLeader(local, rows, created);
             var isKeptAlive = local.IsKeptAlive(id);
-            var isCandidate = isKeptAlive || sharingStarts.Values.Any(MayHaveBeenKeptAlive);
-            bool NeedsRenewal(RowName row) =>
-                sharingStarts.TryGetValue(row.Table, out var sharing) && (isKeptAlive || MayHaveBeenKeptAlive(sharing));
+            // Checking the tables first avoids reading the rows of most leases.
+            var isCandidate = isKeptAlive || sharingStarts.Values.Any(MayBeKeptAlive);
             if (isCandidate && rows.RowsOfLease(id).Any(NeedsRenewal))
             {
                 leases.Add(id);
             }
+
+            bool MayBeKeptAlive(HistoryMark? start) => MayEarlierLeaderHaveRenewed(local, rows, lease, created, start);
+
+            bool NeedsRenewal(RowName row) =>
+                sharingStarts.TryGetValue(row.Table, out var start) && (isKeptAlive || MayBeKeptAlive(start));
         }
 
         return RenewAsync(local, leases, stop);
@@ -112,26 +107,54 @@ internal static class SharedLeases
     /// The lease of a row that another site has expired too early; 0 for none. Keep-alives from before the sharing are
     /// not in the log, so that site knew only the first deadline. Renewing the lease before the merge keeps the row.
     /// </summary>
-    public static long FindLeaseExpiredEarly(LocalSite local, IRowReader rows, Table table, SharedRecord theirs)
+    public static long FindLeaseExpiredEarly(LocalSite local, IRowReader rows, Table table, SharedRecord incoming)
     {
         var revision = rows.Position.Revision;
-        if (
-            !theirs.Expiries.IsExpiredVersion(theirs.Versions.Newest!)
-            || rows.Get(table.Name, theirs.Key.Span, revision)?.Lease is not (> 0 and var id)
-            || !local.IsKeptAlive(id)
-        )
+        if (!incoming.Expiries.IsExpiredVersion(incoming.Versions.Newest!))
+        {
+            return 0;
+        }
+
+        var id = rows.Get(table.Name, incoming.Key.Span, revision)?.Lease ?? 0;
+        if (id <= 0 || !local.IsKeptAlive(id))
+        {
+            return 0;
+        }
+
+        var lease = LeaseRecord.Read(rows.Get(SystemTables.Leases, LeaseRecord.KeyOf(id), revision)!.Value.Span);
+        if (!IsRenewedOnlyInMemory(lease))
         {
             return 0;
         }
 
         // The other site has expired the row by its clock only if the lease's original deadline is about due. If that
         // deadline is still far away, a client there has revoked the lease, and the row must go.
-        var lease = LeaseRecord.Read(rows.Get(SystemTables.Leases, LeaseRecord.KeyOf(id), revision)!.Value.Span);
-        return
-            lease is { Implicit: true, SharedId: 0 }
-            && ExpiryLeases.ExpiryOf(id, lease).Deadline <= local.Now + UsualClockOffset
-            ? id
-            : 0;
+        return ExpiryLeases.ExpiryOf(id, lease).Deadline <= local.Now + UsualClockOffset ? id : 0;
+    }
+
+    /// <summary>Whether a put has created the lease, and its deadline is not replicated yet.</summary>
+    private static bool IsRenewedOnlyInMemory(LeaseRecord lease) => lease is { Implicit: true, SharedId: 0 };
+
+    /// <summary>
+    /// Whether an earlier leader may have received keep-alives for a lease before a sharing started. This leader can't
+    /// know, so it assumes that there were some.
+    /// </summary>
+    private static bool MayEarlierLeaderHaveRenewed(
+        LocalSite local,
+        IRowReader rows,
+        LeaseRecord lease,
+        long createdRevision,
+        HistoryMark? sharingStart
+    )
+    {
+        if (sharingStart is null || createdRevision >= sharingStart.Revision)
+        {
+            return false;
+        }
+
+        // After one TTL, a renewal would only bring back rows that the other sites have expired.
+        var isWithinOneTtl = local.Now < sharingStart.Time + (TimeSpan.MicrosecondsPerMillisecond * lease.TtlMs);
+        return isWithinOneTtl && IsOfEarlierLeader(local, rows, createdRevision);
     }
 
     // Whether a revision was written before this node's term as the leader.
@@ -151,6 +174,7 @@ internal static class SharedLeases
     private static bool IsShared(IRowReader rows, Definitions definitions, long id)
     {
         var revision = rows.Position.Revision;
+        // Version 1 of the merge rules (Rules is null) replicates no deadlines.
         if (
             OwnSite.Read(rows)?.Rules is null
             || rows.Get(SystemTables.Leases, LeaseRecord.KeyOf(id), revision) is not { } stored

@@ -11,8 +11,8 @@ namespace RaftCluster.Node.Replication.Sites;
 /// earlier writes of those sites have arrived. Age alone never removes one, because a site that is away would keep the
 /// row.
 /// <para>
-/// Example: eu deletes a row at its revision 50. It forgets the tombstone once us has confirmed revision 50, and all
-/// writes that us made up to the time of the delete have arrived at eu. The table then keeps only one version vector
+/// Example: site A deletes a row at its revision 50. It forgets the tombstone once B has confirmed revision 50, and all
+/// writes that B made up to the time of the delete have arrived at A. The table then keeps only one version vector
 /// for all its forgotten tombstones.
 /// </para>
 /// </summary>
@@ -24,18 +24,18 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
 {
     private const int RecordsPerBatch = 5000;
 
-    private readonly Dictionary<string, (long, long)> _sweptHorizons = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, Horizon> _sweptHorizons = new(StringComparer.Ordinal);
 
-    /// <summary>
-    /// Sweeps each table whose horizon (see <see cref="FindHorizons"/>) has changed since its last sweep.
-    /// </summary>
+    /// <summary>Sweeps each table in which more tombstones may be forgotten than at its last sweep.</summary>
     public async Task SweepAsync(CancellationToken stop)
     {
-        foreach (
-            var (table, horizon) in FindHorizons()
-                .Where(found => _sweptHorizons.GetValueOrDefault(found.Table.Name) != found.Horizon)
-        )
+        foreach (var (table, horizon) in FindHorizons())
         {
+            if (_sweptHorizons.GetValueOrDefault(table.Name) == horizon)
+            {
+                continue;
+            }
+
             KeyRange? keys = SharedRows.KeysOf(table.Name);
             while (keys is { } rest)
             {
@@ -43,15 +43,9 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
                 keys = CollectForgettable(table, rest, horizon, changes);
                 if (changes.WrittenCount > 0)
                 {
-                    _ = await local.ProposeAsync(
-                        new Transaction(
-                            [table.Requirement!.Value],
-                            [],
-                            [new Operation.MergeChanges(0, changes.WrittenMemory)],
-                            []
-                        ),
-                        stop
-                    );
+                    // The sender 0 marks changes that come from no other site.
+                    var forget = new Operation.MergeChanges(Sender: 0, changes.WrittenMemory);
+                    _ = await local.ProposeAsync(new Transaction([table.Requirement!.Value], [], [forget], []), stop);
                 }
 
                 stop.ThrowIfCancellationRequested();
@@ -61,58 +55,48 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
         }
     }
 
-    /// <summary>
-    /// Finds each table's horizon: the revision that all its sites have confirmed, and the time before which all their
-    /// writes are here. Tables that merge by columns are left out, because their deleted rows keep more than a
-    /// tombstone.
-    /// </summary>
-    private List<(Table Table, (long Revision, long Time) Horizon)> FindHorizons()
+    /// <summary>Finds the horizon of each table for which this site has caught up with all others.</summary>
+    private List<(Table Table, Horizon Horizon)> FindHorizons()
     {
         using var rows = local.Store.Read();
         var self = OwnSite.Read(rows)?.Name;
-        var found = new List<(Table, (long, long))>();
-        foreach (
-            var table in SitePageBuilder
-                .SharedTables(rows, local.Definitions)
-                .Where(static table => table.Definition.Conflicts != ConflictRule.Merge)
-        )
+        var found = new List<(Table, Horizon)>();
+        // Tables that merge by columns are left out, because their deleted rows keep more than a tombstone.
+        var tables = SitePageBuilder
+            .SharedTables(rows, local.Definitions)
+            .Where(static table => table.Definition.Conflicts != ConflictRule.Merge);
+        foreach (var table in tables)
         {
             var heads = table.Definition.Sites.Where(site => site != self).Select(caughtUpHead).ToList();
 #if CHAOS
             if (Mutant.Is(SiteMutants.ForgetDeletesEarly))
             {
-                found.Add((table, (rows.Position.Revision, long.MaxValue)));
+                found.Add((table, new Horizon(rows.Position.Revision, long.MaxValue)));
                 continue;
             }
 
 #endif
-            // A site's confirmation counts only if it has copied the current sharing of the table. Otherwise its link
-            // has passed those revisions without applying the table's changes.
-            if (
-                heads.TrueForAll(head =>
-                    head?.Tables.Any(advertised =>
-                        advertised.Name == table.Name && advertised.Follows == table.Definition.Sharing.Base
-                    ) == true
-                )
-            )
+            if (heads.TrueForAll(head => head is not null && FollowsCurrentSharing(head, table)))
             {
                 var confirmedByAll = heads.Min(static head => head!.Confirmed);
                 var completeBefore = Math.Min(rows.Position.Time, heads.Min(static head => head!.Time));
-                found.Add((table, (confirmedByAll, completeBefore)));
+                found.Add((table, new Horizon(confirmedByAll, completeBefore)));
             }
         }
 
         return found;
     }
 
+    /// <summary>
+    /// A site's confirmation counts only if it has copied the current sharing of the table. Otherwise its link has
+    /// passed those revisions without applying the table's changes.
+    /// </summary>
+    private static bool FollowsCurrentSharing(PageHead head, Table table) =>
+        head.Tables.Any(remote => remote.Name == table.Name && remote.Follows == table.Definition.Sharing.Base);
+
     /// <summary>Scans a batch of records, and writes a change for each tombstone that can be forgotten.</summary>
     /// <returns>The remaining keys; null for none.</returns>
-    private KeyRange? CollectForgettable(
-        Table table,
-        KeyRange keys,
-        (long Revision, long Time) horizon,
-        ArrayBufferWriter<byte> changes
-    )
+    private KeyRange? CollectForgettable(Table table, KeyRange keys, Horizon horizon, ArrayBufferWriter<byte> changes)
     {
         using var rows = local.Store.Read();
         var scanned = 0;
@@ -124,9 +108,9 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
             }
 
             if (
-                row.Revision <= horizon.Revision
+                row.Revision <= horizon.ConfirmedByAll
                 && SharedRecord.Read(row.Value) is { IsTombstone: true } record
-                && SharedRows.LatestIn(record.Versions.Seen) < horizon.Time
+                && SharedRows.LatestIn(record.Versions.Seen) < horizon.CompleteBefore
             )
             {
                 new SiteChange(SiteChangeKind.Forget, table.Name, row.Value).WriteTo(changes);
@@ -135,4 +119,11 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
 
         return null;
     }
+
+    /// <summary>Up to where a table's tombstones may be forgotten.</summary>
+    /// <param name="ConfirmedByAll">The local revision that all its sites have confirmed.</param>
+    /// <param name="CompleteBefore">
+    /// The time, in microseconds since 1970, before which all their writes are here.
+    /// </param>
+    private readonly record struct Horizon(long ConfirmedByAll, long CompleteBefore);
 }

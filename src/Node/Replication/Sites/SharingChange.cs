@@ -46,15 +46,17 @@ internal static class SharingChange
     /// <param name="after">The new definition.</param>
     public static TableDefinition RetainMergeRules(IRowReader rows, TableDefinition? before, TableDefinition after)
     {
-        // Return the definition unchanged in four cases, one for each line below. The table was not shared. Or the new
-        // definition is shared, leaderless, without columns, or merges by columns anyway. Or no column had a merge
-        // rule. Or the cluster may still be downgraded, as it uses neither later merge rules nor devices.
-        if (
-            before is not { Sites.IsEmpty: false }
-            || after is not { Sites.IsEmpty: true, Leaderless: null, IsFree: false, Conflicts: not ConflictRule.Merge }
-            || MergeDefinition.RulesOf(before) is not { Count: > 0 } rules
-            || (OwnSite.Read(rows)?.Rules is null && rows.SizeOf(SystemTables.Devices).Rows == 0)
-        )
+        var endsSharing = before is { Sites.IsEmpty: false } && after.Sites.IsEmpty;
+        // The new definition needs columns to carry rules, and must not already have its own way to merge.
+        var canTakeRules = after is { Leaderless: null, IsFree: false, Conflicts: not ConflictRule.Merge };
+        if (!endsSharing || !canTakeRules || MergeDefinition.RulesOf(before!) is not { Count: > 0 } rules)
+        {
+            return after;
+        }
+
+        // Later merge rules and devices each need state version 5, so with either a downgrade is impossible anyway.
+        var mayBeDowngraded = OwnSite.Read(rows)?.Rules is null && rows.SizeOf(SystemTables.Devices).Rows == 0;
+        if (mayBeDowngraded)
         {
             return after;
         }
@@ -67,7 +69,11 @@ internal static class SharingChange
 
         Column WithRule(Column column)
         {
-            var kept = column with { Merge = rules.GetValueOrDefault(column.Name) };
+            // A rule that does not suit the column's new definition is dropped.
+            var kept = column with
+            {
+                Merge = rules.GetValueOrDefault(column.Name),
+            };
             return MergeDefinition.Check(kept) is null ? kept : column;
         }
     }
@@ -87,30 +93,9 @@ internal static class SharingChange
     {
         var self = OwnSite.Read(rows)?.Name;
         var before = known?.Definition;
-        // Case 1: the table is not shared afterwards.
         if (after.Sites.IsEmpty)
         {
-            if (!isForced && before is { Sites.IsEmpty: false } && SharedLeases.HasRowOnClientLease(rows, known!.Name))
-            {
-                return new ValidationError(
-                    "sites",
-                    "can't end while rows are on leases of this site's clients, since the other sites can't follow "
-                        + "those leases then: revoke the leases first, or unshare the table with --force"
-                );
-            }
-
-            // With two sites the sharing ends for both, and no home is left behind.
-            var leavesHomeBehind = before is { Sites.Length: > 2 } && before.Homes.Any(home => home.Site == self);
-            if (!isForced && leavesHomeBehind)
-            {
-                return new ValidationError(
-                    "home",
-                    $"has rows that are written at {self}, and the other sites continue: give them away first with "
-                        + "'raftctl table home'. If no other site has this table any more, unshare it with --force"
-                );
-            }
-
-            return null;
+            return isForced ? null : ValidateUnsharing(rows, known, self);
         }
 
         if (self is null || !after.Sites.Contains(self))
@@ -128,31 +113,74 @@ internal static class SharingChange
             return homeError;
         }
 
-        // Case 2: the sharing starts.
-        if (before is not { Sites.IsEmpty: false })
+        after = after with { Homes = homes };
+        return before is { Sites.IsEmpty: false }
+            ? ContinueSharing(before, self, isForced, ref after)
+            : StartSharing(rows, known, self, ref after);
+    }
+
+    /// <summary>
+    /// Rejects the end of a sharing that would leave rows behind which only this site can end or write.
+    /// </summary>
+    private static ValidationError? ValidateUnsharing(IRowReader rows, Table? known, string? self)
+    {
+        if (known is not { Definition: { Sites.IsEmpty: false } before })
         {
-            var hasRows = known is not null && rows.SizeOf(known.Name).Rows > 0;
-            // The sharing starts at edition 1, after the current revision, and with a new base origin.
-            var sharing = new TableSharing(1, rows.Position.Revision, SiteIds.NewBase(self, hasRows));
-            after = after with { Homes = homes, Sharing = sharing };
-            var hasSums = MergeDefinition.HasSums(after);
-            return hasSums && after.Sites[0] != self && hasRows
-                ? new ValidationError(
-                    "sites",
-                    $"names {after.Sites[0]} first, and the sums in the rows here would be added to those "
-                        + $"there: drop the table here, and it is copied"
-                )
-                : null;
+            return null;
         }
 
-        // Case 3: the table stays shared. Only its owner may change the definition, unless the change is forced.
+        if (SharedLeases.HasRowOnClientLease(rows, known.Name))
+        {
+            return new ValidationError(
+                "sites",
+                "can't end while rows are on leases of this site's clients, since the other sites can't follow "
+                    + "those leases then: revoke the leases first, or unshare the table with --force"
+            );
+        }
+
+        // With two sites the sharing ends for both, and no home is left behind.
+        var leavesHomeBehind = before.Sites.Length > 2 && before.Homes.Any(home => home.Site == self);
+        if (leavesHomeBehind)
+        {
+            return new ValidationError(
+                "home",
+                $"has rows that are written at {self}, and the other sites continue: give them away first with "
+                    + "'raftctl table home'. If no other site has this table any more, unshare it with --force"
+            );
+        }
+
+        return null;
+    }
+
+    private static ValidationError? StartSharing(IRowReader rows, Table? known, string self, ref TableDefinition after)
+    {
+        var hasRows = known is not null && rows.SizeOf(known.Name).Rows > 0;
+        var sharing = new TableSharing(Edition: 1, Since: rows.Position.Revision, Base: SiteIds.NewBase(self, hasRows));
+        after = after with { Sharing = sharing };
+        var hasSums = MergeDefinition.HasSums(after);
+        return hasSums && after.Sites[0] != self && hasRows
+            ? new ValidationError(
+                "sites",
+                $"names {after.Sites[0]} first, and the sums in the rows here would be added to those "
+                    + $"there: drop the table here, and it is copied"
+            )
+            : null;
+    }
+
+    /// <summary>Changes a table that stays shared. Only its owner may do that, unless the change is forced.</summary>
+    private static ValidationError? ContinueSharing(
+        TableDefinition before,
+        string self,
+        bool isForced,
+        ref TableDefinition after
+    )
+    {
         var isSame = SitesDefinition.IsSameShape(before, after) && before.Sites.SequenceEqual(after.Sites);
         // If writes to this site's homes are blocked until it has caught up, they stay blocked. That holds even if the
         // change forces a lost site out. An operator lifts the block by forcing an unchanged definition.
         var blocksHomes = before.Sharing.IsHeld && !(isForced && isSame);
         after = after with
         {
-            Homes = homes,
             Sharing = before.Sharing with { Edition = before.Sharing.Edition + (isSame ? 0 : 1), IsHeld = blocksHomes },
         };
         if (isSame || before.Sites[0] == self)

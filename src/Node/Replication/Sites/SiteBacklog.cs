@@ -10,6 +10,9 @@ namespace RaftCluster.Node.Replication.Sites;
 /// <param name="Age">How old the oldest of them is.</param>
 internal readonly record struct SiteBacklog(long Revisions, TimeSpan Age)
 {
+    /// <summary>The scan for the start of the backlog skips at most this many revisions, to stay short.</summary>
+    private const int MaxSkipped = 1000;
+
     /// <summary>Measures the backlog of one site.</summary>
     /// <param name="rows">A read view.</param>
     /// <param name="shared">The tables that are shared with the site.</param>
@@ -17,22 +20,21 @@ internal readonly record struct SiteBacklog(long Revisions, TimeSpan Age)
     /// <param name="now">The cluster's clock, in microseconds since 1970.</param>
     public static SiteBacklog Of(IRowReader rows, IReadOnlyList<Table> shared, long confirmed, long now)
     {
-        if (NeededFrom(shared, confirmed) is not { } last || last >= rows.Position.Revision)
+        if (NeededAfter(shared, confirmed) is not { } neededAfter || neededAfter >= rows.Position.Revision)
         {
             return default;
         }
 
-        using var iterator = rows.Changes(new ChangePosition(Math.Max(last + 1, rows.OldestRevision)));
+        using var iterator = rows.Changes(new ChangePosition(Math.Max(neededAfter + 1, rows.OldestRevision)));
         iterator.ShowsRanges = true;
         for (var skipped = 0; iterator.NextTransaction(); skipped++)
         {
             // The backlog starts at the first revision that does more than write $sites. Revisions that only store a
-            // link's position are not confirmed on their own, so an idle site would seem to lag. The scan skips at most
-            // 1000 of them, to stay short.
-            if (skipped == 1000 || !iterator.NextChange() || !iterator.Table.SequenceEqual("$sites"u8))
+            // link's position are not confirmed on their own, so an idle site would seem to lag.
+            if (skipped == MaxSkipped || !StoresOnlyPosition(iterator))
             {
                 return new SiteBacklog(
-                    rows.Position.Revision - last - skipped,
+                    rows.Position.Revision - neededAfter - skipped,
                     TimeSpan.FromMicroseconds(Math.Max(0, now - iterator.Time))
                 );
             }
@@ -47,12 +49,15 @@ internal readonly record struct SiteBacklog(long Revisions, TimeSpan Age)
         var sites = SiteRow.ReadAll(rows).Others;
         var tables = sites.IsEmpty ? [] : SitePageBuilder.SharedTables(rows, new Definitions()).ToList();
         return sites.Min(site =>
-            NeededFrom(tables.FindAll(table => table.Definition.Sites.Contains(site.Name)), site.Confirmed)
+            NeededAfter(tables.FindAll(table => table.Definition.Sites.Contains(site.Name)), site.Confirmed)
         );
     }
 
+    private static bool StoresOnlyPosition(IChangeIterator transaction) =>
+        transaction.NextChange() && transaction.Table.SequenceEqual("$sites"u8);
+
     // The revision after which a site needs the history: what it has confirmed, but nothing from before the first table
     // was shared.
-    private static long? NeededFrom(IReadOnlyList<Table> shared, long confirmed) =>
+    private static long? NeededAfter(IReadOnlyList<Table> shared, long confirmed) =>
         shared.Count == 0 ? null : Math.Max(confirmed, shared.Min(static table => table.Definition.Sharing.Since));
 }

@@ -20,7 +20,7 @@ internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisp
 
     private const int MaxRejectionLength = 64 << 10;
 
-    private readonly ConcurrentDictionary<Uri, long> _failed = new();
+    private readonly ConcurrentDictionary<Uri, long> _lastFailureNumber = new();
     private readonly TableLists _tableLists = new();
     private readonly SiteTokens _tokens = new(options.SiteTokens);
     private readonly HttpClient _http = new(
@@ -48,7 +48,7 @@ internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisp
         Timeout = Timeout.InfiniteTimeSpan,
     };
 
-    private long _failures;
+    private long _failureCount;
 
     /// <summary>The URL of a target at a node. The target is not normalized, so dot segments stay.</summary>
     public static Uri At(Uri node, string target) =>
@@ -60,12 +60,13 @@ internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisp
     /// <summary>
     /// A site's addresses, with the most recently failed last, so that a hanging node does not fail every request.
     /// </summary>
-    public IEnumerable<Uri> AddressesOf(SiteRow site) => site.Urls.OrderBy(url => _failed.GetValueOrDefault(url));
+    public IEnumerable<Uri> AddressesOf(SiteRow site) =>
+        site.Urls.OrderBy(url => _lastFailureNumber.GetValueOrDefault(url));
 
     /// <summary>
     /// Records that an address has failed. The stored number rises with each failure, and orders the addresses.
     /// </summary>
-    public void MarkFailed(Uri url) => _failed[url] = Interlocked.Increment(ref _failures);
+    public void MarkFailed(Uri url) => _lastFailureNumber[url] = Interlocked.Increment(ref _failureCount);
 
     /// <summary>Sends a request.</summary>
     /// <exception cref="LinkException">The token can't be read.</exception>

@@ -3,27 +3,13 @@ using RaftCluster.StateMachine.Sites;
 
 namespace RaftCluster.Node.Replication.Sites;
 
-/// <summary>What a site found when it compared another site's rows with its own.</summary>
-/// <param name="Round">
-/// The comparison's number, which is the same at both sites; 0 for the result that the initial copy stores.
-/// </param>
-/// <param name="Ended">When it ended, in microseconds since 1970; 0 while it runs.</param>
-/// <param name="Rows">The rows and tombstones that the other site has.</param>
-/// <param name="Repaired">Those that were missing or outdated here, and are now repaired.</param>
-/// <param name="Left">Those that still differ.</param>
-internal sealed record ComparedRows(long Round, long Ended = 0, long Rows = 0, long Repaired = 0, long Left = 0)
-{
-    /// <summary>The tables that one site shares with the other, and that were not compared; null for none.</summary>
-    public SkippedTables? Skipped { get; init; }
-}
-
 /// <summary>
 /// Anti-entropy between two sites: compares another site's tables with the local ones, a page at a time, and merges
 /// what this site lacks. The other site does the same in the other direction.
 /// </summary>
 /// <remarks>
-/// Example: the link at eu has applied the changes of us up to revision 500. So eu requests the rows of us as of
-/// revision 500, and should already have every one of them. Later writes at us don't count as differences.
+/// Example: the link at site A has applied the changes of B up to revision 500. So A requests the rows of B as of
+/// revision 500, and should already have every one of them. Later writes at B don't count as differences.
 /// </remarks>
 /// <param name="local">This cluster.</param>
 /// <param name="round">The comparison's number.</param>
@@ -31,11 +17,16 @@ internal sealed record ComparedRows(long Round, long Ended = 0, long Rows = 0, l
 /// <param name="startRevision">The other site's newest revision when the comparison started.</param>
 internal sealed class SiteComparison(LocalSite local, long round, long repaired, long startRevision)
 {
+    /// <summary>Repairs are applied in entries of about this size.</summary>
     private const int MaxBytes = 8 << 20;
 
     private readonly HashSet<string> _comparedTables = new(StringComparer.Ordinal);
     private CopiedTable? _currentTable;
-    private byte[] _after = [];
+
+    /// <summary>Where the previous page of the current table ended; empty before its first page.</summary>
+    private byte[] _bookmark = [];
+
+    /// <summary>The current table's vector of forgotten tombstones. It comes first, and is applied last.</summary>
     private SiteChange? _forgotten;
 
     /// <summary>What it has found so far.</summary>
@@ -64,41 +55,23 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
         CancellationToken stop
     )
     {
-        // Continue with the current table, or else start the next one. If none is left, store the result.
-        var table =
-            tables.Find(one => one.CopyRecord == _currentTable)
-            ?? tables.Find(one => !_comparedTables.Contains(one.Local.Name));
-        if (table is null)
+        if (SelectTable(tables) is not { } table)
         {
             Findings = Findings with { Skipped = SkippedTables.Find(local, self, head, tables) };
-            _ = await local.ApplyAsync(site with { Compared = Findings with { Ended = local.Now } }, default, [], stop);
+            _ = await local.StoreRowAsync(site with { Compared = Findings with { Ended = local.Now } }, stop);
             return true;
         }
 
-        if (table.CopyRecord != _currentTable)
+        var (page, identicalRows) = await FetchPageAsync(self, site, table, fetch);
+        if (page.Head.Next == PageHead.Compacted || page.Head.Site.Id != site.Id)
         {
-            _after = [];
-        }
-
-        _currentTable = table.CopyRecord;
-        var query = TableTransfer.QueryOf(table.Local.Name, site.Position, _after);
-        // Compare hashes first, and fetch the rows only if they differ. Sites with the first page format send no
-        // hashes.
-        var page = site.Format >= PageFormats.Second ? await fetch($"{query}&digest=true") : null;
-        var identicalRows = page is null ? null : CountIfSame(self, site, table.Local, page.Head);
-        page = identicalRows is null ? await fetch(query) : page!;
-        if (page.Head.Next == 0 || page.Head.Site.Id != site.Id)
-        {
-            // The other site has compacted that revision (Next is 0), or has a new id. The link's next step handles
-            // both.
+            // The other site has compacted that revision, or was restored. The link's next step handles both.
             return false;
         }
 
-        // A table's first page carries the version vector of its forgotten tombstones, which is applied after its last
-        // row.
-        if (_after.Length == 0)
+        if (_bookmark.Length == 0)
         {
-            _forgotten = IncomingChanges.ForgottenTombstonesChange(local, table.Local, page.Head);
+            _forgotten = IncomingChanges.ForgottenTombstonesChange(local, table, page.Head);
         }
 
         if (identicalRows is { } count)
@@ -107,44 +80,93 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
         }
         else
         {
-            site = await RepairAsync(site, table.Local, page, stop);
+            site = await RepairAsync(site, table, page, stop);
         }
 
-        // The table has more pages. The versions that lost come last, and are not compared.
-        if (page.Head.After is { } after && !SitePageBuilder.IsInLostVersions(after))
+        // The lost versions come last, and are not compared.
+        if (page.Head.After is { } bookmark && !SitePageBuilder.IsInLostVersions(bookmark))
         {
-            _after = after;
-            return false;
+            _bookmark = bookmark;
+        }
+        else
+        {
+            await FinishTableAsync(site, table, stop);
         }
 
+        return false;
+    }
+
+    /// <summary>
+    /// Continues with the current table if it is still followed, or starts the next; null after the last.
+    /// </summary>
+    private Table? SelectTable(List<LinkedTable> tables)
+    {
+        var table =
+            tables.Find(one => one.CopyRecord == _currentTable)
+            ?? tables.Find(one => !_comparedTables.Contains(one.Local.Name));
+        if (table is not null && table.CopyRecord != _currentTable)
+        {
+            _currentTable = table.CopyRecord;
+            _bookmark = [];
+        }
+
+        return table?.Local;
+    }
+
+    /// <summary>Fetches the next page's hash, and its rows only if the hash differs from the local one.</summary>
+    /// <returns>The page with its rows; or else the page without them, and how many identical rows it has.</returns>
+    private async ValueTask<(SitePage Page, int? IdenticalRows)> FetchPageAsync(
+        OwnSite self,
+        SiteRow site,
+        Table table,
+        Func<string, Task<SitePage>> fetch
+    )
+    {
+        var query = TableTransfer.QueryOf(table.Name, site.Position, _bookmark);
+        var sendsHashes = site.Format >= PageFormats.Second;
+        if (sendsHashes)
+        {
+            var digest = await fetch($"{query}&digest=true");
+            if (CountIfSame(self, site, table, digest.Head) is { } count)
+            {
+                return (digest, count);
+            }
+        }
+
+        return (await fetch(query), null);
+    }
+
+    private async ValueTask FinishTableAsync(SiteRow site, Table table, CancellationToken stop)
+    {
         if (_forgotten is { } forgotten)
         {
             var last = new ChangeChunks(MaxBytes);
             last.Add(forgotten);
-            _ = await local.ApplyAsync(site, last.Rest, [table.Local], stop);
+            _ = await local.ApplyAsync(site, last.Rest, [table], stop);
         }
 
-        _ = _comparedTables.Add(table.Local.Name);
+        _ = _comparedTables.Add(table.Name);
         _currentTable = null;
-        return false;
     }
 
     /// <summary>
     /// The number of rows in the page, if this site would send exactly the same page; otherwise null.
     /// </summary>
-    private int? CountIfSame(OwnSite self, SiteRow site, Table table, PageHead theirs)
+    private int? CountIfSame(OwnSite self, SiteRow site, Table table, PageHead remoteHead)
     {
         using var rows = local.Store.Read();
-        var changes = new SitePageBuilder(rows, local.Definitions, self, site, site.Id, local.Consensus.Clock)
+        var builder = new SitePageBuilder(rows, local.Definitions, self, site, site.Id, local.Consensus.Clock)
         {
             Format = site.Format,
         };
-        return
-            changes.Copy(table.Name, rows.Position.Revision, _after, withLost: false) is { } mine
-            && mine.ToDigest().Head.Digest == theirs.Digest
-            && mine.Head.After.AsSpan().SequenceEqual(theirs.After)
-            ? SiteChange.ReadAll(mine.Changes).Count()
-            : null;
+        if (builder.Copy(table.Name, rows.Position.Revision, _bookmark, withLost: false) is not { } localPage)
+        {
+            return null;
+        }
+
+        var hasSameRows = localPage.ToDigest().Head.Digest == remoteHead.Digest;
+        var endsAtSameKey = localPage.Head.After.AsSpan().SequenceEqual(remoteHead.After);
+        return hasSameRows && endsAtSameKey ? SiteChange.ReadAll(localPage.Changes).Count() : null;
     }
 
     // Merges the page's rows that this site lacks, and then checks them again to count those that are repaired.

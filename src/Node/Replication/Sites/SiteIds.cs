@@ -6,8 +6,8 @@ namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
 /// Generates and formats origins: the 64-bit ids with which a site stamps its writes to shared rows. The upper 32 bits
-/// are a hash of the site's name, and the lower ones are random. So eu gets a different origin after a restore, and all
-/// its origins can still be traced to the name eu.
+/// are a hash of the site's name, and the lower ones are random. So site A gets a different origin after a restore, and
+/// all its origins can still be traced to the name A.
 /// </summary>
 internal static class SiteIds
 {
@@ -28,9 +28,10 @@ internal static class SiteIds
     /// </summary>
     public static bool StartedWithRows(ulong baseOrigin) => (baseOrigin & WithRows) != 0;
 
-    // Generates a new origin for a site.
+    /// <summary>Generates a new origin for a site.</summary>
     public static ulong New(string site) => (SiteNames.HashOf(site) << 32) | (uint)RandomNumbers.Next(1, int.MaxValue);
 
+    /// <summary>Formats an id as 16 hexadecimal digits.</summary>
     public static string Text(ulong id) => id.ToString("x16", CultureInfo.InvariantCulture);
 
     /// <summary>Reads 16 hexadecimal digits; null for any other text.</summary>

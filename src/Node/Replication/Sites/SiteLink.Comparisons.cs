@@ -1,6 +1,10 @@
 namespace RaftCluster.Node.Replication.Sites;
 
-/// <content>Schedules the comparisons of both sites' rows, one step between two pages of changes.</content>
+/// <content>
+/// Schedules the comparisons of both sites' rows, one step between two pages of changes. Each comparison has a number,
+/// its round. When site A starts round 5, B sees that number in the next page head from A, and runs round 5 in the
+/// other direction.
+/// </content>
 internal sealed partial class SiteLink
 {
     private SiteComparison? _comparison;
@@ -12,22 +16,15 @@ internal sealed partial class SiteLink
     /// <summary>The number of the last comparison that an operator has requested; 0 for none.</summary>
     public Func<long> RequestedRound { get; init; } = static () => 0;
 
-    // Runs one step of a comparison, if one is due. Each comparison has a number, its round. When eu starts round 5, us
-    // sees that number in the next page head from eu, and runs round 5 in the other direction.
+    /// <summary>Runs one step of a comparison, if one is due.</summary>
     private async Task CompareAsync(PageHead head, List<LinkedTable> followed, CancellationToken stop)
     {
         var (self, site) = ReadSites();
-        var lastResult = site.Compared ?? new ComparedRows(0);
-        var age = TimeSpan.FromMicroseconds(Math.Abs(local.Now - lastResult.Ended));
-        var isDue = followed.Count > 0 && age >= ComparisonPeriod;
-        // The current round is the highest that either site has started, an operator has requested, or the timer calls
-        // for.
-        var round = Math.Max(
-            Math.Max(site.Round, head.Round),
-            Math.Max(RequestedRound(), isDue ? lastResult.Round + 1 : 0)
-        );
-        // Stop if that round is finished, or the page ends before the stored position.
-        if (round == lastResult.Round || head.Next - 1 < site.Position)
+        var lastResult = site.Compared ?? new ComparedRows(Round: 0);
+        var round = CurrentRound(site, head, lastResult, followed);
+        var pageEnd = head.Next - 1;
+        // The row is written below with this page's end as its position, which must not move it back.
+        if (round == lastResult.Round || pageEnd < site.Position)
         {
             return;
         }
@@ -36,13 +33,13 @@ internal sealed partial class SiteLink
         // written for every page.
         site = site with
         {
-            Position = head.Next - 1,
+            Position = pageEnd,
             Mark = head.Last,
         };
         if (round > site.Round)
         {
-            // The other site learns the number from this row, and compares too.
-            _ = await local.ApplyAsync(site with { Round = round }, default, [], stop);
+            // Store the round first. The heads of this site's pages then carry it, so the other site compares too.
+            _ = await local.StoreRowAsync(site with { Round = round }, stop);
             _isCaughtUp = false;
             return;
         }
@@ -52,14 +49,7 @@ internal sealed partial class SiteLink
             _comparison = new SiteComparison(local, round, _comparison?.Findings.Repaired ?? 0, head.Revision);
         }
 
-        // Wait while a table is being copied, or the link has not reached the revision at which the comparison started.
-        if (State.Copying is not null || !_comparison.IsReady(site, head))
-        {
-            return;
-        }
-
-        // Pause for as long as the last step took, so that a comparison uses at most half of the link's time.
-        if (local.Time.GetElapsedTime(_lastComparedPage.Ended) < _lastComparedPage.Took)
+        if (State.Copying is not null || !_comparison.IsReady(site, head) || IsComparisonPausing())
         {
             return;
         }
@@ -70,26 +60,47 @@ internal sealed partial class SiteLink
             site,
             head,
             followed,
-            query => GetPageAsync(self, site, query, stop),
+            query => GetCompletePageAsync(self, site, query, stop),
             stop
         );
         _lastComparedPage = (local.Time.GetTimestamp(), local.Time.GetElapsedTime(started));
         if (hasEnded)
         {
-            var found = _comparison.Findings;
-            if (found.Repaired + found.Left > 0)
-            {
-                LogDiffered(log, name, found.Repaired, found.Left);
-            }
-
-            if (found.Skipped is { First: [var first, ..] } skipped)
-            {
-                LogSkipped(log, name, skipped.Count, first.Table, first.Why);
-            }
+            LogFindings(_comparison.Findings);
+            _comparison = null;
         }
 
-        _comparison = hasEnded ? null : _comparison;
         State = State with { Comparing = _comparison?.Findings };
+    }
+
+    /// <summary>
+    /// The highest round that either site has started, an operator has requested, or the timer calls for.
+    /// </summary>
+    private long CurrentRound(SiteRow site, PageHead head, ComparedRows lastResult, List<LinkedTable> followed)
+    {
+        // The absolute value, so that a clock which was set back does not postpone the next comparison.
+        var age = TimeSpan.FromMicroseconds(Math.Abs(local.Now - lastResult.Ended));
+        var roundOfTimer = followed.Count > 0 && age >= ComparisonPeriod ? lastResult.Round + 1 : 0;
+        var startedRound = Math.Max(site.Round, head.Round);
+        return Math.Max(startedRound, Math.Max(RequestedRound(), roundOfTimer));
+    }
+
+    /// <summary>
+    /// A comparison pauses as long as its last step took, so it uses at most half of the link's time.
+    /// </summary>
+    private bool IsComparisonPausing() => local.Time.GetElapsedTime(_lastComparedPage.Ended) < _lastComparedPage.Took;
+
+    private void LogFindings(ComparedRows found)
+    {
+        if (found.Repaired + found.Left > 0)
+        {
+            LogDiffered(log, name, found.Repaired, found.Left);
+        }
+
+        if (found.Skipped is { First: [var first, ..] } skipped)
+        {
+            LogSkipped(log, name, skipped.Count, first.Table, first.Why);
+        }
     }
 
     [LoggerMessage(

@@ -1,9 +1,50 @@
 namespace RaftCluster.Node.Replication.Sites;
 
-/// <content>What the link logs.</content>
+/// <content>The link's status, and what it logs.</content>
 internal sealed partial class SiteLink
 {
-    // Records why the link is stalled (null if it works), and logs only when that changes.
+    /// <summary>
+    /// The other site's newest revision at an earlier timestamp. Under constant writes a link never quite catches up.
+    /// But once it has passed this revision, it has everything as of that timestamp, which bounds its lag.
+    /// </summary>
+    private (long Revision, long At) _catchUpTarget;
+
+    /// <summary>The link's status. Safe to read from any thread.</summary>
+    public LinkState State { get; private set; } = LinkState.NotContacted(local.Time);
+
+    /// <summary>Publishes how far the link is, after it has applied a page.</summary>
+    private void UpdateState(PageHead head, List<LinkedTable> followed, string? tableToCopy)
+    {
+        var now = local.Time.GetTimestamp();
+        var revisionsBehind = head.Revision - head.Next + 1;
+        var isAtNewest = revisionsBehind == 0;
+        var followsAllTables = State.Fault is null && tableToCopy is null;
+        var caughtUpAt = State.CaughtUpAt;
+        if (followsAllTables && (isAtNewest || head.Next > _catchUpTarget.Revision))
+        {
+            caughtUpAt = isAtNewest ? now : Math.Max(caughtUpAt, _catchUpTarget.At);
+            _catchUpTarget = (head.Revision, now);
+        }
+
+        _isCaughtUp = isAtNewest && tableToCopy is null;
+        State = State with
+        {
+            Behind = revisionsBehind,
+            CaughtUpAt = caughtUpAt,
+            Copying = tableToCopy,
+            RemoteRound = head.Round,
+            RemoteComparison = head.Compared,
+            CaughtUpHead = isAtNewest ? WithOnlyTables(head, followed) : State.CaughtUpHead,
+        };
+    }
+
+    private static PageHead WithOnlyTables(PageHead head, List<LinkedTable> tables) =>
+        head with
+        {
+            Tables = [.. tables.Select(static table => table.Advertised)],
+        };
+
+    /// <summary>Records why the link is stalled (null if it works), and logs only when that changes.</summary>
     private void ReportFault(LinkException? fault)
     {
         if (fault is not null && fault.Reason != State.Fault?.Reason)

@@ -8,16 +8,16 @@ namespace RaftCluster.Node.Replication.Sites;
 /// Detects that this site was rolled back: another site has transactions from it that it no longer has itself.
 /// </summary>
 /// <remarks>
-/// Example: us has applied the changes of eu up to revision 100, and then the disks of eu are rolled back to revision
-/// 90. The next page from us confirms revision 100, which eu does not have, or has with another time. So eu takes a new
-/// id. The link at us then discards its position, and copies the tables of eu again.
+/// Example: site B has applied the changes of A up to revision 100, and then the disks of A are rolled back to revision
+/// 90. The next page from B confirms revision 100, which A does not have, or has with another time. So A takes a new
+/// id. The link at B then discards its position, and copies the tables of A again.
 /// </remarks>
 /// <param name="local">This cluster.</param>
 internal sealed class SiteRollbackDetector(LocalSite local)
 {
     private static readonly TimeSpan _confirmationTimeout = TimeSpan.FromSeconds(10);
 
-    private (long, HistoryMark?) _lastChecked;
+    private (long Confirmed, HistoryMark? Mark) _lastChecked;
 
     /// <summary>
     /// Takes a new id if this site was rolled back, as after a restore. The other sites then compare all tables with
@@ -48,27 +48,31 @@ internal sealed class SiteRollbackDetector(LocalSite local)
             return false;
         }
 
-        Transaction newIdentity;
-        using (var rows = local.Store.Read())
-        {
-            if (OwnSite.Read(rows) is not { } current || current.Id != self.Id)
-            {
-                throw new LinkException(LinkReason.Starting, "this site has taken a new id meanwhile");
-            }
-
-            // OwnSite.For generates a new id only if the stored cluster id differs from the current one, as after a
-            // restore. Inverting the stored one's bits makes it differ.
-            var former = current with
-            {
-                Cluster = ~current.Cluster,
-                SetBackTime = local.Now,
-            };
-            newIdentity = OwnSite.For(self.Name, current.Cluster, former).ToReplace(rows);
-        }
-
+        var newIdentity = BuildNewIdentity(self);
+        // Block first: this site has lost writes, which may include the latest ones of the rows whose home it is.
         await HomeManager.BlockWritesAsync(local, stop);
         _ = await local.ProposeAsync(newIdentity, stop);
         return true;
+    }
+
+    /// <summary>The transaction that gives this site a new id, and records when it noticed the rollback.</summary>
+    private Transaction BuildNewIdentity(OwnSite self)
+    {
+        using var rows = local.Store.Read();
+        if (OwnSite.Read(rows) is not { } current || current.Id != self.Id)
+        {
+            // The link to a third site has noticed the same rollback.
+            throw new LinkException(LinkReason.Starting, "this site has taken a new id meanwhile");
+        }
+
+        // OwnSite.For generates a new id only if the stored cluster id differs from the current one, as after a
+        // restore. Inverting the stored one's bits makes it differ.
+        var asIfRestored = current with
+        {
+            Cluster = ~current.Cluster,
+            SetBackTime = local.Now,
+        };
+        return OwnSite.For(self.Name, current.Cluster, asIfRestored).ToReplace(rows);
     }
 
     // Whether the other site knows a later id of this site, a later revision, or another transaction at the same

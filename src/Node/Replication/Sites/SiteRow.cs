@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization;
+using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Replication.Sites;
@@ -10,8 +11,8 @@ namespace RaftCluster.Node.Replication.Sites;
 /// Another site (a cluster that shares tables with this one), as stored in its row in <c>$sites</c>: its addresses, and
 /// how far the link has replicated it.
 /// <para>
-/// Example: at eu, the row <c>us</c> has <c>Position</c> 120 and <c>Confirmed</c> 80. So eu has applied the changes of
-/// us up to revision 120 of us, and us has applied those of eu up to revision 80 of eu.
+/// Example: at site A, the row of B has <c>Position</c> 120 and <c>Confirmed</c> 80. So A has applied the changes of
+/// B up to revision 120 of B, and B has applied those of A up to revision 80 of A.
 /// </para>
 /// </summary>
 /// <param name="Urls">The HTTP APIs of its nodes.</param>
@@ -80,15 +81,12 @@ internal sealed record SiteRow(
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsCopiedApart { get; set; }
 
-    /// <summary>
-    /// The oldest entry format whose readers understand this row: 5 if <c>Copied</c> is stored separately, and
-    /// otherwise 4. Format 4 introduced sites along with tables without a leader, after which its constant is named.
-    /// </summary>
+    /// <summary>The oldest format of log entries whose readers understand this row.</summary>
     [JsonIgnore]
     public byte EntryFormat => IsCopiedApart ? EntryFormats.OfCopiesApart : EntryFormats.OfSharedTables;
 
-    /// <summary>The separately stored list, as it was read.</summary>
-    private ImmutableArray<CopiedTable> Stored { get; init; } = [];
+    /// <summary>The separately stored list as it was read, so that it is written only when it has changed.</summary>
+    private ImmutableArray<CopiedTable> CopiedAsStored { get; init; } = [];
 
     /// <summary>
     /// The key of the row that holds <see cref="Copied"/> if that is stored separately. It is no valid site name.
@@ -113,21 +111,27 @@ internal sealed record SiteRow(
             ? Of(rows, row)
             : null;
 
+    /// <summary>Whether a table's initial copy from this site is complete, under its current local sharing.</summary>
+    public bool HasCopyOf(Table table) => Copied.Any(copy => copy.Here == table.Definition.Sharing.Base);
+
     /// <summary>Whether the site has used this id earlier, and has since replaced it.</summary>
     public bool HasRetired(ulong id) => id != Id && FormerIds?.Contains(id) == true;
 
     /// <summary>Returns a copy with the site's current id, and remembers the former one.</summary>
-    public SiteRow WithId(ulong id) =>
-        Id == 0 || Id == id
-            ? this with
-            {
-                Id = id,
-            }
-            : this with
-            {
-                Id = id,
-                FormerIds = [.. (FormerIds ?? []).Append(Id).TakeLast(MaximumFormerIds)],
-            };
+    public SiteRow WithId(ulong id)
+    {
+        var replacesKnownId = Id != 0 && Id != id;
+        if (!replacesKnownId)
+        {
+            return this with { Id = id };
+        }
+
+        return this with
+        {
+            Id = id,
+            FormerIds = [.. (FormerIds ?? []).Append(Id).TakeLast(MaximumFormerIds)],
+        };
+    }
 
     /// <summary>Returns the operation that writes its row. A separately stored list stays as it is.</summary>
     public Operation ToPut() =>
@@ -145,12 +149,12 @@ internal sealed record SiteRow(
     /// <returns>The site as it is stored then, and the writes.</returns>
     public (SiteRow Site, Operation[] Puts) ToPuts(bool storesCopiedSeparately)
     {
-        if (!storesCopiedSeparately || (IsCopiedApart && Copied.SequenceEqual(Stored)))
+        if (!storesCopiedSeparately || (IsCopiedApart && Copied.SequenceEqual(CopiedAsStored)))
         {
             return (this, [ToPut()]);
         }
 
-        var site = this with { IsCopiedApart = true, Stored = Copied };
+        var site = this with { IsCopiedApart = true, CopiedAsStored = Copied };
         var list = JsonSerializer.SerializeToUtf8Bytes(Copied, SiteJson.Default.CopiedTables);
         return (
             site,
@@ -186,121 +190,6 @@ internal sealed record SiteRow(
         }
 
         var copied = JsonSerializer.Deserialize(list.Value.Span, SiteJson.Default.CopiedTables);
-        return site with { Copied = copied, Stored = copied };
+        return site with { Copied = copied, CopiedAsStored = copied };
     }
-}
-
-/// <summary>
-/// Records that a table's initial copy from a site is complete. It becomes invalid when either side starts a new
-/// sharing of the table, that is, unshares it and shares it again.
-/// <para>
-/// Example: eu shares <c>orders</c> under the base origin E1, and us under U1. Once eu has copied the table from us,
-/// its row for us has an entry with <c>Here</c> E1 and <c>There</c> U1.
-/// </para>
-/// </summary>
-/// <param name="Table">Its name.</param>
-/// <param name="Here">
-/// The id (base origin) of its sharing in this cluster; 0 if the table is no longer followed.
-/// </param>
-/// <param name="There">The id of its sharing at the other site.</param>
-/// <param name="Silent">
-/// Normally 0. If the other site has stopped advertising the table for an unknown reason, the base origin moves from
-/// <c>Here</c> to this field: see <c>Departures</c>.
-/// </param>
-internal sealed record CopiedTable(
-    string Table,
-    ulong Here,
-    ulong There,
-    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] ulong Silent = 0
-);
-
-/// <summary>This cluster's identity as a site, stored in the row <c>$own</c> of <c>$sites</c>.</summary>
-/// <param name="Name">Its name.</param>
-/// <param name="Id">The id that its writes are stamped with.</param>
-/// <param name="Lineage">
-/// Its first id, which distinguishes a restored site from another cluster of the same name.
-/// </param>
-/// <param name="Cluster">
-/// The id of the cluster that generated <paramref name="Id"/>. A restored cluster has another one, and generates a new
-/// site id.
-/// </param>
-/// <param name="Format">The newest page format that it accepts.</param>
-internal sealed record OwnSite(
-    string Name,
-    ulong Id,
-    ulong Lineage = 0,
-    ulong Cluster = 0,
-    byte Format = PageFormats.First
-)
-{
-    /// <summary>The version of the merge rules that this site applies: 2 or 3, or null for version 1.</summary>
-    /// <remarks>
-    /// From version 2 on, each version of a row carries its deadline, and from 3 on also a client's lease.
-    /// </remarks>
-    public int? Rules { get; init; }
-
-    /// <summary>
-    /// The id that temporarily stamps its writes after a restart (see <see cref="SpareOrigin"/>); null while
-    /// <see cref="Id"/> does.
-    /// </summary>
-    public ulong? Origin { get; init; }
-
-    /// <summary>
-    /// When it last detected that it was rolled back, in microseconds since 1970. Null for never, or once an operator
-    /// has dismissed the warning with <c>raftctl site name</c>.
-    /// </summary>
-    public long? SetBackTime { get; init; }
-
-    /// <summary>The key of its row. It is no valid site name.</summary>
-    public static ReadOnlySpan<byte> Key => "$own"u8;
-
-    /// <summary>Reads it; null while this cluster has no name.</summary>
-    public static OwnSite? Read(IRowReader rows) =>
-        rows.Get(SystemTables.Sites, Key, rows.Position.Revision) is { } row
-            ? JsonSerializer.Deserialize(row.Value.Span, SiteJson.Default.OwnSite)
-            : null;
-
-    /// <summary>
-    /// The identity that a cluster should have under a name. A new or renamed site gets a new id and lineage. A
-    /// restored one, whose cluster id differs from the stored one, gets a new id and keeps its lineage. Any other keeps
-    /// its identity.
-    /// </summary>
-    public static OwnSite For(string name, ulong cluster, OwnSite? known)
-    {
-        var id = SiteIds.New(name);
-#if CHAOS
-        id = Mutant.Is(SiteMutants.KeepOldId) ? known?.Id ?? id : id;
-#endif
-        if (known?.Name != name)
-        {
-            return new OwnSite(name, id, id, cluster);
-        }
-
-        return known.Cluster == cluster ? known : known with { Id = id, Cluster = cluster, Origin = null };
-    }
-
-    /// <summary>
-    /// Returns a transaction that writes its row, unless that was written since the read view was taken.
-    /// </summary>
-    public Transaction ToReplace(IRowReader rows)
-    {
-        var revision = rows.Get(SystemTables.Sites, Key, rows.Position.Revision)?.Revision ?? 0;
-        var unchanged = Condition.OnNumber(
-            SystemTables.Sites,
-            Key.ToArray(),
-            ConditionSubject.Revision,
-            Comparison.Equal,
-            revision
-        );
-        return new Transaction([], [unchanged], [ToPut()], []);
-    }
-
-    /// <summary>Returns the operation that writes its row.</summary>
-    public Operation ToPut() =>
-        new Operation.Put(
-            SystemTables.Sites,
-            Key.ToArray(),
-            JsonSerializer.SerializeToUtf8Bytes(this, SiteJson.Default.OwnSite),
-            SystemTables.ContentType
-        );
 }

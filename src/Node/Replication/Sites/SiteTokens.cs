@@ -22,6 +22,7 @@ internal sealed class SiteTokens(string? file)
                 .Select(static line => line.Text.Split(_separators, 2))
                 .LastOrDefault(parts => parts[0] == site);
             var token = line?.ElementAtOrDefault(1)?.TrimStart(_separators).Trim().Trim('"', '\'');
+            // A token consists of visible ASCII characters, which range from ! to ~.
             var isValidToken = token is { Length: > 0 } && !token.AsSpan().ContainsAnyExceptInRange('!', '~');
             if (line is not null && !isValidToken)
             {

@@ -26,11 +26,14 @@ internal sealed class SiteTrust(string? siteAuthorities, string? clusterAuthorit
 
     private string? FindProblem(string host, X509Certificate2? certificate, X509Chain? sent, SslPolicyErrors errors)
     {
-        if (certificate is null || errors.HasFlag(SslPolicyErrors.RemoteCertificateNameMismatch))
+        if (certificate is null)
         {
-            return certificate is null
-                ? "it shows no certificate"
-                : $"its certificate names {string.Join(", ", NodeCertificates.NamesOf(certificate))}, and not {host}";
+            return "it shows no certificate";
+        }
+
+        if (errors.HasFlag(SslPolicyErrors.RemoteCertificateNameMismatch))
+        {
+            return $"its certificate names {string.Join(", ", NodeCertificates.NamesOf(certificate))}, and not {host}";
         }
 
         // The system's CAs accept it, and no file restricts the trust. Otherwise the chain is checked against the
@@ -45,14 +48,13 @@ internal sealed class SiteTrust(string? siteAuthorities, string? clusterAuthorit
             var authorities = (siteAuthorities ?? clusterAuthorities) is { } file
                 ? CertificateSet.Certificates(file, PemFile.Read(TextFile.ReadBytes(file)))
                 : [];
-            return
-                CertificateSet.StatusOf(
-                    certificate,
-                    authorities,
-                    [.. sent?.ChainPolicy.ExtraStore ?? []],
-                    _serverAuthentication
-                )
-                    is [var first, ..]
+            var chainErrors = CertificateSet.StatusOf(
+                certificate,
+                authorities,
+                [.. sent?.ChainPolicy.ExtraStore ?? []],
+                _serverAuthentication
+            );
+            return chainErrors is [var first, ..]
                 ? $"its certificate, issued by {certificate.Issuer}, is not trusted "
                     + $"({first.StatusInformation.Trim()}): --site-ca names the file with the CAs of other sites"
                 : null;

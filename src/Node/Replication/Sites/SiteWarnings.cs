@@ -41,7 +41,7 @@ internal sealed partial class SiteWarnings(
     {
         var (self, others) = SiteRow.ReadAll(rows);
         // The version and the clock of a site matter only once a table was copied from it.
-        var sharing = others.Where(static site => !site.Copied.IsEmpty).ToList();
+        var copiedFrom = others.Where(static site => !site.Copied.IsEmpty).ToList();
         var found = new List<SiteWarning>();
         if (self is null || others.IsEmpty)
         {
@@ -61,14 +61,16 @@ internal sealed partial class SiteWarnings(
             }
         }
 
-        if (sharing.Count > 0)
+        if (copiedFrom.Count > 0)
         {
-            found.AddRange(OfSite(self.Name, self.Format, TimeSpan.FromMicroseconds(rows.Position.Time - local.Now)));
+            found.AddRange(
+                OfVersionAndClock(self.Name, self.Format, TimeSpan.FromMicroseconds(rows.Position.Time - local.Now))
+            );
         }
 
-        foreach (var site in sharing)
+        foreach (var site in copiedFrom)
         {
-            found.AddRange(OfSite(site.Name, site.Format, linkOf(site.Name)?.HistoryAhead ?? TimeSpan.Zero));
+            found.AddRange(OfVersionAndClock(site.Name, site.Format, linkOf(site.Name)?.HistoryAhead ?? TimeSpan.Zero));
         }
 
         return found;
@@ -87,7 +89,7 @@ internal sealed partial class SiteWarnings(
         _logged = [.. found.Select(static one => (one.Kind, one.Site))];
     }
 
-    private static IEnumerable<SiteWarning> OfSite(string site, byte format, TimeSpan historyAhead)
+    private static IEnumerable<SiteWarning> OfVersionAndClock(string site, byte format, TimeSpan historyAhead)
     {
         if (format < PageFormats.Third)
         {

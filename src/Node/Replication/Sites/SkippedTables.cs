@@ -19,13 +19,14 @@ internal sealed record SkippedTables(int Count, ImmutableArray<SkippedTable> Fir
     public static SkippedTables? Find(LocalSite local, OwnSite self, PageHead head, List<LinkedTable> compared)
     {
         using var rows = local.Store.Read();
-        var here = SitePageBuilder
+        var localTables = SitePageBuilder
             .SharedTables(rows, local.Definitions)
             .Where(table => table.Definition.Sites.Contains(head.Site.Name))
             .Select(static table => table.Name)
             .ToHashSet(StringComparer.Ordinal);
-        var there = head.Tables.Select(static table => table.Name).ToHashSet(StringComparer.Ordinal);
-        var names = here.Union(there)
+        var remoteTables = head.Tables.Select(static table => table.Name).ToHashSet(StringComparer.Ordinal);
+        var names = localTables
+            .Union(remoteTables)
             .Except(compared.Select(static table => table.Local.Name))
             .Order(StringComparer.Ordinal)
             .ToList();
@@ -34,7 +35,7 @@ internal sealed record SkippedTables(int Count, ImmutableArray<SkippedTable> Fir
             : new(names.Count, [.. names.Take(MaxNamed).Select(name => new SkippedTable(name, Why(name)))]);
 
         string Why(string table) =>
-            (here.Contains(table), there.Contains(table)) switch
+            (localTables.Contains(table), remoteTables.Contains(table)) switch
             {
                 (true, true) => "the sites do not agree on its definition",
                 (true, false) => $"only {self.Name} shares it",

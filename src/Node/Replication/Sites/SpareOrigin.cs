@@ -11,8 +11,8 @@ namespace RaftCluster.Node.Replication.Sites;
 /// A stamp claims to supersede all earlier writes of its origin. A starting cluster can't tell whether its folders were
 /// rolled back, and under its usual origin it would replace the writes that it has lost without a conflict.
 /// <para>
-/// Example: eu writes a row, us receives that write, and the disks of eu are rolled back to before it. Now eu writes
-/// the row again. Under the same origin, us would take the new write as the successor of the first, and drop the first.
+/// Example: site A writes a row, B receives that write, and the disks of A are rolled back to before it. Now A writes
+/// the row again. Under the same origin, B would take the new write as the successor of the first, and drop the first.
 /// Under a spare origin the two writes are concurrent, and the table's conflict rule applies.
 /// </para>
 /// </remarks>
@@ -35,6 +35,7 @@ internal sealed class SpareOrigin(LocalSite local)
     /// <summary>Whether writing is safe: no stamp could claim to supersede a lost write.</summary>
     public bool IsSafe()
     {
+        // Below that state version there are no spare origins, so there is nothing to wait for.
         if (Decided.IsCompleted || local.Consensus.StateVersion < EntryFormats.OfSpareOrigin)
         {
             return true;
@@ -43,7 +44,8 @@ internal sealed class SpareOrigin(LocalSite local)
         using var rows = local.Store.Read();
         // Only a leader chooses the origin. A follower knows that one has, once it sees a write from after its own
         // start.
-        if (local.Consensus.LedTerm == 0 && HasClusterContinued(rows))
+        var isLeader = local.Consensus.LedTerm != 0;
+        if (!isLeader && HasClusterContinued(rows))
         {
             _ = _safe.TrySetResult();
             return true;
@@ -63,7 +65,8 @@ internal sealed class SpareOrigin(LocalSite local)
 
         if (local.Consensus.StateVersion >= EntryFormats.OfSpareOrigin)
         {
-            // The rows on disk may be from before the links were added.
+            // Apply the committed log first. It may add other sites that the rows on disk don't have yet, and without
+            // any other site no spare origin would be chosen.
             await local.Consensus.WaitForAppliedAsync(local.Consensus.Status.CommitIndex, stop);
             if (FindAcquisition() is { } acquisition)
             {

@@ -31,7 +31,8 @@ internal readonly record struct StagedChunks(int Count, long Weight)
         && rows.Range(SystemTables.Staged, KeyRange.Prefix(PrefixOf(site)), rows.Position.Revision).Any();
 
     /// <summary>
-    /// Stages the next chunk. It also rewrites the site's row unchanged, so that the chunks of two attempts can't mix.
+    /// Stages the next chunk. It also rewrites the site's row unchanged, which gives that row a new revision. So of two
+    /// attempts, as by an old and a new leader, one fails its condition, and their chunks can't mix.
     /// </summary>
     public Transaction StageNext(SiteRow site, ReadOnlyMemory<byte> chunk)
     {

@@ -10,8 +10,8 @@ namespace RaftCluster.Node.Replication.Sites;
 /// block with <c>raftctl table join</c>. It decides by the tables' <see cref="TableLineage"/>s, which list the sharings
 /// that a table has merged with or left; a new table has merged with none.
 /// <para>
-/// Example: us stops sharing <c>orders</c>, and keeps its rows. Then eu deletes a row. If us shared its table again,
-/// its copy of that row would look like a new row, and return at eu. So the join is blocked.
+/// Example: site B stops sharing <c>orders</c>, and keeps its rows. Then A deletes a row. If B shared its table again,
+/// its copy of that row would look like a new row, and return at A. So the join is blocked.
 /// </para>
 /// </summary>
 /// <param name="local">This cluster.</param>
@@ -23,14 +23,15 @@ internal sealed class TableAdmission(LocalSite local)
     public string? Reject(TablePair pair, string self)
     {
         // Only a table's first join is checked.
-        if (!pair.Here.IsNew || pair.Here.IsSameTable(pair.There))
+        if (!pair.LocalLineage.IsNew || pair.LocalLineage.IsSameTable(pair.RemoteLineage))
         {
             return null;
         }
 
-        // If the other site has already copied the local table, the two are joined, and blocking would come too late.
-        var isCopiedThere = pair.Advertised.Follows != 0 && pair.Advertised.Follows == pair.Here.Base;
-        return isCopiedThere ? null : RejectOldRows(pair, self) ?? RejectIfPossiblyDropped(pair, self);
+        // Follows is the local sharing that the other site has copied; 0 for none. If it is the current one, the two
+        // tables are joined already, and blocking would come too late.
+        var isAlreadyCopied = pair.Advertised.Follows != 0 && pair.Advertised.Follows == pair.LocalLineage.Base;
+        return isAlreadyCopied ? null : RejectOldRows(pair, self) ?? RejectIfPossiblyDropped(pair, self);
     }
 
     // Whether an origin belongs to a site. The upper 32 bits of an origin are the hash of its site's name.
@@ -45,16 +46,16 @@ internal sealed class TableAdmission(LocalSite local)
     private string? RejectOldRows(TablePair pair, string self)
     {
         // A site without the table only copies the other one.
-        if (pair.Mine is not { Sites.IsEmpty: false } mine)
+        if (pair.LocalDefinition is not { Sites.IsEmpty: false } localDefinition)
         {
             return null;
         }
 
-        var here = pair.Here;
-        var there = pair.There;
-        var hasSums = MergeDefinition.HasSums(mine);
+        var localLineage = pair.LocalLineage;
+        var remoteLineage = pair.RemoteLineage;
+        var hasSums = MergeDefinition.HasSums(localDefinition);
         // An operator can accept that deleted rows return (MayJoin), but not that sums count twice.
-        if (HasOldRows(here, self, there) && (hasSums || !here.MayJoin))
+        if (HasOldRows(localLineage, self, remoteLineage) && (hasSums || !localLineage.MayJoin))
         {
             return ShareAdvice.OfOldRows(pair.Advertised.Name, hasSums);
         }
@@ -62,8 +63,9 @@ internal sealed class TableAdmission(LocalSite local)
         // The mirror case: both tables are new, and the other one has old rows. Wait until that site has joined. Under
         // version 1 of the merge rules (Rules is null) no lineage is stored, so a table that was only copied would look
         // new forever. There is no waiting then.
-        var isUndecidedThere = there.IsNew && !here.MayJoin && HasOldRows(there, pair.RemoteSite, here);
-        return isUndecidedThere && local.Rules is not null
+        var isRemoteBlocked =
+            remoteLineage.IsNew && !localLineage.MayJoin && HasOldRows(remoteLineage, pair.RemoteSite, localLineage);
+        return isRemoteBlocked && local.Rules is not null
             ? ShareAdvice.OfNewcomer(pair.Advertised.Name, pair.RemoteSite)
             : null;
     }
@@ -81,21 +83,22 @@ internal sealed class TableAdmission(LocalSite local)
 
     /// <summary>
     /// Blocks the join if the offered table may be a stale one, which the table's other sites have dropped. For
-    /// example, eu offers <c>orders</c> to us, and lists asia among its sites. If asia advertises a different
-    /// <c>orders</c>, us can't tell which one is current, and joins neither. If asia has not responded yet, us waits
-    /// for it only if us replaces a lost cluster.
+    /// example, site A offers <c>orders</c> to this site, and lists C among its sites. If C advertises a different
+    /// <c>orders</c>, this site can't tell which one is current, and joins neither. If C has not responded yet, this
+    /// site waits for it only if this cluster replaces a lost one.
     /// </summary>
     private string? RejectIfPossiblyDropped(TablePair pair, string self)
     {
         var table = pair.Advertised.Name;
         // The other table has merged with a site of this name, yet this cluster has no record of having left it. So
         // that site was an earlier cluster, which this one replaces.
-        var replacesLostSite = pair.Here.Left.IsEmpty && pair.There.Merged.Any(origin => IsOfSite(origin, self));
-        foreach (var site in pair.Theirs.Sites.Where(site => site != self && site != pair.RemoteSite))
+        var replacesLostSite =
+            pair.LocalLineage.Left.IsEmpty && pair.RemoteLineage.Merged.Any(origin => IsOfSite(origin, self));
+        foreach (var site in pair.RemoteDefinition.Sites.Where(site => site != self && site != pair.RemoteSite))
         {
             if (local.AdvertisedBy(site) is not { } tables)
             {
-                if (replacesLostSite && !pair.Here.MayJoin)
+                if (replacesLostSite && !pair.LocalLineage.MayJoin)
                 {
                     return ShareAdvice.OfUnreachedSite(table, site);
                 }
@@ -112,35 +115,47 @@ internal sealed class TableAdmission(LocalSite local)
         return null;
     }
 
-    // Whether a third site advertises a different table of that name, which this site could join instead.
-    private static bool IsCompetingTable(TablePair pair, ToldTable advertised)
+    /// <summary>Whether a third site has a different table of that name, which this site could join instead.</summary>
+    private static bool IsCompetingTable(TablePair pair, ToldTable thirdTable)
     {
-        var sharing = StoredDefinition.Read(Encoding.UTF8.GetBytes(advertised.Definition)).Sharing;
-        var other = TableLineage.Of(advertised.Lineage, sharing);
-        if (other.IsSameTable(pair.There) || pair.Here.HasLeft(other, advertised.Follows))
+        var offered = pair.RemoteLineage;
+        var sharing = StoredDefinition.Read(Encoding.UTF8.GetBytes(thirdTable.Definition)).Sharing;
+        var third = TableLineage.Of(thirdTable.Lineage, sharing);
+        if (third.IsSameTable(offered))
         {
             return false;
         }
 
-        // A table that has merged with others competes. A new one normally does not, or two new tables that are about
-        // to join would wait for each other. The exception: this site has no such table, and the third site has left
-        // the offered table, so its new one may be the replacement.
-        return !other.IsNew || (pair.Mine is null && other.WasPartOf(pair.There));
+        if (pair.LocalLineage.HasLeft(third, thirdTable.Follows))
+        {
+            // This site would not join that one anyway.
+            return false;
+        }
+
+        if (!third.IsNew)
+        {
+            return true;
+        }
+
+        // A new table normally does not compete, or two new tables that are about to join would wait for each other.
+        // The exception: C has left the table that A offers, and shares a new one, which may be its replacement. If
+        // this site has no table yet, it could copy either.
+        return pair.LocalDefinition is null && third.WasPartOf(offered);
     }
 }
 
 /// <summary>A local table, and the table of the same name that another site shares.</summary>
 /// <param name="RemoteSite">The other site.</param>
 /// <param name="Advertised">What it advertises about its table.</param>
-/// <param name="Mine">The definition here; null for none.</param>
-/// <param name="Theirs">The definition there.</param>
-/// <param name="Here">The lineage here.</param>
-/// <param name="There">The lineage there.</param>
+/// <param name="LocalDefinition">The definition at this site; null for none.</param>
+/// <param name="RemoteDefinition">The definition at the other site.</param>
+/// <param name="LocalLineage">The lineage at this site.</param>
+/// <param name="RemoteLineage">The lineage at the other site.</param>
 internal sealed record TablePair(
     string RemoteSite,
     ToldTable Advertised,
-    TableDefinition? Mine,
-    TableDefinition Theirs,
-    TableLineage Here,
-    TableLineage There
+    TableDefinition? LocalDefinition,
+    TableDefinition RemoteDefinition,
+    TableLineage LocalLineage,
+    TableLineage RemoteLineage
 );

@@ -16,9 +16,9 @@ namespace RaftCluster.Node.Replication.Sites;
 /// the table is dropped.
 /// </summary>
 /// <remarks>
-/// Example: eu shares <c>orders</c> under the base origin E1, and us copies it under U1. Both now have E1 and U1 in
-/// <c>Merged</c>. Then eu drops the table, and shares a new <c>orders</c> under E2. Its lineage has the <c>Base</c> E2,
-/// nothing in <c>Merged</c>, and E1 and U1 in <c>Left</c>. If us still offers the old table, eu finds U1 in
+/// Example: site A shares <c>orders</c> under the base origin A1, and B copies it under B1. Both now have A1 and B1 in
+/// <c>Merged</c>. Then A drops the table, and shares a new <c>orders</c> under A2. Its lineage has the <c>Base</c> A2,
+/// nothing in <c>Merged</c>, and A1 and B1 in <c>Left</c>. If B still offers the old table, A finds B1 in
 /// <c>Left</c>, and keeps the two tables apart.
 /// </remarks>
 /// <param name="Base">The base origin of the site's sharing that this lineage describes.</param>
@@ -55,7 +55,9 @@ internal sealed record TableLineage(
     [JsonIgnore]
     public bool IsNew => Merged.IsEmpty;
 
-    /// <summary>Whether an operator has let it join another site's table: see <see cref="TableAdmission"/>.</summary>
+    /// <summary>
+    /// Whether an operator has let it join another site's table, although deleted rows may come back.
+    /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool MayJoin { get; init; }
 
@@ -71,7 +73,7 @@ internal sealed record TableLineage(
     /// </summary>
     public static Func<string, string?> TextsOf(IRowReader rows, int tables)
     {
-        // Unless there are over twice as many stored lineages as requested ones, one scan reads them all.
+        // More than half of the stored lineages are not needed, so each is read on its own.
         if (rows.SizeOf(SystemTables.Lineages).Rows > 2 * tables)
         {
             return table => Read(rows, table).Text;
@@ -103,27 +105,29 @@ internal sealed record TableLineage(
     }
 
     /// <summary>Whether both describe the same table, that is, they have a sharing in common.</summary>
-    public bool IsSameTable(TableLineage other) => Members().Intersect(other.Members()).Any();
+    public bool IsSameTable(TableLineage other) => Sharings().Intersect(other.Sharings()).Any();
 
     /// <summary>Whether an earlier sharing of this site had merged with the other's table.</summary>
-    public bool WasPartOf(TableLineage other) => Left.Select(static left => left.Base).Intersect(other.Members()).Any();
+    public bool WasPartOf(TableLineage other) =>
+        Left.Select(static left => left.Base).Intersect(other.Sharings()).Any();
 
     /// <summary>Whether this site has left the other's table, and was not added again.</summary>
     /// <param name="other">The table at the other site.</param>
-    /// <param name="follows">
+    /// <param name="copiedByOther">
     /// The base origin of this site's sharing that the other site has copied; 0 if it has copied none.
     /// </param>
-    public bool HasLeft(TableLineage other, ulong follows)
+    /// <remarks>
+    /// Example: site B leaves at edition 3. The owner A removes it in edition 4, and adds it again in edition 5. B
+    /// counts as having left until A advertises edition 5, and no longer follows the sharing that B has ended.
+    /// </remarks>
+    public bool HasLeft(TableLineage other, ulong copiedByOther)
     {
-        var members = other.Members().ToHashSet();
-        // If the other site follows an earlier sharing of this site, it has not yet noticed that this site has left.
-        var followsEarlierSharing = follows != 0 && follows != Base;
-        // This site has left the other's table if one of that table's sharings is in Left. It counts as added again
-        // once the other site has noticed the departure, and the edition has risen enough. For example, us leaves at
-        // edition 3, the owner eu removes it in edition 4, and adds it again in edition 5.
-        return Left.Any(left =>
-            members.Contains(left.Base) && (followsEarlierSharing || other.Edition < left.Edition + EditionsToReturn)
-        );
+        var otherSharings = other.Sharings().ToHashSet();
+        var hasOtherNoticedDeparture = copiedByOther == 0 || copiedByOther == Base;
+        return Left.Any(left => otherSharings.Contains(left.Base) && !WasAddedAgain(left));
+
+        bool WasAddedAgain(OtherSharing left) =>
+            hasOtherNoticedDeparture && other.Edition >= left.Edition + EditionsToReturn;
     }
 
     /// <summary>
@@ -131,17 +135,17 @@ internal sealed record TableLineage(
     /// here. That site has left the table and returned.
     /// </summary>
     /// <remarks>
-    /// The upper half of a base origin is a hash of its site's name. So if U1 of us has merged here and U2 appears,
-    /// both can be traced to us.
+    /// The upper half of a base origin is a hash of its site's name. So if B1 of site B has merged here and B2 appears,
+    /// both can be traced to B.
     /// </remarks>
     public bool ShowsReturningSite(TableLineage other) =>
-        other.Members().Except(Members()).Any(added => Merged.Any(known => SiteNames.AreOfOneSite(known, added)));
+        other.Sharings().Except(Sharings()).Any(added => Merged.Any(known => SiteNames.AreOfOneSite(known, added)));
 
     /// <summary>The lineage after merging with the other's table.</summary>
     public TableLineage With(TableLineage other) =>
         this with
         {
-            Merged = [.. Members().Union(other.Members()).Take(MaxOrigins)],
+            Merged = [.. Sharings().Union(other.Sharings()).Take(MaxOrigins)],
             MayJoin = false,
         };
 
@@ -163,5 +167,5 @@ internal sealed record TableLineage(
     }
 
     // All sharings that belong to this table: the site's current one, and those that it has merged with.
-    private IEnumerable<ulong> Members() => Merged.Append(Base);
+    private IEnumerable<ulong> Sharings() => Merged.Append(Base);
 }

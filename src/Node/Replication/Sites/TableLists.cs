@@ -25,45 +25,35 @@ internal sealed class TableLists
         // Without is the list of the tables that are shared only with other sites. It is cached along with Tables.
         var without = head.Without ?? [];
         var hasSameWithout = last is not null && last.Without.SequenceEqual(without);
-        TableList list;
-        if (hasSameWithout && last!.Tables.SequenceEqual(head.Tables))
-        {
-            list = last;
-        }
-        else
+        var list = last;
+        if (list is null || !hasSameWithout || !list.Tables.SequenceEqual(head.Tables))
         {
             list = new TableList(SiteIds.New(site), head.Tables, without);
             _last[site] = list;
         }
 
         // The receiver does not have the list that was last sent from this node, so it gets the complete head.
-        if (last?.Id != cachedByReceiver)
+        if (last is null || last.Id != cachedByReceiver)
         {
             return head with { List = list.Id };
         }
 
-        // Send an empty delta if nothing has changed, and otherwise the changed tables and the names of the removed
-        // ones.
-        return list.Id == cachedByReceiver
-            ? head with
-            {
-                List = list.Id,
-                Tables = [],
-                Gone = [],
-                Without = null,
-            }
-            : head with
-            {
-                List = list.Id,
-                Tables = [.. head.Tables.Except(last.Tables)],
-                Gone =
-                [
-                    .. last
-                        .Tables.Select(static table => table.Name)
-                        .Except(head.Tables.Select(static table => table.Name)),
-                ],
-                Without = hasSameWithout ? null : without,
-            };
+        var isUnchanged = list.Id == cachedByReceiver;
+        if (isUnchanged)
+        {
+            return head with { List = list.Id, Tables = [], Gone = [], Without = null };
+        }
+
+        var removed = last
+            .Tables.Select(static table => table.Name)
+            .Except(head.Tables.Select(static table => table.Name));
+        return head with
+        {
+            List = list.Id,
+            Tables = [.. head.Tables.Except(last.Tables)],
+            Gone = [.. removed],
+            Without = hasSameWithout ? null : without,
+        };
     }
 
     /// <summary>On the receiver: restores what a head leaves out.</summary>

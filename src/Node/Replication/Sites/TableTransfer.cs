@@ -11,18 +11,18 @@ namespace RaftCluster.Node.Replication.Sites;
 /// A table that is empty here is filled page by page. For others, the differing rows are collected and applied in one
 /// revision, so that readers never see only a part of a transaction.
 /// <para>
-/// Example: eu copies <c>orders</c> as of revision 500 of us. The last entry of the copy stores the position 500, and
-/// marks the table as copied. The link then follows the changes of us from revision 501.
+/// Example: site A copies <c>orders</c> as of revision 500 of B. The last entry of the copy stores the position 500,
+/// and marks the table as copied. The link then follows the changes of B from revision 501.
 /// </para>
 /// </remarks>
 /// <param name="local">This cluster.</param>
-/// <param name="source">The other site's id.</param>
+/// <param name="sourceId">The other site's id.</param>
 /// <param name="revision">The other site's revision at which the tables are read.</param>
 /// <param name="copies">The tables.</param>
 /// <param name="links">How many links may copy them at once, and so share the memory budget.</param>
 internal sealed class TableTransfer(
     LocalSite local,
-    ulong source,
+    ulong sourceId,
     long revision,
     IReadOnlyList<CopiedTable> copies,
     int links
@@ -35,11 +35,18 @@ internal sealed class TableTransfer(
 
     private readonly ChangeChunks _buffered = new(Math.Min(MaxBufferedBytes, local.Transfers.Maximum / links));
 
+    /// <summary>
+    /// The tables' vectors of forgotten tombstones. They are applied after all rows, because a version that such a
+    /// vector covers counts as deleted if its row is missing here.
+    /// </summary>
     private readonly List<SiteChange> _forgotten = [];
-    private HistoryMark? _mark;
+
+    private HistoryMark? _markAtRevision;
     private bool? _wereTablesEmpty;
     private int _tableIndex;
-    private byte[] _after = [];
+
+    /// <summary>Where the previous page of the current table ended; empty before its first page.</summary>
+    private byte[] _bookmark = [];
 
     /// <summary>The revision of the other site at which the tables are read.</summary>
     public long Revision => revision;
@@ -47,10 +54,14 @@ internal sealed class TableTransfer(
     /// <summary>The table that is being copied.</summary>
     public string Table => copies[Math.Min(_tableIndex, copies.Count - 1)].Table;
 
-    /// <summary>Whether the other site compacted that revision before the copy was complete.</summary>
+    /// <summary>
+    /// Whether the other site lost that revision before the copy was complete, by a compaction or a restore.
+    /// </summary>
     public bool IsRevisionCompacted { get; private set; }
 
-    /// <summary>The query string for the page of a table after a position.</summary>
+    /// <summary>
+    /// The query string for the page of a table after a bookmark, which is where the previous page ended.
+    /// </summary>
     public static string QueryOf(string table, long revision, byte[] after) =>
         string.Create(
             CultureInfo.InvariantCulture,
@@ -59,7 +70,7 @@ internal sealed class TableTransfer(
 
     /// <summary>Whether it copies these tables from this site.</summary>
     public bool Matches(SiteRow site, IEnumerable<LinkedTable> tables) =>
-        site.Id == source && tables.Select(static table => table.CopyRecord).SequenceEqual(copies);
+        site.Id == sourceId && tables.Select(static table => table.CopyRecord).SequenceEqual(copies);
 
     /// <summary>
     /// Copies the remaining pages, and records the tables as copied in the site's row. It ends early if the other site
@@ -87,57 +98,63 @@ internal sealed class TableTransfer(
         while (_tableIndex < copies.Count)
         {
             // Fetch the next page while the previous one is applied.
-            var fetching = fetch(QueryOf(Table, revision, _after));
+            var fetching = fetch(QueryOf(Table, revision, _bookmark));
             await Task.WhenAll(fetching, ApplyAsync());
             var page = await fetching;
-            // The other site has compacted the revision (Next is 0), or has a new id. Either way this copy can't
-            // continue.
-            if (page.Head.Next == 0 || page.Head.Site.Id != source)
+            if (page.Head.Next == PageHead.Compacted || page.Head.Site.Id != sourceId)
             {
                 IsRevisionCompacted = true;
                 return;
             }
 
-            // A table's first page carries the version vector of its forgotten tombstones, which is applied after all
-            // rows.
-            if (
-                _after.Length == 0
-                && IncomingChanges.ForgottenTombstonesChange(local, localTables[_tableIndex], page.Head)
-                    is { } forgotten
-            )
-            {
-                _forgotten.Add(forgotten);
-            }
-
+            CollectForgotten(page.Head, tables[_tableIndex]);
             Buffer(page, tables[_tableIndex]);
             memory.Resize(_buffered.Bytes);
-            _mark = page.Head.Last;
-            if (page.Head.After is { } after)
-            {
-                _after = after;
-            }
-            else
-            {
-                _tableIndex++;
-                _after = [];
-            }
+            MovePast(page.Head);
         }
 
         // The last entry applies the remaining rows, and records the tables as copied.
         await ApplyAsync();
         _forgotten.ForEach(_buffered.Add);
         _forgotten.Clear();
-        site = site with
-        {
-            Position = revision,
-            Mark = _mark,
-            Copied = [.. site.Copied.Where(old => copies.All(copy => copy.Table != old.Table)), .. copies],
-            Compared = site.Compared ?? new ComparedRows(0, local.Now),
-        };
-        await _buffered.ApplyRestAsync(local, site, localTables, stop);
+        await _buffered.ApplyRestAsync(local, WithCopyCompleted(site), localTables, stop);
 
         async Task ApplyAsync() => site = await _buffered.ApplyFullAsync(local, site, localTables, stop);
     }
+
+    private void CollectForgotten(PageHead head, LinkedTable table)
+    {
+        var isFirstPage = _bookmark.Length == 0;
+        if (isFirstPage && IncomingChanges.ForgottenTombstonesChange(local, table.Local, head) is { } forgotten)
+        {
+            _forgotten.Add(forgotten);
+        }
+    }
+
+    /// <summary>Moves to the table's next page, or after its last one to the next table.</summary>
+    private void MovePast(PageHead head)
+    {
+        _markAtRevision = head.Last;
+        if (head.After is { } bookmark)
+        {
+            _bookmark = bookmark;
+        }
+        else
+        {
+            _tableIndex++;
+            _bookmark = [];
+        }
+    }
+
+    private SiteRow WithCopyCompleted(SiteRow site) =>
+        site with
+        {
+            Position = revision,
+            Mark = _markAtRevision,
+            Copied = [.. site.Copied.Where(old => copies.All(copy => copy.Table != old.Table)), .. copies],
+            // The first copy counts as a comparison, so that the next one is due only after a full period.
+            Compared = site.Compared ?? new ComparedRows(Round: 0, Ended: local.Now),
+        };
 
     // Validates a page, and buffers the rows that this site lacks.
     private void Buffer(SitePage page, LinkedTable table)
@@ -155,7 +172,8 @@ internal sealed class TableTransfer(
         }
 
         // Empty tables are filled page by page. Only the very last page waits, to be applied with the site's row.
-        if (_wereTablesEmpty == true && (page.Head.After is not null || _tableIndex + 1 < copies.Count))
+        var hasMorePages = page.Head.After is not null || _tableIndex + 1 < copies.Count;
+        if (_wereTablesEmpty == true && hasMorePages)
         {
             _buffered.EndChunk();
         }

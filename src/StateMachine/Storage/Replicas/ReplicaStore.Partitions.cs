@@ -2,7 +2,10 @@ using RaftCluster.StateMachine.Replicas;
 
 namespace RaftCluster.StateMachine.Storage.Replicas;
 
-/// <content>Reading and removing the partitions of placed tables.</content>
+/// <content>
+/// Reading and removing the partitions of placed tables. A storage key is a partition id followed by the row's key, so
+/// the store is ordered by partition first. Listing a table in key order therefore merges its partitions.
+/// </content>
 public sealed partial class ReplicaStore
 {
     private static readonly Comparer<byte[]> _ascending = Comparer<byte[]>.Create(
@@ -29,96 +32,32 @@ public sealed partial class ReplicaStore
         IKeyGaps gaps
     )
     {
-        var read = new List<StoredReplicaRow>();
-
-        // A merge of the partitions. Each is queued by the key of its next record, or by a bound of that key which no
-        // seek has confirmed yet.
-        var heads = new PriorityQueue<(int At, bool IsBound), byte[]>(descending ? _descending : _ascending);
-        var remaining = ranges.ToArray();
         Enter();
         try
         {
             // An iterator holds one block of each file, with complete records, so all partitions share one iterator to
-            // save memory.
+            // save memory. Its bounds here are placeholders: each seek sets those of one partition.
             using var iterator = new ReplicaIterator(_folder, _rocks.Handle, _rocks.Families[Rows], from: [0], to: [0]);
-            var last = -1;
-            // 1. Queue the head of each partition. If its range starts with a known gap, the end of the gap serves as a
-            // bound.
-            for (var at = 0; at < remaining.Length; at++)
-            {
-                if (gaps.Narrow(remaining[at].From, remaining[at].To, descending) is not { } rest)
-                {
-                    Enqueue(at, Seek(at));
-                }
-                else if (rest.From.AsSpan().SequenceCompareTo(rest.To) < 0)
-                {
-                    remaining[at] = rest;
-                    heads.Enqueue((at, IsBound: true), descending ? rest.To : rest.From);
-                }
-            }
-
-            // 2. Take the first head. Replace a bound by a seek; otherwise read the record, and queue the partition's
-            // next one.
-            while (read.Count < max && maxBytes > 0 && heads.TryDequeue(out var next, out var storageKey))
-            {
-                var at = next.At;
-                if (next.IsBound)
-                {
-                    Enqueue(at, Seek(at));
-                    continue;
-                }
-
-                // The iterator may be in another partition now, so narrow the range to start at this record, and seek
-                // again.
-                remaining[at] = descending ? (remaining[at].From, [.. storageKey, 0]) : (storageKey, remaining[at].To);
-                Invariant.Holds(at == last || Seek(at), "the iterator finds a queued record again");
-                read.Add(new StoredReplicaRow(storageKey, ToManagedArray(iterator.Value)));
-                maxBytes -= storageKey.Length + read[^1].Record.Length;
-                remaining[at] = descending ? (remaining[at].From, storageKey) : ([.. storageKey, 0], remaining[at].To);
-                Enqueue(at, iterator.Move(descending));
-            }
-
-            // 3. Record the gaps before the heads that were found and not read, for the next call.
-            foreach (var ((at, _), storageKey) in heads.UnorderedItems.Where(one => !one.Element.IsBound))
-            {
-                gaps.Add(
-                    descending ? [.. storageKey, 0] : remaining[at].From,
-                    descending ? remaining[at].To : storageKey
-                );
-            }
-
-            bool Seek(int at)
-            {
-                last = at;
-                iterator.SetBounds(remaining[at].From, remaining[at].To);
-                return iterator.Start(descending);
-            }
-
-            void Enqueue(int at, bool hasRecord)
-            {
-                if (hasRecord)
-                {
-                    heads.Enqueue((at, IsBound: false), iterator.Key.ToArray());
-                }
-                else
-                {
-                    gaps.Add(remaining[at].From, remaining[at].To);
-                }
-            }
+            var merge = new PartitionMerge(iterator, [.. ranges], descending, gaps);
+            merge.QueueFirstHeads();
+            var read = merge.Read(max, maxBytes);
+            merge.RecordGapsBeforeUnreadHeads();
+            return read;
         }
         finally
         {
             Leave();
         }
-
-        return read;
     }
 
+    /// <summary>Compares two storage keys by their row keys, ignoring their partitions.</summary>
     private static int CompareKeys(byte[] one, byte[] other) =>
         one.AsSpan(StorageKeys.PrefixLength).SequenceCompareTo(other.AsSpan(StorageKeys.PrefixLength));
 
+    /// <summary>Removes the rows and the metadata of all partitions that a dropped table may have had.</summary>
     private void DropPartitions(long table)
     {
+        // A table with such a high id can't be a placed one.
         if (table >= StorageKeys.PlacedTableIdLimit)
         {
             return;
@@ -129,5 +68,120 @@ public sealed partial class ReplicaStore
         DeleteFiles(StorageKeys.Of(first, []), StorageKeys.Of(end, []));
         _batch.DeleteRange(_rocks.Families[Rows], StorageKeys.Of(first, []), StorageKeys.Of(end, []));
         _batch.DeleteRange(_rocks.Families[Meta], StorageKeys.MetadataKeyOf(first), StorageKeys.MetadataKeyOf(end));
+    }
+
+    /// <summary>
+    /// One merge of several partitions by row key. The head of a partition is its next unread record. A queue has the
+    /// heads of all partitions, and the first of them is the next record of the merge.
+    /// </summary>
+    /// <param name="iterator">The iterator that all partitions share.</param>
+    /// <param name="unread">For each partition, the range of storage keys that is still to be read.</param>
+    /// <param name="descending">Whether to begin at the end.</param>
+    /// <param name="gaps">The ranges that are known to be empty.</param>
+    private sealed class PartitionMerge(
+        ReplicaIterator iterator,
+        (byte[] From, byte[] To)[] unread,
+        bool descending,
+        IKeyGaps gaps
+    )
+    {
+        // Each partition is queued by the storage key of its head. With IsBound, no seek has found the head yet, and
+        // the key is only the earliest that the head can have. The seek is saved if the read ends before that key.
+        private readonly PriorityQueue<(int Partition, bool IsBound), byte[]> _heads = new(
+            descending ? _descending : _ascending
+        );
+
+        // The partition that the iterator is in, as an index of the ranges; -1 before the first seek.
+        private int _iteratorPartition = -1;
+
+        public void QueueFirstHeads()
+        {
+            for (var partition = 0; partition < unread.Length; partition++)
+            {
+                if (gaps.Narrow(unread[partition].From, unread[partition].To, descending) is not { } afterGap)
+                {
+                    QueueHead(partition, Seek(partition));
+                }
+                else if (afterGap.From.AsSpan().SequenceCompareTo(afterGap.To) < 0)
+                {
+                    // The range starts with a known gap that does not cover all of it. The gap's end is the bound.
+                    unread[partition] = afterGap;
+                    _heads.Enqueue((partition, IsBound: true), descending ? afterGap.To : afterGap.From);
+                }
+            }
+        }
+
+        public List<StoredReplicaRow> Read(int max, long maxBytes)
+        {
+            var read = new List<StoredReplicaRow>();
+            while (read.Count < max && maxBytes > 0 && _heads.TryDequeue(out var head, out var storageKey))
+            {
+                if (head.IsBound)
+                {
+                    // The real head may come after those of other partitions, so it goes through the queue again.
+                    QueueHead(head.Partition, Seek(head.Partition));
+                    continue;
+                }
+
+                var record = TakeHead(head.Partition, storageKey);
+                read.Add(new StoredReplicaRow(storageKey, record));
+                maxBytes -= storageKey.Length + record.Length;
+            }
+
+            return read;
+        }
+
+        /// <summary>Saves the next read from seeking again the heads that this one found and did not return.</summary>
+        public void RecordGapsBeforeUnreadHeads()
+        {
+            foreach (var ((partition, isBound), storageKey) in _heads.UnorderedItems)
+            {
+                if (!isBound)
+                {
+                    var (from, to) = unread[partition];
+                    gaps.Add(descending ? KeyAfter(storageKey) : from, descending ? to : storageKey);
+                }
+            }
+        }
+
+        /// <summary>The smallest key that is greater than a key.</summary>
+        private static byte[] KeyAfter(byte[] storageKey) => [.. storageKey, 0];
+
+        /// <summary>Returns the record of a partition's head, and queues the partition's next head.</summary>
+        private byte[] TakeHead(int partition, byte[] storageKey)
+        {
+            // Let the range start at the head, so that a seek returns to it if the iterator is in another partition.
+            var (from, to) = unread[partition];
+            unread[partition] = descending ? (from, KeyAfter(storageKey)) : (storageKey, to);
+            var isOnHead = partition == _iteratorPartition || Seek(partition);
+            Invariant.Holds(isOnHead, "the iterator finds a queued record again");
+            var record = ToManagedArray(iterator.Value);
+
+            // Now let it start behind the head.
+            unread[partition] = descending ? (from, storageKey) : (KeyAfter(storageKey), to);
+            QueueHead(partition, iterator.Move(descending));
+            return record;
+        }
+
+        /// <summary>Moves the iterator to a partition's first unread record; false if there is none.</summary>
+        private bool Seek(int partition)
+        {
+            _iteratorPartition = partition;
+            iterator.SetBounds(unread[partition].From, unread[partition].To);
+            return iterator.Start(descending);
+        }
+
+        /// <summary>Queues the iterator's record. Without one, the rest of the partition's range is a gap.</summary>
+        private void QueueHead(int partition, bool hasRecord)
+        {
+            if (hasRecord)
+            {
+                _heads.Enqueue((partition, IsBound: false), iterator.Key.ToArray());
+            }
+            else
+            {
+                gaps.Add(unread[partition].From, unread[partition].To);
+            }
+        }
     }
 }

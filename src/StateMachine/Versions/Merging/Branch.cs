@@ -35,14 +35,17 @@ internal sealed record Branch(Stamp Stamp, ReadOnlyMemory<byte> Head, VersionVec
         var joined = MergedRow.None.Columns.ToBuilder();
         foreach (var name in branches.SelectMany(static branch => branch.Columns.Keys).Distinct())
         {
-            var all = branches.Select(branch => (branch.Seen, Column: branch.Columns.GetValueOrDefault(name))).ToList();
-            MergedColumn? column = ChooseForm(all) switch
+            var states = branches
+                .Select(branch => (branch.Seen, Column: branch.Columns.GetValueOrDefault(name)))
+                .ToList();
+            MergedColumn? column = ChooseForm(states) switch
             {
-                MergedColumn.Sum => all.Select(static one => one.Column)
+                MergedColumn.Sum => states
+                    .Select(static one => one.Column)
                     .OfType<MergedColumn.Sum>()
                     .Aggregate(SumParts.Join),
-                MergedColumn.Collection collection => JoinItems(collection.IsMap, all),
-                _ => JoinLatest(all),
+                MergedColumn.Collection collection => JoinItems(collection.IsMap, states),
+                _ => JoinLatest(states),
             };
             if (column is not null)
             {
@@ -76,32 +79,33 @@ internal sealed record Branch(Stamp Stamp, ReadOnlyMemory<byte> Head, VersionVec
     /// still used the old rule. Then each state is scored by its latest write that a branch of another form had not
     /// seen. The latest such write wins, and the higher rank breaks a tie.
     /// </summary>
-    private static MergedColumn? ChooseForm(List<(VersionVector Seen, MergedColumn? Column)> all)
+    /// <remarks>
+    /// Example: a plain column is re-added as a sum. A adds to the sum at time 7, and B, which does not know of that
+    /// change yet, writes a plain value at time 9. The join has B's plain value.
+    /// </remarks>
+    private static MergedColumn? ChooseForm(List<(VersionVector Seen, MergedColumn? Column)> states)
     {
-        var present = all.FindAll(static one => one.Column is not null);
-        return present
-            .MaxBy(one =>
-                (
-                    present
-                        .Where(other => other.Column!.Rank != one.Column!.Rank)
-                        .Select(other => one.Column!.LatestUnseen(one.Seen, other.Seen))
-                        .DefaultIfEmpty()
-                        .Max(),
-                    one.Column!.Rank
-                )
-            )
-            .Column;
+        var present = states.FindAll(static one => one.Column is not null);
+        return present.MaxBy(one => (ScoreOf(one.Column!, one.Seen), one.Column!.Rank)).Column;
+
+        Stamp ScoreOf(MergedColumn column, VersionVector seen) =>
+            present
+                .Where(other => other.Column!.Rank != column.Rank)
+                .Select(other => column.LatestUnseen(seen, other.Seen))
+                .DefaultIfEmpty()
+                .Max();
     }
 
     /// <summary>
     /// Joins a plain column: the latest value that no branch has replaced or removed. A branch has done so if it has
     /// seen the value's write and does not have it.
     /// </summary>
-    private static MergedColumn.Latest? JoinLatest(List<(VersionVector Seen, MergedColumn? Column)> all) =>
-        all.Select(static one => one.Column)
+    private static MergedColumn.Latest? JoinLatest(List<(VersionVector Seen, MergedColumn? Column)> states) =>
+        states
+            .Select(static one => one.Column)
             .OfType<MergedColumn.Latest>()
             .Where(value =>
-                all.TrueForAll(other =>
+                states.TrueForAll(other =>
                     !other.Seen.Has(value.Stamp) || (other.Column as MergedColumn.Latest)?.Stamp == value.Stamp
                 )
             )
@@ -110,9 +114,13 @@ internal sealed record Branch(Stamp Stamp, ReadOnlyMemory<byte> Head, VersionVec
     /// <summary>
     /// Joins a set or a map. A write of an item stays unless a branch has seen it and no longer has it.
     /// </summary>
-    private static MergedColumn.Collection JoinItems(bool isMap, List<(VersionVector Seen, MergedColumn? Column)> all)
+    private static MergedColumn.Collection JoinItems(
+        bool isMap,
+        List<(VersionVector Seen, MergedColumn? Column)> states
+    )
     {
-        var present = all.Where(one => (one.Column as MergedColumn.Collection)?.IsMap == isMap)
+        var present = states
+            .Where(one => (one.Column as MergedColumn.Collection)?.IsMap == isMap)
             .Select(static one => (one.Seen, Items: new ItemIndex((MergedColumn.Collection)one.Column!)))
             .ToList();
         var joined = new ItemIndex(MergedColumn.Collection.None(isMap));
@@ -120,11 +128,10 @@ internal sealed record Branch(Stamp Stamp, ReadOnlyMemory<byte> Head, VersionVec
         {
             foreach (var (stamp, value) in item.Writes)
             {
-                if (
-                    present.TrueForAll(other =>
-                        !other.Seen.Has(stamp) || other.Items.Find(identity)?.Writes.ContainsKey(stamp) == true
-                    )
-                )
+                var survives = present.TrueForAll(other =>
+                    !other.Seen.Has(stamp) || other.Items.Find(identity)?.Writes.ContainsKey(stamp) == true
+                );
+                if (survives)
                 {
                     joined.Add(identity, item.Text, stamp, value);
                 }

@@ -18,19 +18,19 @@ internal static class Dots
     /// has removed it.
     /// </summary>
     public static ImmutableArray<Stamp> Merge(
-        ImmutableArray<Stamp> mine,
+        ImmutableArray<Stamp> dots,
         VersionVector seen,
-        ImmutableArray<Stamp> theirs,
-        VersionVector seenThere
+        ImmutableArray<Stamp> otherDots,
+        VersionVector otherSeen
     )
     {
-        if (mine.SequenceEqual(theirs))
+        if (dots.SequenceEqual(otherDots))
         {
-            return mine;
+            return dots;
         }
 
-        var kept = mine.Where(dot => theirs.Contains(dot) || !seenThere.Has(dot)).ToList();
-        kept.AddRange(theirs.Where(dot => !mine.Contains(dot) && !seen.Has(dot)));
+        var kept = dots.Where(dot => otherDots.Contains(dot) || !otherSeen.Has(dot)).ToList();
+        kept.AddRange(otherDots.Where(dot => !dots.Contains(dot) && !seen.Has(dot)));
         kept.Sort();
         return [.. kept];
     }

@@ -30,6 +30,7 @@ internal sealed class ItemIndex
         _isMap = column.IsMap;
         foreach (var (text, writes) in column.Items)
         {
+            // A row of the older form may have one item in two spellings, such as 1.0 and 1. Their writes are united.
             var identity = JsonIdentity.Of(text);
             _items[identity] = Find(identity) is { } known
                 ? known with
@@ -45,10 +46,10 @@ internal sealed class ItemIndex
 
     /// <summary>
     /// Lists the elements of an array, or the members of an object. <c>Identity</c> is the canonical text of the
-    /// element or of the member's name, and <c>Text</c> is the spelling to store. <c>Says</c> is the member's value,
+    /// element or of the member's name, and <c>Text</c> is the spelling to store. <c>Value</c> is the member's value,
     /// and is empty for an element.
     /// </summary>
-    public static IEnumerable<(string Identity, string Text, ReadOnlyMemory<byte> Says)> ItemsOf(JsonElement value) =>
+    public static IEnumerable<(string Identity, string Text, ReadOnlyMemory<byte> Value)> ItemsOf(JsonElement value) =>
         value.ValueKind == JsonValueKind.Array
             ? value
                 .EnumerateArray()

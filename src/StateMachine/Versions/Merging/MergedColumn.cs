@@ -6,7 +6,8 @@ namespace RaftCluster.StateMachine.Versions.Merging;
 
 /// <summary>
 /// The CRDT state of one column of a merged row: a last-writer-wins register, a counter, or an observed-remove set or
-/// map. All values are JSON, as the row has them.
+/// map. All values are JSON, as the row has them. The <c>Merge</c> and <c>Write</c> methods here serve only rows in the
+/// older form, without branches.
 /// </summary>
 internal abstract record MergedColumn
 {
@@ -40,28 +41,28 @@ internal abstract record MergedColumn
         return form.Earlier.IsEmpty ? "null"u8.ToArray() : form.Earlier;
     }
 
-    /// <summary>Merges the column's state from two replicas.</summary>
+    /// <summary>Merges a column of two rows without branches. For others, see <see cref="Branch.Join"/>.</summary>
     /// <param name="one">The first state; null if that replica has not written the column.</param>
     /// <param name="seen">The first replica's version vector.</param>
     /// <param name="other">The second state; null if that replica has not written the column.</param>
-    /// <param name="seenThere">The second replica's version vector.</param>
+    /// <param name="otherSeen">The second replica's version vector.</param>
     public static MergedColumn Merge(
         MergedColumn? one,
         VersionVector seen,
         MergedColumn? other,
-        VersionVector seenThere
+        VersionVector otherSeen
     )
     {
         // A form with a lower rank is dropped, as if that replica had not written the column.
         if (one is null || other?.Rank > one.Rank)
         {
-            return other!.Merge(null, seenThere, seen);
+            return other!.Merge(null, otherSeen, seen);
         }
 
-        return one.Merge(other?.Rank == one.Rank ? other : null, seen, seenThere);
+        return one.Merge(other?.Rank == one.Rank ? other : null, seen, otherSeen);
     }
 
-    private protected abstract MergedColumn Merge(MergedColumn? other, VersionVector mine, VersionVector theirs);
+    private protected abstract MergedColumn Merge(MergedColumn? other, VersionVector seen, VersionVector otherSeen);
 
     /// <summary>A register in which the latest value wins.</summary>
     /// <param name="Stamp">When it was written.</param>
@@ -72,9 +73,13 @@ internal abstract record MergedColumn
 
         internal override int Rank => 0;
 
-        private protected override MergedColumn Merge(MergedColumn? other, VersionVector mine, VersionVector theirs) =>
-            other is Latest theirState && theirState.CompareTo(this) > 0 ? theirState : this;
+        private protected override MergedColumn Merge(
+            MergedColumn? other,
+            VersionVector seen,
+            VersionVector otherSeen
+        ) => other is Latest otherState && otherState.CompareTo(this) > 0 ? otherState : this;
 
+        // Two values should never share a stamp. If they do, the bytes decide, so that all replicas still agree.
         private int CompareTo(Latest other) =>
             Stamp != other.Stamp
                 ? Stamp.CompareTo(other.Stamp)
@@ -106,26 +111,19 @@ internal abstract record MergedColumn
         {
             // The new part is the old part, plus the value, minus the current total.
             var part = Parts.TryGetValue(stamp.Origin, out var known) ? known.Part : "0";
-            return new Sum(
-                Parts.SetItem(
-                    stamp.Origin,
-                    (
-                        stamp.Number,
-                        Encoding.ASCII.GetString(Add(Add(Encoding.ASCII.GetBytes(part), value), Negative(Total())))
-                    )
-                )
-            );
+            var newPart = Add(Add(Encoding.ASCII.GetBytes(part), value), Negative(Total()));
+            return new Sum(Parts.SetItem(stamp.Origin, (stamp.Number, Encoding.ASCII.GetString(newPart))));
         }
 
-        private protected override MergedColumn Merge(MergedColumn? other, VersionVector mine, VersionVector theirs)
+        private protected override MergedColumn Merge(MergedColumn? other, VersionVector seen, VersionVector otherSeen)
         {
-            if (other is not Sum theirState)
+            if (other is not Sum otherState)
             {
                 return this;
             }
 
             var parts = Parts;
-            foreach (var (origin, part) in theirState.Parts)
+            foreach (var (origin, part) in otherState.Parts)
             {
                 parts =
                     parts.TryGetValue(origin, out var known) && known.Number >= part.Number
@@ -191,7 +189,7 @@ internal abstract record MergedColumn
         /// <param name="rowExisted">Whether the row existed, so that its items can stay.</param>
         /// <param name="stamp">The write.</param>
         public Collection Write(
-            IEnumerable<(string Item, ReadOnlyMemory<byte> Says)> items,
+            IEnumerable<(string Item, ReadOnlyMemory<byte> MemberValue)> items,
             bool rowExisted,
             in Stamp stamp
         )
@@ -203,7 +201,7 @@ internal abstract record MergedColumn
                     rowExisted
                     && Items.TryGetValue(item, out var writes)
                     && writes.Last().Value.Span.SequenceEqual(memberValue.Span);
-                written = written.SetItem(item, isSame ? Items[item] : _none.SetItem(stamp, memberValue));
+                written = written.SetItem(item, isSame ? Items[item] : _noWrites.SetItem(stamp, memberValue));
             }
 
             return this with
@@ -212,22 +210,22 @@ internal abstract record MergedColumn
             };
         }
 
-        private protected override MergedColumn Merge(MergedColumn? other, VersionVector mine, VersionVector theirs)
+        private protected override MergedColumn Merge(MergedColumn? other, VersionVector seen, VersionVector otherSeen)
         {
-            var theirState = (other as Collection)?.Items ?? Items.Clear();
+            var otherState = (other as Collection)?.Items ?? Items.Clear();
             var merged = Items.Clear().ToBuilder();
-            foreach (var item in Items.Keys.Union(theirState.Keys))
+            foreach (var item in Items.Keys.Union(otherState.Keys))
             {
-                var here = Items.GetValueOrDefault(item, _none);
-                var there = theirState.GetValueOrDefault(item, _none);
-                var kept = Dots.Merge([.. here.Keys], mine, [.. there.Keys], theirs);
+                var writes = Items.GetValueOrDefault(item, _noWrites);
+                var otherWrites = otherState.GetValueOrDefault(item, _noWrites);
+                var kept = Dots.Merge([.. writes.Keys], seen, [.. otherWrites.Keys], otherSeen);
                 if (!kept.IsEmpty)
                 {
-                    merged[item] = _none.AddRange(
+                    merged[item] = _noWrites.AddRange(
                         kept.Select(dot =>
                             KeyValuePair.Create(
                                 dot,
-                                here.TryGetValue(dot, out var memberValue) ? memberValue : there[dot]
+                                writes.TryGetValue(dot, out var memberValue) ? memberValue : otherWrites[dot]
                             )
                         )
                     );
@@ -240,7 +238,7 @@ internal abstract record MergedColumn
             };
         }
 
-        private static readonly ImmutableSortedDictionary<Stamp, ReadOnlyMemory<byte>> _none =
+        private static readonly ImmutableSortedDictionary<Stamp, ReadOnlyMemory<byte>> _noWrites =
             ImmutableSortedDictionary<Stamp, ReadOnlyMemory<byte>>.Empty;
 
         /// <summary>A column without items.</summary>

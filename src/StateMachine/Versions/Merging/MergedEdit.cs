@@ -1,8 +1,6 @@
 using System.Collections.Immutable;
-using System.IO.Hashing;
 using System.Text;
 using System.Text.Json;
-using RaftCluster.StateMachine.Json;
 
 namespace RaftCluster.StateMachine.Versions.Merging;
 
@@ -12,19 +10,22 @@ namespace RaftCluster.StateMachine.Versions.Merging;
 /// does not change keeps the stamps of its earlier writers, so concurrent changes of other columns or items survive.
 /// </summary>
 /// <remarks>
-/// A column's "earlier value" is what rows from before the column was added show in it. Such rows do not store that
-/// value. For example, a set is added with the earlier value <c>["new"]</c>. The first write that changes the set
-/// stores "new" under a fixed stamp, the column's seed. All writers use the same seed, so when one of them removes
-/// "new", a concurrent writer does not bring it back.
+/// This file has the steps of a write. <c>MergedEdit.Columns.cs</c> sets single columns, and
+/// <c>MergedEdit.EarlierValues.cs</c> handles columns that were added, or added again, after the row was written.
 /// </remarks>
-public sealed class MergedEdit
+public sealed partial class MergedEdit
 {
     /// <summary>The time of values that no writer chose, such as a default. Any write wins over it.</summary>
-    private const long BeforeWrites = 1;
+    internal const long BeforeWrites = 1;
+
+    /// <summary>2^64 divided by the golden ratio. Adding it repeatedly spreads ids over the whole range.</summary>
+    private const ulong WriterIdStep = 0x9E3779B97F4A7C15;
 
     private readonly MergedRow _row;
     private readonly IReadOnlyDictionary<string, ColumnForm> _forms;
     private readonly ImmutableSortedDictionary<string, MergedColumn>.Builder _columns;
+
+    // The sets and maps that this write has opened. End moves them into the columns.
     private readonly Dictionary<string, ItemIndex> _editedCollections = new(StringComparer.Ordinal);
 
     // The stamp that the caller gave.
@@ -49,7 +50,8 @@ public sealed class MergedEdit
         _writerStamp = Stamp.At(stamp.Time, WriterIdOf(stamp.Origin));
         _seen = _seen.With(_writerStamp);
         _columns = (row.Exists ? row.Columns : MergedRow.None.Columns).ToBuilder();
-        if (!row.Exists && !row.Seen.Origins.IsEmpty)
+        var wasDeleted = !row.Exists && !row.Seen.Origins.IsEmpty;
+        if (wasDeleted)
         {
             CancelRemovedValues();
         }
@@ -74,6 +76,7 @@ public sealed class MergedEdit
     /// </param>
     public void Put(ReadOnlyMemory<byte> json, ReadContext? read = null)
     {
+        // A context helps only if the row exists and the context lists its cells. Otherwise compare with the row.
         read = _row.Exists && read is { HasCells: true } ? read : null;
         var specified = new HashSet<string>(StringComparer.Ordinal);
         using var row = JsonIdentity.Parse(json);
@@ -201,6 +204,12 @@ public sealed class MergedEdit
             );
         }
 
+        ConvertToUnbranched();
+        return new MergedRow(seen, [_writerStamp], _originalStamp, head, _columns.ToImmutable());
+    }
+
+    private void ConvertToUnbranched()
+    {
         // The older form does not store how many decimal places a sum shows.
         foreach (var (name, column) in _columns.Where(static column => column.Value is MergedColumn.Sum).ToList())
         {
@@ -219,31 +228,6 @@ public sealed class MergedEdit
                 _ => column,
             };
         }
-
-        return new MergedRow(seen, [_writerStamp], _originalStamp, head, _columns.ToImmutable());
-    }
-
-    /// <summary>
-    /// The seed stamp of a column: the stamp of the value that rows from before the column was added show in it. It is
-    /// the same for all writers, so that the value counts once.
-    /// </summary>
-    private static Stamp SeedOf(string column) =>
-        Stamp.At(BeforeWrites, XxHash3.HashToUInt64(Encoding.UTF8.GetBytes(column)));
-
-    private static byte[] Minus(ReadOnlySpan<byte> one, ReadOnlySpan<byte> other) =>
-        MergedColumn.Sum.Add(one, MergedColumn.Sum.Negative(other));
-
-    private static bool IsZero(ReadOnlySpan<byte> number) => !number.ContainsAnyInRange((byte)'1', (byte)'9');
-
-    private static byte[] Patched(ReadOnlyMemory<byte>? value, JsonElement patch)
-    {
-        if (patch.ValueKind != JsonValueKind.Object)
-        {
-            return JsonIdentity.BytesOf(patch).ToArray();
-        }
-
-        using var target = value is { } known ? JsonIdentity.Parse(known) : null;
-        return MergePatch.Apply(target?.RootElement ?? default, patch, keepNulls: false);
     }
 
     /// <summary>
@@ -252,186 +236,21 @@ public sealed class MergedEdit
     /// deleted or have expired, while a concurrent write keeps the row alive. The new write is then not built on that
     /// last write, and must not claim to be. So it uses the next id in a fixed sequence.
     /// </summary>
+    /// <remarks>
+    /// Example: A adds "x" to a set at time 5, and that branch expires here while B's concurrent one stays. If A's next
+    /// branch had seen A up to time 9, a join with the old branch, alive elsewhere, would take "x" for removed.
+    /// </remarks>
     private ulong WriterIdOf(ulong origin)
     {
         while (_row.Seen.Origins.Any(one => one.Origin == origin && !_seen.Has(Stamp.At(one.Number, origin))))
         {
-            // The step is 2^64 divided by the golden ratio, which spreads the ids over the whole range.
-            origin = unchecked(origin + 0x9E3779B97F4A7C15);
+            origin = unchecked(origin + WriterIdStep);
         }
 
         return origin;
     }
 
-    /// <summary>
-    /// When a deleted row is created again, this cancels its old sums and earlier values, so that they don't return
-    /// with a concurrent update that survives the delete.
-    /// </summary>
-    private void CancelRemovedValues()
-    {
-        foreach (var (name, form) in _forms)
-        {
-            var removed = _row.Sums.GetValueOrDefault(name) as MergedColumn.Sum ?? SumParts.None;
-            if (form.Rule == ColumnRule.Sum)
-            {
-                _columns[name] = (form.Earlier.IsEmpty ? removed : removed.WithDefaultBase("0"u8)).Cleared(_seen);
-            }
-            // An earlier value of two bytes is [] or {}, which has no items to cancel. For a longer one, mark its seed
-            // as seen without storing its items. A merge reads that as "these items were removed".
-            else if (form is { Rule: ColumnRule.Set or ColumnRule.Map, Earlier.Length: > 2 })
-            {
-                _seen = _seen.With(SeedOf(name));
-            }
-        }
-    }
-
-    /// <summary>
-    /// Converts the columns that were re-added with another rule. It covers all columns, even those that the write
-    /// leaves alone, because one of two different forms is lost in a merge.
-    /// </summary>
-    private void ConvertReaddedColumns()
-    {
-        foreach (var (name, column) in _row.Columns)
-        {
-            if (!_forms.TryGetValue(name, out var form) || column.HasFormOf(form.Rule))
-            {
-                continue;
-            }
-
-            _columns.Remove(name);
-            if (column.ConvertTo(form.Rule, SeedOf(name)) is { } converted)
-            {
-                _columns[name] = converted;
-                _seen = converted is MergedColumn.Latest ? _seen.With(SeedOf(name)) : _seen;
-            }
-        }
-    }
-
     private ColumnRule RuleOf(string name) => _forms.GetValueOrDefault(name).Rule;
 
     private ReadOnlyMemory<byte>? VisibleValue(string name) => MergedColumn.VisibleValue(_columns, _forms, name);
-
-    /// <summary>The value that the row shows in a column that it lacks; empty for none.</summary>
-    private ReadOnlyMemory<byte> EarlierOf(string name) =>
-        _row.Exists ? _forms.GetValueOrDefault(name).Earlier : default;
-
-    private MergedColumn.Sum SumOf(string name) =>
-        _columns.GetValueOrDefault(name) as MergedColumn.Sum
-        ?? (
-            EarlierOf(name) is { IsEmpty: false } earlier ? SumParts.None.WithDefaultBase(earlier.Span) : SumParts.None
-        );
-
-    // Returns the editable items of a set or a map. If the row lacks the column, they start as its earlier value.
-    private ItemIndex OpenCollection(string name)
-    {
-        if (_editedCollections.TryGetValue(name, out var items))
-        {
-            return items;
-        }
-
-        var isMap = RuleOf(name) == ColumnRule.Map;
-        var storedCollection =
-            _columns.GetValueOrDefault(name) is MergedColumn.Collection collection && collection.IsMap == isMap
-                ? collection
-                : null;
-        items = new ItemIndex(storedCollection ?? MergedColumn.Collection.None(isMap));
-        _editedCollections[name] = items;
-
-        // A value of two bytes is [] or {}, which has no items.
-        if (storedCollection is null && EarlierOf(name) is { Length: > 2 } earlier)
-        {
-            _seen = _seen.With(SeedOf(name));
-            using var value = JsonIdentity.Parse(earlier);
-            foreach (var (identity, text, memberValue) in ItemIndex.ItemsOf(value.RootElement))
-            {
-                items.Set(identity, text, SeedOf(name), memberValue);
-            }
-        }
-
-        return items;
-    }
-
-    /// <summary>
-    /// Sets a column. With <paramref name="isExplicit"/>, the value counts as written even if it is unchanged.
-    /// </summary>
-    private void Set(string name, JsonElement value, ReadContext? read, bool isExplicit)
-    {
-        switch (RuleOf(name).For(value))
-        {
-            case ColumnRule.Sum:
-                SetSum(name, JsonIdentity.BytesOf(value), read);
-                break;
-            case ColumnRule.Set or ColumnRule.Map:
-                SetItems(name, value, read);
-                break;
-            default:
-                var json = JsonIdentity.BytesOf(value).ToArray();
-                // Compare with what the client has read, or else with the current value.
-                var isSame =
-                    read?.Has(name, "", JsonIdentity.Of(value))
-                    ?? (_row.Exists && VisibleValue(name) is { } visible && JsonIdentity.AreSame(visible, json));
-                if (isExplicit || !isSame)
-                {
-                    _columns[name] = new MergedColumn.Latest(_writerStamp, json);
-                }
-
-                break;
-        }
-    }
-
-    private void SetSum(string name, ReadOnlySpan<byte> value, ReadContext? read)
-    {
-        var sum = SumOf(name);
-        // The change is the difference from the sum that the client has read, so that concurrent additions survive.
-        var isCurrent = read is null || read.SumOf(name).SequenceEqual(sum.Format().Span);
-        var change = Minus(value, isCurrent ? sum.Total() : read!.SumOf(name));
-        if (SumParts.IsWithinLimits(value) && !IsZero(change))
-        {
-            sum = AssignsSums ? sum.Assigned(value, _seen, _writerStamp) : sum.Plus(change, _writerStamp);
-        }
-
-        _columns[name] = sum.WithScaleOf(value, _writerStamp);
-    }
-
-    // Writes the items that the client has added or changed, and removes those that it has left out.
-    private void SetItems(string name, JsonElement value, ReadContext? read)
-    {
-        var items = OpenCollection(name);
-        var specified = new HashSet<string>(StringComparer.Ordinal);
-        foreach (var (identity, text, memberValue) in ItemIndex.ItemsOf(value))
-        {
-            specified.Add(identity);
-            var isSame =
-                read?.Has(name, identity, memberValue.IsEmpty ? "" : JsonIdentity.Of(memberValue))
-                ?? (items.Find(identity) is { } known && JsonIdentity.AreSame(known.Writes.Last().Value, memberValue));
-            if (!isSame)
-            {
-                items.Set(identity, text, _writerStamp, memberValue);
-            }
-        }
-
-        // Remove only the items that the client has seen. A client that read an existing row has also seen the items of
-        // the column's earlier value, even if the row did not store them yet, so the seed counts as seen.
-        var seen = read is { Seen.Origins.IsEmpty: false } ? read.Seen.With(SeedOf(name)) : read?.Seen;
-        foreach (var identity in items.All.Keys.Where(identity => !specified.Contains(identity)).ToList())
-        {
-            items.Remove(identity, seen);
-        }
-    }
-
-    private void PatchMembers(ItemIndex items, JsonElement patch)
-    {
-        foreach (var member in patch.EnumerateObject())
-        {
-            var name = JsonIdentity.Quote(member.Name);
-            if (member.Value.ValueKind == JsonValueKind.Null)
-            {
-                items.Remove(name);
-            }
-            else
-            {
-                items.Set(name, name, _writerStamp, Patched(items.Find(name)?.Writes.Last().Value, member.Value));
-            }
-        }
-    }
 }

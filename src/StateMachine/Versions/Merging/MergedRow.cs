@@ -1,7 +1,5 @@
 using System.Buffers;
 using System.Collections.Immutable;
-using System.Text;
-using System.Text.Json;
 using RaftCluster.StateMachine.Json;
 
 namespace RaftCluster.StateMachine.Versions.Merging;
@@ -13,24 +11,23 @@ namespace RaftCluster.StateMachine.Versions.Merging;
 /// </summary>
 /// <remarks>
 /// A row exists while it has a write that no delete had seen, so an update beats a concurrent delete. Each such write
-/// has a <see cref="Branch"/> with the columns as it left them, and the row's columns are their join. The older form
-/// without branches, which nodes and sites of version 0.2.0 read, has one set of columns for all its writes, and keeps
-/// them when it is deleted.
+/// has a <see cref="Branch"/> with the columns as it left them, and the row's columns are their join.
 /// <para>
 /// For example, two replicas have <c>{"name":"Ada","likes":1}</c>, where likes is a sum. One sets the name to "Eve",
 /// and the other adds 2 likes. After the merge both show <c>{"name":"Eve","likes":3}</c>.
 /// </para>
+/// <para>
+/// Version 0.2.0 knows no branches. As long as a reader may run it, a row keeps the older form, for which
+/// <see cref="IsBranched"/> is false. <c>MergedRow.Unbranched.cs</c> has the code for that form.
+/// </para>
 /// </remarks>
-public sealed class MergedRow
+public sealed partial class MergedRow
 {
-    private static readonly IReadOnlyDictionary<string, ColumnRule> _noRules = ImmutableDictionary<
-        string,
-        ColumnRule
-    >.Empty;
-
+    // Both are unset in the older form.
     private ImmutableArray<Branch> _branches;
     private ImmutableSortedDictionary<string, MergedColumn>? _sums;
 
+    /// <summary>Creates a row in the older form. <see cref="Of"/> creates one with branches.</summary>
     internal MergedRow(
         VersionVector seen,
         ImmutableArray<Stamp> writes,
@@ -59,10 +56,13 @@ public sealed class MergedRow
     /// <summary>The version vector of the row's writes.</summary>
     public VersionVector Seen { get; }
 
-    /// <summary>The latest write.</summary>
+    /// <summary>The stamp of the latest write or delete.</summary>
     public Stamp Last { get; }
 
-    /// <summary>The latest write's metadata, whose format only the row's store knows.</summary>
+    /// <summary>
+    /// The latest write's head: bytes that are stored before the JSON, and not interpreted here. A table without a
+    /// leader has the row's metadata in them, such as its expiry. A shared table leaves them empty.
+    /// </summary>
     public ReadOnlyMemory<byte> Head { get; }
 
     /// <summary>
@@ -96,6 +96,10 @@ public sealed class MergedRow
     /// The newest state of each part of each sum, including those of removed branches. A write that creates the row
     /// again needs them to cancel the old amounts.
     /// </summary>
+    /// <remarks>
+    /// Example: A has added 5, and the row is deleted and created again with the sum 0. A concurrent update survives
+    /// the delete, and its branch still has A's 5. The join would count that, unless the new branch has a -5 for it.
+    /// </remarks>
     internal ImmutableSortedDictionary<string, MergedColumn> Sums => _sums ?? JoinSums(None.Columns, Columns);
 
     /// <summary>The row as a single version, the form that the other conflict rules use.</summary>
@@ -127,13 +131,13 @@ public sealed class MergedRow
     /// The version vector that the client has read; other writes keep the row alive. Null to delete all current writes.
     /// </param>
     /// <param name="head">
-    /// The head that the form without branches keeps for an update that survives this delete.
+    /// Only for the older form: the head to store with the delete. If a concurrent update revives the row in a later
+    /// merge, the row gets the head of the latest write, which may be this delete.
     /// </param>
     /// <param name="mayBranch">Whether all readers of the row understand branches.</param>
     public MergedRow Remove(in Stamp stamp, VersionVector? seen, ReadOnlyMemory<byte> head, bool mayBranch)
     {
-        // Remove the branches that the client has seen. Without a context (null), that is all of them.
-        var survivors = Branches.RemoveAll(branch => seen?.Has(branch.Stamp) != false);
+        var survivors = Branches.RemoveAll(branch => seen is null || seen.Has(branch.Stamp));
         if (mayBranch || IsBranched)
         {
             return Of(Seen.With(stamp), stamp, survivors, Sums);
@@ -155,108 +159,9 @@ public sealed class MergedRow
             Sums
         );
 
-    /// <summary>
-    /// Writes the complete row as version 0.2.0 did. Log entries of that version, and rows from before their sharing,
-    /// must produce the same bytes everywhere. All other writes use <see cref="MergedEdit"/>.
-    /// </summary>
-    /// <param name="stamp">The write's stamp, later than <see cref="Last"/>.</param>
-    /// <param name="json">The row, a JSON object; null to remove it.</param>
-    /// <param name="head">The metadata to store with it.</param>
-    /// <param name="rules">The columns whose rule is not <see cref="ColumnRule.Newest"/>; null for none.</param>
-    public MergedRow Write(
-        in Stamp stamp,
-        ReadOnlyMemory<byte>? json,
-        ReadOnlyMemory<byte> head = default,
-        IReadOnlyDictionary<string, ColumnRule>? rules = null
-    )
-    {
-        var seen = Seen.With(stamp);
-        if (json is not { } text)
-        {
-            return new MergedRow(seen, [], stamp, head, Columns);
-        }
-
-        var columns = Columns;
-        var specified = new HashSet<string>(StringComparer.Ordinal);
-        using var row = JsonDocument.Parse(text);
-        if (row.RootElement.ValueKind == JsonValueKind.Object)
-        {
-            foreach (var member in row.RootElement.EnumerateObject())
-            {
-                specified.Add(member.Name);
-                columns = columns.SetItem(
-                    member.Name,
-                    Write(
-                        columns.GetValueOrDefault(member.Name),
-                        member.Value,
-                        stamp,
-                        (rules ?? _noRules).GetValueOrDefault(member.Name)
-                    )
-                );
-            }
-        }
-
-        // A column that the row omits is stored as removed, zero or empty, or it would return with the next merge.
-        foreach (var (name, column) in Columns.Where(column => !specified.Contains(column.Key)))
-        {
-            columns = columns.SetItem(
-                name,
-                column switch
-                {
-                    MergedColumn.Latest { Json: not null } => new MergedColumn.Latest(stamp, null),
-                    MergedColumn.Sum sum => sum.Write("0"u8, stamp),
-                    MergedColumn.Collection collection => collection.Write([], Exists, stamp),
-                    _ => column,
-                }
-            );
-        }
-
-        return new MergedRow(seen, [stamp], stamp, head, columns);
-    }
-
-    /// <summary>Merges the states of two replicas.</summary>
-    public MergedRow Merge(MergedRow other)
-    {
-        if (IsBranched || other.IsBranched)
-        {
-            var mine = Branches.ToDictionary(static one => one.Stamp);
-            var theirs = other.Branches.ToDictionary(static one => one.Stamp);
-            // A branch stays unless the other replica has seen its write and no longer has it.
-            var branches = Dots.Merge(Writes, Seen, other.Writes, other.Seen)
-                .Select(write =>
-                    mine.TryGetValue(write, out var one)
-                        ? one.ChooseBetween(theirs.GetValueOrDefault(write, one))
-                        : theirs[write]
-                );
-            return Of(
-                Seen.With(other.Seen),
-                Last > other.Last ? Last : other.Last,
-                branches,
-                JoinSums(Sums, other.Sums)
-            );
-        }
-
-        // Both have the older form: merge column by column. The later write gives the head.
-        var columns = Columns.ToBuilder();
-        foreach (var name in Columns.Keys.Union(other.Columns.Keys))
-        {
-            columns[name] = MergedColumn.Merge(
-                Columns.GetValueOrDefault(name),
-                Seen,
-                other.Columns.GetValueOrDefault(name),
-                other.Seen
-            );
-        }
-
-        var isMine = Last != other.Last ? Last > other.Last : Head.Span.SequenceCompareTo(other.Head.Span) >= 0;
-        return new MergedRow(
-            Seen.With(other.Seen),
-            Dots.Merge(Writes, Seen, other.Writes, other.Seen),
-            isMine ? Last : other.Last,
-            isMine ? Head : other.Head,
-            columns.ToImmutable()
-        );
-    }
+    /// <summary>Merges the states of two replicas. If either has branches, so has the result.</summary>
+    public MergedRow Merge(MergedRow other) =>
+        IsBranched || other.IsBranched ? MergeBranches(other) : MergeUnbranched(other);
 
     /// <summary>
     /// Whether both have the same values in all columns but sums, which add up when equal rows are merged.
@@ -266,10 +171,10 @@ public sealed class MergedRow
             .Keys.Union(other.Columns.Keys)
             .All(name =>
             {
-                var mine = Columns.GetValueOrDefault(name);
-                var theirs = other.Columns.GetValueOrDefault(name);
-                return (mine is MergedColumn.Sum && theirs is MergedColumn.Sum)
-                    || (mine?.Value ?? default).Span.SequenceEqual((theirs?.Value ?? default).Span);
+                var column = Columns.GetValueOrDefault(name);
+                var otherColumn = other.Columns.GetValueOrDefault(name);
+                return (column is MergedColumn.Sum && otherColumn is MergedColumn.Sum)
+                    || (column?.Value ?? default).Span.SequenceEqual((otherColumn?.Value ?? default).Span);
             });
 
     /// <summary>The row as JSON, its columns by name.</summary>
@@ -292,6 +197,23 @@ public sealed class MergedRow
         return json.WrittenSpan.ToArray();
     }
 
+    private MergedRow MergeBranches(MergedRow other)
+    {
+        var branches = Branches.ToDictionary(static branch => branch.Stamp);
+        var otherBranches = other.Branches.ToDictionary(static branch => branch.Stamp);
+        // A write stays live unless one replica has seen it and no longer has it.
+        var liveWrites = Dots.Merge(Writes, Seen, other.Writes, other.Seen);
+        // If both have a write's branch, the two can still differ, because a change of the expiry replaces the head.
+        var liveBranches = liveWrites.Select(write =>
+            branches.TryGetValue(write, out var branch)
+                ? branch.ChooseBetween(otherBranches.GetValueOrDefault(write, branch))
+                : otherBranches[write]
+        );
+        var last = Last > other.Last ? Last : other.Last;
+        return Of(Seen.With(other.Seen), last, liveBranches, JoinSums(Sums, other.Sums));
+    }
+
+    // Adds the sum columns among some columns to the known sums, keeping the newest state of each part.
     private static ImmutableSortedDictionary<string, MergedColumn> JoinSums(
         ImmutableSortedDictionary<string, MergedColumn> sums,
         ImmutableSortedDictionary<string, MergedColumn> columns
@@ -310,43 +232,4 @@ public sealed class MergedRow
 
         return sums;
     }
-
-    // Writes one column as version 0.2.0 did. A plain value that is unchanged keeps its stamp.
-    private MergedColumn Write(MergedColumn? column, JsonElement value, in Stamp stamp, ColumnRule rule)
-    {
-        var text = System.Runtime.InteropServices.JsonMarshal.GetRawUtf8Value(value);
-        return rule switch
-        {
-            ColumnRule.Sum when value.ValueKind == JsonValueKind.Number => column is MergedColumn.Sum sum
-                ? sum.Write(text, stamp)
-                : new MergedColumn.Sum(ImmutableSortedDictionary<ulong, (long, string)>.Empty).Write(text, stamp),
-            ColumnRule.Set when value.ValueKind == JsonValueKind.Array => (
-                column as MergedColumn.Collection ?? MergedColumn.Collection.None(isMap: false)
-            ).Write(
-                value.EnumerateArray().Select(static item => (TextOf(item), ReadOnlyMemory<byte>.Empty)),
-                Exists,
-                stamp
-            ),
-            ColumnRule.Map when value.ValueKind == JsonValueKind.Object => (
-                column as MergedColumn.Collection ?? MergedColumn.Collection.None(isMap: true)
-            ).Write(
-                value
-                    .EnumerateObject()
-                    .Select(static item =>
-                        (
-                            JsonIdentity.Quote(item.Name),
-                            (ReadOnlyMemory<byte>)Encoding.UTF8.GetBytes(TextOf(item.Value))
-                        )
-                    ),
-                Exists,
-                stamp
-            ),
-            _ when Exists && column is MergedColumn.Latest { Json: { } known } && known.Span.SequenceEqual(text) =>
-                column,
-            _ => new MergedColumn.Latest(stamp, text.ToArray()),
-        };
-    }
-
-    private static string TextOf(JsonElement json) =>
-        Encoding.UTF8.GetString(System.Runtime.InteropServices.JsonMarshal.GetRawUtf8Value(json));
 }

@@ -29,8 +29,10 @@ public sealed class ReadContext
     // Format 1 is the token of rows that are not merged (ContextToken).
     private const byte Format = 2;
     private const int CheckLength = 4;
+    private const int HashBytes = sizeof(ulong);
     private const string Limit = "a context is within its limit";
 
+    // The hashes of the cells that were read. A sum is kept as a number instead, because a put adds the difference.
     private readonly HashSet<ulong> _cells = [];
     private readonly Dictionary<ulong, byte[]> _sums = [];
     private uint _schemaHash;
@@ -101,8 +103,9 @@ public sealed class ReadContext
         writer.U8(Format);
         MergedRowCodec.Write(writer, Seen);
         writer.U32(_schemaHash);
-        // A cell takes an 8-byte hash. A sum takes an 8-byte hash, a 2-byte length and its digits.
-        var hasCells = (8L * _cells.Count) + _sums.Values.Sum(static sum => 10L + sum.Length) <= MaxBytes;
+        var cellBytes = (long)HashBytes * _cells.Count;
+        var sumBytes = _sums.Values.Sum(static sum => (long)HashBytes + sizeof(ushort) + sum.Length);
+        var hasCells = cellBytes + sumBytes <= MaxBytes;
         writer.Flag(hasCells);
         if (hasCells)
         {
@@ -206,25 +209,25 @@ public sealed class ReadContext
             case ColumnRule.Set:
                 foreach (var element in value.EnumerateArray())
                 {
-                    AddCells(HashOf(name, JsonIdentity.Of(element), ""));
+                    AddCell(HashOf(name, JsonIdentity.Of(element), ""));
                 }
 
                 break;
             case ColumnRule.Map:
                 foreach (var member in value.EnumerateObject())
                 {
-                    AddCells(HashOf(name, JsonIdentity.Quote(member.Name), JsonIdentity.Of(member.Value)));
+                    AddCell(HashOf(name, JsonIdentity.Quote(member.Name), JsonIdentity.Of(member.Value)));
                 }
 
                 break;
             default:
-                AddCells(HashOf(name, "", JsonIdentity.Of(value)));
+                AddCell(HashOf(name, "", JsonIdentity.Of(value)));
                 break;
         }
     }
 
     // The digest is the XOR of the distinct cells, so it does not depend on their order.
-    private void AddCells(ulong cell)
+    private void AddCell(ulong cell)
     {
         if (_cells.Add(cell))
         {

@@ -7,10 +7,13 @@ namespace RaftCluster.StateMachine.Versions.Merging;
 
 /// <summary>
 /// The operations on a sum column: a counter whose value is the total of its parts. Each part has a key, an amount, and
-/// a number that tells which of two states of that part is newer. There are four kinds of keys. A writer's origin (its
-/// id) holds all that this writer has added. The bitwise complement of an origin holds the negative amount that cancels
-/// those additions. The key 0 holds the base, which a default or an assignment sets. The key 2^63 holds the scale: a
-/// zero such as 0.00, whose spelling records how many decimal places the sum shows.
+/// a number that tells which of two states of that part is newer. There are four kinds of keys:
+/// <code>
+/// A      (an origin)       all that this writer has added
+/// ~A     (its complement)  the negative amount that cancels those additions
+/// base   (0)               what a default or an assignment has set
+/// scale  (2^63)            a zero such as 0.00, whose spelling records how many decimal places the sum shows
+/// </code>
 /// </summary>
 /// <remarks>
 /// For example, {base: 10, A: 5, B: 3} is 18. Assigning 100 gives {base: 100, A: 5, ~A: -5, B: 3, ~B: -3}. If B
@@ -39,8 +42,8 @@ public static class SumParts
     internal static ReadOnlyMemory<byte> Format(this Sum sum)
     {
         var total = sum.Total();
-        var fraction = FractionOf(total);
-        var point = fraction == 0 ? total.Length : total.Length - fraction - 1;
+        var decimals = DecimalsOf(total);
+        var point = decimals == 0 ? total.Length : total.Length - decimals - 1;
         var sign = total[0] == '-' ? "-" : "";
         if (point - sign.Length > DecimalText.MaximumDigits)
         {
@@ -48,12 +51,12 @@ public static class SumParts
         }
 
         // Drop trailing zeros, but not below the recorded scale.
-        if (fraction > 0 && sum.Scale() is { } scale)
+        if (decimals > 0 && sum.Scale() is { } scale)
         {
-            fraction = Math.Max(scale, total.AsSpan(point + 1).TrimEnd((byte)'0').Length);
+            decimals = Math.Max(scale, total.AsSpan(point + 1).TrimEnd((byte)'0').Length);
         }
 
-        return total.AsMemory(0, fraction == 0 ? point : point + 1 + fraction);
+        return total.AsMemory(0, decimals == 0 ? point : point + 1 + decimals);
     }
 
     /// <summary>
@@ -63,7 +66,7 @@ public static class SumParts
     internal static Sum WithScaleOf(this Sum sum, ReadOnlySpan<byte> value, in Stamp stamp)
     {
         var scale = ScaleOf(value);
-        var hasScaleAlready = sum.Scale() is { } known ? known == scale : FractionOf(sum.Total()) <= scale;
+        var hasScaleAlready = sum.Scale() is { } known ? known == scale : DecimalsOf(sum.Total()) <= scale;
         return hasScaleAlready ? sum : sum.WithScale(scale, stamp);
     }
 
@@ -111,10 +114,10 @@ public static class SumParts
     internal static Sum Cleared(this Sum sum, VersionVector writers)
     {
         var parts = sum.Parts;
-        // Cancel each writer's part by storing its negative under the complement of the origin. Write numbers start at
-        // 1, so the test with 1 asks whether the vector knows that origin at all. That skips the base, the scale and
-        // earlier cancellations, whose keys are not origins.
-        foreach (var (origin, (number, part)) in sum.Parts.Where(part => writers.Has(Stamp.At(1, part.Key))))
+        // Write numbers start at 1, so the test with 1 asks whether the vector knows that origin at all. That skips the
+        // base, the scale and earlier cancellations, whose keys are not origins.
+        var partsOfWriters = sum.Parts.Where(part => writers.Has(Stamp.At(1, part.Key)));
+        foreach (var (origin, (number, part)) in partsOfWriters)
         {
             parts = parts.SetItem(
                 ~origin,
@@ -136,10 +139,11 @@ public static class SumParts
         (stamp.Time << WriterBits) | (long)(stamp.Origin % (1 << WriterBits));
 
     /// <summary>How many digits follow the point in a number without an exponent.</summary>
-    private static int FractionOf(ReadOnlySpan<byte> number) =>
+    private static int DecimalsOf(ReadOnlySpan<byte> number) =>
         number.IndexOf((byte)'.') is >= 0 and var point ? number.Length - point - 1 : 0;
 
-    private static int ScaleOf(ReadOnlySpan<byte> number) => FractionOf(Sum.Add("0"u8, number));
+    // The decimal places of any number. Adding it to 0 first removes an exponent: 15e-1 becomes 1.5.
+    private static int ScaleOf(ReadOnlySpan<byte> number) => DecimalsOf(Sum.Add("0"u8, number));
 
     private static int? Scale(this Sum sum) =>
         sum.Parts.TryGetValue(ScaleOrigin, out var zero) ? ScaleOf(Encoding.ASCII.GetBytes(zero.Part)) : null;

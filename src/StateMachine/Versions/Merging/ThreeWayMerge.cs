@@ -59,6 +59,9 @@ internal sealed class ThreeWayMerge
         _generated = JsonMembers.Read(generated) ?? new();
     }
 
+    // Whether the table has no list of columns, so that its rows are any JSON objects.
+    private bool IsSchemaless => _columns.IsDefault;
+
     /// <summary>Merges the change into a stored row.</summary>
     /// <param name="stored">The row as it is stored; empty if there is none.</param>
     /// <param name="overwrites">Whether the change also replaces what its writer has not seen.</param>
@@ -71,7 +74,7 @@ internal sealed class ThreeWayMerge
 
         if (_isDelete && overwrites)
         {
-            return new MergeResult.Changed(default);
+            return new MergeResult.Changed(Value: default);
         }
 
         if (JsonMembers.Read(stored) is not { } row)
@@ -79,8 +82,8 @@ internal sealed class ThreeWayMerge
             return new MergeResult.Unfit("the stored row is no JSON object");
         }
 
-        var columns = _columns.IsDefault ? MembersAsColumns(row) : _columns;
-        row = _columns.IsDefault ? row : WithVisibleValues(row);
+        var columns = IsSchemaless ? MembersAsColumns(row) : _columns;
+        row = IsSchemaless ? row : WithVisibleValues(row);
         return _isDelete ? Delete(columns, row) : Update(columns, row, overwrites);
     }
 
@@ -103,7 +106,7 @@ internal sealed class ThreeWayMerge
             return new MergeResult.Conflict([]);
         }
 
-        if (_columns.IsDefault)
+        if (IsSchemaless)
         {
             return new MergeResult.Changed(_value.ToJson());
         }
@@ -134,7 +137,9 @@ internal sealed class ThreeWayMerge
                 .Where(column => !ColumnMerge.AreSame(column.Rule, BaseOf(column, row), row[column.Name]))
                 .Select(static column => column.Name),
         ];
-        return changedSinceRead.IsEmpty ? new MergeResult.Changed(default) : new MergeResult.Conflict(changedSinceRead);
+        return changedSinceRead.IsEmpty
+            ? new MergeResult.Changed(Value: default)
+            : new MergeResult.Conflict(changedSinceRead);
     }
 
     private MergeResult Update(ImmutableArray<TableColumn> columns, JsonMembers row, bool overwrites)
@@ -144,16 +149,15 @@ internal sealed class ThreeWayMerge
         foreach (var column in columns)
         {
             var name = column.Name;
-            var isSchemaless = _columns.IsDefault;
             var from = BaseOf(column, row);
-            var to = isSchemaless ? _value[name] : FirstNonEmpty(_value[name], DefaultOf(column));
+            var to = IsSchemaless ? _value[name] : FirstNonEmpty(_value[name], DefaultOf(column));
             // Skip the columns that the writer has not changed.
             if ((_value[name].IsEmpty && _base[name].IsEmpty) || ColumnMerge.AreSame(column.Rule, from, to))
             {
                 continue;
             }
 
-            if (!isSchemaless && !column.Allows(to.Span))
+            if (!IsSchemaless && !column.Allows(to.Span))
             {
                 return MissingValue(column);
             }
@@ -184,7 +188,7 @@ internal sealed class ThreeWayMerge
     /// <summary>The value that the writer saw in a column. If the base lacks the column, that is its default.</summary>
     private ReadOnlyMemory<byte> BaseOf(TableColumn column, JsonMembers row)
     {
-        if (_columns.IsDefault || !_base[column.Name].IsEmpty)
+        if (IsSchemaless || !_base[column.Name].IsEmpty)
         {
             return _base[column.Name];
         }
@@ -216,10 +220,10 @@ internal sealed class ThreeWayMerge
                 .Select(static name => new TableColumn(
                     name,
                     ColumnRule.Newest,
-                    byte.MaxValue,
-                    default,
-                    default,
-                    false
+                    Kinds: byte.MaxValue,
+                    Earlier: default,
+                    Default: default,
+                    IsGenerated: false
                 )),
         ];
 

@@ -31,7 +31,7 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
 
     private static readonly byte[] _null = "null"u8.ToArray();
 
-    private static readonly (JsonValueKind Kind, JsonTokenType Token)[] _kinds =
+    private static readonly (JsonValueKind Kind, JsonTokenType Token)[] _tokenOfKind =
     [
         (JsonValueKind.Object, JsonTokenType.StartObject),
         (JsonValueKind.Array, JsonTokenType.StartArray),
@@ -42,7 +42,11 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
     ];
 
     private readonly DefaultsContext _defaults = request.CaptureMoment();
+
+    // Every table that a row named; null for a missing one. The transaction requires that none of them has changed.
     private readonly OrderedDictionary<string, Table?> _lookedUpTables = new(StringComparer.Ordinal);
+
+    // The tables whose columns the upload carries. A row refers to its table by the index in this list.
     private readonly OrderedDictionary<string, UploadTable> _tables = new(StringComparer.Ordinal);
     private long _addedBytes;
 
@@ -54,7 +58,7 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
         foreach (var write in input.Writes)
         {
             var bound = new List<UploadRow>(write.Rows.Length);
-            if (Bind(write, bound) is var (kind, detail))
+            if (BindWrite(write, bound) is var (kind, detail))
             {
                 // The rows bound so far give the index of the row that failed. A rejected write keeps its position,
                 // without rows.
@@ -114,6 +118,8 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
                 continue;
             }
 
+            // The value is invalid, or its column is unknown (at < 0). That is accepted if the device has not changed
+            // it: the base has the same value, or it is a null in an unknown column that the base lacks.
             before ??= baseRow?.EnumerateObject().ToDictionary(static one => one.Name, static one => one.Value) ?? [];
             var isUnchanged = before.TryGetValue(member.Name, out var old)
                 ? JsonElement.DeepEquals(old, member.Value)
@@ -153,7 +159,7 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
     }
 
     // Validates the rows of one write and adds them to the list. Returns the first rejection, or null.
-    private (RejectionKind, string)? Bind(UploadWriteInput write, List<UploadRow> bound)
+    private (RejectionKind, string)? BindWrite(UploadWriteInput write, List<UploadRow> bound)
     {
         var named = write.Rows.Length > 1 ? new HashSet<(string, string)>() : null;
         foreach (var row in write.Rows)
@@ -173,7 +179,7 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
                 return (RejectionKind.Malformed, "the write names this row twice");
             }
 
-            if (Bind(row, bound) is { } rejection)
+            if (BindRow(row, bound) is { } rejection)
             {
                 return rejection;
             }
@@ -183,7 +189,7 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
     }
 
     // Checks a row against its table, and adds the table's columns to the upload if they are not there yet.
-    private (RejectionKind, string)? Bind(UploadRowInput row, List<UploadRow> bound)
+    private (RejectionKind, string)? BindRow(UploadRowInput row, List<UploadRow> bound)
     {
         if (!_lookedUpTables.TryGetValue(row.Table, out var table))
         {
@@ -200,6 +206,7 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
             return (RejectionKind.Malformed, $"{row.Table} has no leader, which uploads need");
         }
 
+        // A free table has no declared columns, so there is nothing to check or to generate.
         byte[] generated = [];
         if (!definition.IsFree && row.Value is { } value)
         {
@@ -230,23 +237,27 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
 
         bound.Add(new UploadRow(_tables.IndexOf(row.Table), row.Key, TextOf(row.Base), TextOf(row.Value), generated));
         return null;
+    }
 
-        static long LengthOf(TableDefinition definition) =>
-            definition.IsFree
-                ? 0
-                : definition.Columns.Sum(static column =>
-                    16L
-                    + column.Utf8Name.Length
-                    + (column.ValueInOlderRows?.Length ?? 0)
-                    + ((column.Default as ColumnDefault.Constant)?.Json.Length ?? 0)
-                );
+    /// <summary>About how many bytes a table's columns add to the upload's entry.</summary>
+    private static long LengthOf(TableDefinition definition)
+    {
+        const long OverheadOfColumn = 16;
+        return definition.IsFree
+            ? 0
+            : definition.Columns.Sum(static column =>
+                OverheadOfColumn
+                + column.Utf8Name.Length
+                + (column.ValueInOlderRows?.Length ?? 0)
+                + ((column.Default as ColumnDefault.Constant)?.Json.Length ?? 0)
+            );
     }
 
     private TableColumn ColumnOf(Column column)
     {
         // The state machine does not parse definitions, so the column's type travels as a bit mask of the JSON kinds
         // that it accepts.
-        var kinds = _kinds.Where(kind => column.Type.Accepts(kind.Token)).Sum(static kind => 1 << (int)kind.Kind);
+        var kinds = _tokenOfKind.Where(kind => column.Type.Accepts(kind.Token)).Sum(static kind => 1 << (int)kind.Kind);
         var byDefault = column.Default switch
         {
             ColumnDefault.Constant constant => constant.Json,

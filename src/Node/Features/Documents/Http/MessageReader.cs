@@ -31,12 +31,14 @@ internal sealed class MessageReader(WebSocket socket, Call call) : IDisposable
     /// <returns>Null when the editor has closed the connection.</returns>
     public async ValueTask<EditorMessage?> ReadAsync(Editor editor, SemaphoreSlim longMessages)
     {
+        // Release the previous message's memory. The reservation can be used again afterwards.
         Dispose();
         var buffer = _smallBuffer;
         var length = 0;
         while (true)
         {
             var chunk = await ReceiveAsync(buffer.AsMemory(length));
+            // The protocol has only binary messages. Anything but text is the frame that closes the connection.
             if (chunk.MessageType != WebSocketMessageType.Binary)
             {
                 return chunk.MessageType == WebSocketMessageType.Text
@@ -65,9 +67,14 @@ internal sealed class MessageReader(WebSocket socket, Call call) : IDisposable
             if (length > maxLength || lacksMemory)
             {
                 var message = EditorMessage.OfTooLong(buffer);
-                return message is EditorMessage.Rejected || chunk.EndOfMessage || await SkipAsync(buffer)
-                    ? message
-                    : new EditorMessage.Rejected(CloseReason.LongUpdate);
+                if (message is EditorMessage.Rejected)
+                {
+                    // The connection will be closed, so the rest need not be read.
+                    return message;
+                }
+
+                var hasEnded = chunk.EndOfMessage || await SkipAsync(buffer);
+                return hasEnded ? message : new EditorMessage.Rejected(CloseReason.LongUpdate);
             }
 
             if (chunk.EndOfMessage)
@@ -108,6 +115,7 @@ internal sealed class MessageReader(WebSocket socket, Call call) : IDisposable
 
     private bool TryGrow(ref byte[] buffer, int maxLength)
     {
+        // One byte beyond the maximum shows that a message is too long.
         var length = Math.Min(4 * buffer.Length, maxLength + 1);
         if (!_memory.TryResize(length, Admission.OrAlone))
         {

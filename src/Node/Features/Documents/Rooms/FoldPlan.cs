@@ -23,13 +23,17 @@ internal static class FoldPlan
     {
         var covered = rows.CoveredBy(state.Outline);
         // The state must be stored if it has content that no row has, or replaces an update that did not fit.
+        // Otherwise it is worth storing only if it replaces several rows.
         var isNeeded = author.OverflowReason is not null || !rows.Union.Covers(state.Outline);
-        var size = rows.Size + DocumentRow.SizeOf(state) - covered.Sum(static row => (long)row.Size);
-        var ranges = rows.Ranges + state.Outline.Ranges - covered.Sum(static row => (long)row.Outline.Ranges);
         var bringsBenefit = isNeeded || covered.Count >= 2;
-        var exceedsLimits = size > Math.Max(rows.Size, DocumentLimits.Rows) || ranges > DocumentLimits.Ranges;
-        if (!bringsBenefit || exceedsLimits || UpdateMerge.Split(state, rows.Union.Items) is not { } parts)
+        if (!bringsBenefit || ExceedsLimits(rows, state, covered))
         {
+            return [];
+        }
+
+        if (UpdateMerge.Split(state, rows.Union.Items) is not { } parts)
+        {
+            // One item of the state is too long for a row, and can't be cut.
             return [];
         }
 
@@ -37,6 +41,7 @@ internal static class FoldPlan
         var written = UpdateOutline.Union([]);
         // The parts after the last one with new content only replace old rows, so their failure loses nothing.
         var lastNeeded = isNeeded ? Math.Max(0, parts.FindLastIndex(part => !rows.Union.Covers(part.Outline))) : -1;
+        // Yjs garbage-collects the content of deleted items. If the rows still have that content, the fold drops it.
         var dropsContent = covered.Count > 0 && rows.HasContentThatIsCollectedIn(state.Outline);
         foreach (var (at, part) in parts.Index())
         {
@@ -53,17 +58,34 @@ internal static class FoldPlan
             step.Updates.Add(part);
             step.Authors.Add(author);
             steps.Add(step);
-            foreach (var row in isReplaced[true])
-            {
-                if (steps[^1].Removed.Count == MaximumRemoved)
-                {
-                    steps.Add(new RoomWrite(isFold: true) { IsOptional = true });
-                }
-
-                steps[^1].Removed.Add(row.Id);
-            }
+            AddRemovals(steps, isReplaced[true]);
         }
 
         return steps;
+    }
+
+    /// <summary>
+    /// Whether the document would be too large after the fold. One that is already beyond the limit of bytes may be
+    /// folded if it does not grow.
+    /// </summary>
+    private static bool ExceedsLimits(StoredRows rows, DocumentUpdate state, List<StoredRow> covered)
+    {
+        var size = rows.Size + DocumentRow.SizeOf(state) - covered.Sum(static row => (long)row.Size);
+        var ranges = rows.Ranges + state.Outline.Ranges - covered.Sum(static row => (long)row.Outline.Ranges);
+        return size > Math.Max(rows.Size, DocumentLimits.Rows) || ranges > DocumentLimits.Ranges;
+    }
+
+    /// <summary>Lets the last step remove rows. Those that do not fit into it get steps of their own.</summary>
+    private static void AddRemovals(List<RoomWrite> steps, IEnumerable<StoredRow> replaced)
+    {
+        foreach (var row in replaced)
+        {
+            if (steps[^1].Removed.Count == MaximumRemoved)
+            {
+                steps.Add(new RoomWrite(isFold: true) { IsOptional = true });
+            }
+
+            steps[^1].Removed.Add(row.Id);
+        }
     }
 }

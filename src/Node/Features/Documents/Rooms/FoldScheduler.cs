@@ -28,6 +28,7 @@ internal sealed class FoldScheduler(StoredRows rows, int early)
     /// </summary>
     private const long MaxBytes = DocumentLimits.Rows / 4;
 
+    /// <summary>How long an editor has to send its state, before the next editor is asked.</summary>
     private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(30);
 
     /// <summary>
@@ -35,9 +36,12 @@ internal sealed class FoldScheduler(StoredRows rows, int early)
     /// </summary>
     private static readonly TimeSpan _beforeRepair = TimeSpan.FromSeconds(5);
 
+    // The updates and bytes that were added since the last fold.
     private int _updates;
     private long _bytes;
     private bool _needsRepair;
+
+    // No routine request is sent before this time. Like all times here, it counts from the opening of the room.
     private TimeSpan _notBefore;
     private int _nextEditor;
 
@@ -79,7 +83,8 @@ internal sealed class FoldScheduler(StoredRows rows, int early)
     /// </summary>
     public void OnStateReceived(Editor editor, UpdateOutline state)
     {
-        // Another site may have folded meanwhile.
+        // The state should cover half of the rows that existed when it was requested (RowsToFold), or of the current
+        // ones if they are fewer: another site may have folded meanwhile.
         var expected = Math.Min(editor.RowsToFold, rows.Count) / 2;
         editor.IsUnfitToFold = rows.CoveredBy(state).Count < expected;
         editor.RowsToFold = 0;
@@ -89,7 +94,7 @@ internal sealed class FoldScheduler(StoredRows rows, int early)
         }
     }
 
-    /// <summary>Records that the fold is stored, so the next one need not wait.</summary>
+    /// <summary>Records that the fold is stored, so the next one need not wait. A repair keeps its delay.</summary>
     public void OnFoldStored() => _notBefore = _needsRepair ? _notBefore : default;
 
     /// <summary>Requests the state of the next suitable editor, if a fold is due.</summary>
@@ -103,6 +108,7 @@ internal sealed class FoldScheduler(StoredRows rows, int early)
         for (var tries = 0; tries < editors.Count; tries++)
         {
             _nextEditor = (_nextEditor + 1) % editors.Count;
+            // A suitable editor has finished its first sync as a writer, and has no request pending.
             if (
                 editors[_nextEditor] is
                 { HasResponded: true, RowsToFold: 0, IsUnfitToFold: false, IsClosed: false } editor
@@ -119,6 +125,7 @@ internal sealed class FoldScheduler(StoredRows rows, int early)
     {
         if (editor.RowsToFold == 0)
         {
+            // At least 1, because 0 means that no request is pending.
             editor.RowsToFold = Math.Max(1, rows.Count);
             editor.StateRequestedAt = now;
             _notBefore = now + _timeout;

@@ -6,7 +6,11 @@ namespace RaftCluster.Node.Features.Documents;
 /// <param name="Json">The state; null when the client has left.</param>
 internal readonly record struct PresenceState(long Client, long Clock, byte[]? Json);
 
-/// <summary>The presence of the clients in a room (Yjs calls it awareness). It is never stored.</summary>
+/// <summary>
+/// The presence of the clients in a room (Yjs calls it awareness). It is never stored. A client is one instance of Yjs,
+/// and an editor is one connection, which may report several clients. A client's owner is the editor that sent its
+/// latest state.
+/// </summary>
 internal sealed class Presence
 {
     /// <summary>
@@ -112,6 +116,7 @@ internal sealed class Presence
             return state.Json is not null;
         }
 
+        // A new state needs a higher clock. Only the owner may report with the same clock that its client has left.
         var leaves = state.Json is null && known.State.Json is not null && known.Owner == editor;
         return state.Clock > known.State.Clock || (leaves && state.Clock == known.State.Clock);
     }
@@ -129,12 +134,14 @@ internal sealed class Presence
             return false;
         }
 
+        // A state that replaces one of this editor's counts only with the difference, and adds no client.
         var replaced = known?.Owner == editor ? known : null;
         var size = editor.PresenceSize + (state.Json?.Length ?? 0) - (replaced?.State.Json?.Length ?? 0);
         return size <= DocumentLimits.Presence
             && (replaced is not null || editor.PresentClients < DocumentLimits.PresentClients);
     }
 
+    // Adds an entry to the memory and to its owner's totals, or with a sign of -1 subtracts it.
     private void Count(Entry? entry, int sign)
     {
         Memory += entry is null ? 0 : sign * CostOf(entry.State);

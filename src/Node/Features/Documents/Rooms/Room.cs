@@ -9,6 +9,11 @@ namespace RaftCluster.Node.Features.Documents;
 /// clocks that they insert and remove. It has no tasks, sockets or store; <see cref="OpenRoom"/> supplies those. Not
 /// thread-safe.
 /// </summary>
+/// <remarks>
+/// In y-websocket's protocol, a sync request lists what its sender has, and the response has all that the sender lacks.
+/// The room sends one when a writer joins, to get its offline edits, and an empty one to get its complete state for a
+/// fold. A save check is a message that the room echoes once all that its editor sent before is stored.
+/// </remarks>
 internal sealed class Room
 {
     private static readonly TimeSpan _heartbeat = TimeSpan.FromSeconds(10);
@@ -82,6 +87,7 @@ internal sealed class Room
             return;
         }
 
+        // An editor's first message is its sync request. Updates may be broadcast to it only from then on.
         editor.IsListening = true;
         switch (message)
         {
@@ -92,22 +98,17 @@ internal sealed class Room
                 ReceiveEdit(editor, edit);
                 break;
             case EditorMessage.Edit { Update.Outline.IsEmpty: false }:
+                // The editor may only read. An empty update is no attempt to write, and is ignored.
                 editor.Send(Messages.PermissionDenied);
                 break;
-            case EditorMessage.LongResponse
-                when editor is { HasResponded: true, RowsToFold: > 0, OverflowReason: null }:
-                // The document is too large to be folded, which is no fault of the editor.
-                editor.RowsToFold = 0;
-                _foldScheduler.ResetCounts();
+            case EditorMessage.LongResponse:
+                ReceiveTooLongResponse(editor);
                 break;
-            case EditorMessage.LongResponse when editor is { MayWrite: true, HasResponded: false }:
             case EditorMessage.LongEdit when editor.MayWrite:
-                // The update was too long to read. The queue then requests the editor's complete state, which can be
-                // split into rows.
-                Enqueue(new PendingMessage(editor, null), isResponse: message is EditorMessage.LongResponse);
+                EnqueueTooLong(editor, isResponse: false);
                 break;
-            case EditorMessage.LongResponse or EditorMessage.LongEdit:
-                editor.Close(editor.OverflowReason ?? CloseReason.LongMessage);
+            case EditorMessage.LongEdit:
+                CloseForTooLongMessage(editor);
                 break;
             case EditorMessage.SaveCheck request when editor.MayWrite:
                 ReceiveSaveCheck(editor, request.Message);
@@ -143,6 +144,7 @@ internal sealed class Room
         // Additions come before removals, so that a fold's content is compared with the rows that it replaces.
         foreach (var change in changes.Where(static change => change.Value is not null))
         {
+            // A put may overwrite an existing row.
             hasRemoved |= Remove(change.Id);
             Add(revision, change.Id, change.Value!.Value, changed);
         }
@@ -153,6 +155,7 @@ internal sealed class Room
             hasRemoved |= Remove(change.Id);
         }
 
+        // Without rows the document counts as removed, and no editor's state may restore it.
         if (hadRows && _rows.Count == 0)
         {
             Close(CloseReason.Removed);
@@ -204,6 +207,7 @@ internal sealed class Room
             _foldScheduler.OnFoldStored();
         }
 
+        // The leader is gone, or the write's outcome is unknown. All editors reconnect, and send what is missing.
         if (rejection is { Code: CloseReason.Restart })
         {
             Close(rejection);
@@ -250,6 +254,11 @@ internal sealed class Room
         _queue.Clear();
     }
 
+    private static void CloseForTooLongMessage(Editor editor) =>
+        editor.Close(editor.OverflowReason ?? CloseReason.LongMessage);
+
+    // Sets the reservation to the memory in use plus "more" bytes. With Admission.OrAlone, one large item may exceed
+    // the budget if it is alone in it.
     private bool TryReserve(long more, Admission admission) =>
         _memory.TryResize(_rows.Memory + _queue.Memory + _presence.Memory + more, admission, _editors);
 
@@ -263,14 +272,44 @@ internal sealed class Room
         editor.Send(new Outgoing(null, response));
     }
 
+    /// <summary>Handles a response to one of the room's sync requests that was too long to be read.</summary>
+    private void ReceiveTooLongResponse(Editor editor)
+    {
+        if (editor is { HasResponded: true, RowsToFold: > 0, OverflowReason: null })
+        {
+            // It is the state for a routine fold. The document is too large to be folded, which is no fault of the
+            // editor, and none of its edits is lost.
+            editor.RowsToFold = 0;
+            _foldScheduler.ResetCounts();
+        }
+        else if (editor is { MayWrite: true, HasResponded: false })
+        {
+            // It is the editor's first response, with its offline edits.
+            EnqueueTooLong(editor, isResponse: true);
+        }
+        else
+        {
+            // It was not requested, or it was to replace an update that did not fit. Nothing else can be tried.
+            CloseForTooLongMessage(editor);
+        }
+    }
+
+    /// <summary>
+    /// Queues a placeholder for an update that is too long for a row. The queue then requests the editor's complete
+    /// state, which includes the update and can be split into rows.
+    /// </summary>
+    private void EnqueueTooLong(Editor editor, bool isResponse) =>
+        Enqueue(new PendingMessage(editor, null), isResponse);
+
     private void ReceiveEdit(Editor editor, EditorMessage.Edit edit)
     {
+        // The first response has the offline edits. A later one is the complete state, if the room has requested it.
         var isFold = edit.IsResponse && editor is { HasResponded: true, RowsToFold: > 0 };
         var outline = edit.Update.Outline;
         var waiting = new PendingMessage(editor, edit.Update, IsFold: isFold)
         {
-            // An update for an empty document is from an older copy if it was made offline, or by clients that this
-            // editor does not report.
+            // The host logs a warning if an editor's old copy fills an empty document, which may have been deleted. An
+            // update is from such a copy if it was made offline, or by Yjs clients that are not this editor's.
             IsCopy =
                 _rows.Count == 0 && !outline.IsEmpty && (edit.IsResponse || !_presence.AreOf(editor, outline.Items)),
         };
@@ -282,7 +321,7 @@ internal sealed class Room
 
         if (edit.Update.Bytes.Length > DocumentLimits.Update)
         {
-            Enqueue(new PendingMessage(editor, null), edit.IsResponse);
+            EnqueueTooLong(editor, edit.IsResponse);
             return;
         }
 
@@ -318,6 +357,7 @@ internal sealed class Room
         {
             _queue.Add(fold);
         }
+        // A routine fold may be skipped, but not a state that must replace an update that did not fit.
         else if (editor.OverflowReason is not null)
         {
             editor.Close(CloseReason.Busy);

@@ -7,7 +7,14 @@ internal readonly record struct EncodedItem(ClockRange Clocks, ArraySegment<byte
         part == Clocks ? this : new(part, UpdateItem.Slice(Bytes, Clocks.Start, part));
 }
 
-/// <summary>Builds a Yjs update from items of other updates. It copies their bytes only once, at the end.</summary>
+/// <summary>
+/// Builds a Yjs update from items of other updates. It copies their bytes only once, at the end. An item is inserted
+/// content, identified by its Yjs client and a range of that client's counter, the clock.
+/// </summary>
+/// <remarks>
+/// An update has the number of clients; for each client a header (number of items, client id, first clock) and its
+/// items; and then the removals.
+/// </remarks>
 internal sealed class UpdateBuilder
 {
     private readonly List<ArraySegment<byte>> _parts = [];
@@ -16,7 +23,7 @@ internal sealed class UpdateBuilder
     // The client whose items are being added: its clocks so far, its number of items, and the index of its header.
     private ClockRange _clocks;
     private int _items;
-    private int _header;
+    private int _headerIndex;
 
     /// <summary>About how many bytes the items have.</summary>
     public int Length { get; private set; }
@@ -54,10 +61,12 @@ internal sealed class UpdateBuilder
         {
             EndClient();
             _clocks = item.Clocks with { End = item.Clocks.Start };
-            _header = _parts.Count;
+            _headerIndex = _parts.Count;
+            // A placeholder: EndClient writes the header, once the number of items is known.
             _parts.Add(ArraySegment<byte>.Empty);
         }
 
+        // Items do not store their clocks, which follow from their lengths. So missing clocks need a gap item.
         if (item.Clocks.Start > _clocks.End)
         {
             Append(new WireWriter().Byte(UpdateItem.Gap).Number(item.Clocks.Start - _clocks.End).Written.ToArray());
@@ -96,6 +105,7 @@ internal sealed class UpdateBuilder
         _items++;
         Length += item.Count;
         var last = _parts[^1];
+        // Items that are adjacent in their source stay one part.
         if (last.Array == item.Array && last.Offset + last.Count == item.Offset)
         {
             _parts[^1] = new ArraySegment<byte>(last.Array!, last.Offset, last.Count + item.Count);
@@ -111,7 +121,7 @@ internal sealed class UpdateBuilder
         if (_items > 0)
         {
             var header = new WireWriter().Number(_items).Number(_clocks.Client).Number(_clocks.Start);
-            _parts[_header] = header.Written.ToArray();
+            _parts[_headerIndex] = header.Written.ToArray();
             Length += header.Written.Length;
             _clients++;
             _items = 0;

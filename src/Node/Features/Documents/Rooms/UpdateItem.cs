@@ -3,9 +3,14 @@ using System.Text;
 namespace RaftCluster.Node.Features.Documents;
 
 /// <summary>
-/// Reads and slices one item of a Yjs update (encoding 1), which Yjs calls a struct. An item covers one clock or
-/// several.
+/// Reads and slices one item of a Yjs update (encoding 1), which Yjs calls a struct. An item is inserted content. Each
+/// of its elements, such as a character, takes one clock: one value of its client's counter.
 /// </summary>
+/// <remarks>
+/// An item has an info byte (three flags, and the kind of content), its position in the document, and its content. The
+/// position names its origin and right origin, which are its left and right neighbours when it was inserted, or else
+/// its parent. A garbage-collected item and a gap have only a number of clocks after the info byte.
+/// </remarks>
 internal static class UpdateItem
 {
     /// <summary>The first byte of an item that represents clocks which the update does not contain.</summary>
@@ -15,6 +20,12 @@ internal static class UpdateItem
     private const int HasRightOrigin = 0x40;
     private const int HasMapKey = 0x20;
 
+    private const int ContentMask = 0x1f;
+
+    /// <summary>The number that announces a parent which is a root type of the document, and has a name.</summary>
+    private const int NamedParent = 1;
+
+    // The values of both enums are those of Yjs's encoding.
     private enum Content
     {
         Collected,
@@ -71,6 +82,7 @@ internal static class UpdateItem
         var rightOrigin = ReadPosition(ref reader, info, part.Client, clock);
         if (part.Start == clock)
         {
+            // The first part keeps the item's info byte and position, which is all that was read so far.
             _ = slice.Raw(item[..^reader.Rest.Length]);
         }
         else
@@ -99,7 +111,7 @@ internal static class UpdateItem
         return clocks.Start + half - (isInPair ? 1 : 0);
     }
 
-    private static Content ContentOf(byte info) => (Content)(info & 0x1f);
+    private static Content ContentOf(byte info) => (Content)(info & ContentMask);
 
     /// <summary>Reads an item's neighbours, or else its parent.</summary>
     /// <returns>The bytes of its right neighbour; empty without one.</returns>
@@ -121,7 +133,7 @@ internal static class UpdateItem
         // follow.
         if ((info & HasOrigin) == 0)
         {
-            if (reader.Number() == 1)
+            if (reader.Number() == NamedParent)
             {
                 _ = reader.Text();
             }
@@ -149,6 +161,7 @@ internal static class UpdateItem
             return;
         }
 
+        // All other content that can be cut starts with its number of elements. Deleted content has nothing else.
         _ = reader.Number();
         _ = slice.Number(length);
         if (content != Content.Deleted)
@@ -168,6 +181,7 @@ internal static class UpdateItem
         reader.Require(otherClient != client || otherClock < clock);
     }
 
+    /// <returns>How many clocks the content takes; 0 for an unknown kind, which makes the update invalid.</returns>
     private static long ReadContent(ref WireReader reader, Content content)
     {
         switch (content)

@@ -2,8 +2,8 @@ namespace RaftCluster.Node.Features.Documents;
 
 /// <summary>
 /// Joins and splits valid Yjs updates, as <c>Y.mergeUpdates</c> and <c>Y.diffUpdate</c> do. An update consists of
-/// items, each identified by its client and a range of that client's counter, the clock. This class uses clocks alone,
-/// so it collects no garbage: only an editor's Yjs does that.
+/// items, each identified by its client and a range of that client's counter, the clock, and of removals: the clocks of
+/// deleted items. This class uses clocks alone, so it collects no garbage: only an editor's Yjs does that.
 /// </summary>
 internal static class UpdateMerge
 {
@@ -40,6 +40,7 @@ internal static class UpdateMerge
         var unstored = Outlined(Join([state.Bytes], stored).Build(UpdateBuilder.Encode(state.Outline.Removals)));
         List<DocumentUpdate> parts =
             unstored.Bytes.Length <= DocumentLimits.Update ? [unstored] : SplitUnstored(unstored);
+        // The remaining items are stored already. They are written again, so that the parts can replace the old rows.
         parts.AddRange(Pack(ItemsOf([state.Bytes], unstored.Outline.Items)));
         _ = parts.RemoveAll(static part => part.Outline.IsEmpty);
         return parts.TrueForAll(static part => part.Bytes.Length <= DocumentLimits.Update) ? parts : null;
@@ -55,24 +56,25 @@ internal static class UpdateMerge
         var removals = UpdateBuilder.Encode(unstored.Outline.Removals);
         var heads = new UpdateBuilder();
         var rest = new List<EncodedItem>();
-        var client = -1L;
+        var previousClient = -1L;
         foreach (var item in ItemsOf([unstored.Bytes], new ClockSet([])))
         {
-            var end = item.Clocks.Start;
-            if (
-                item.Clocks.Client != client
-                && HeadOf(item) is var head
-                && removals.Length + heads.Length + head.Bytes.Count <= DocumentLimits.Update - HeadBytes
-            )
+            var restStart = item.Clocks.Start;
+            if (item.Clocks.Client != previousClient)
             {
-                heads.Add(head);
-                end = head.Clocks.End;
+                // The last part must fit into a row too. If it is full, the head stays with the rest.
+                var head = HeadOf(item);
+                if (removals.Length + heads.Length + head.Bytes.Count <= DocumentLimits.Update - HeadBytes)
+                {
+                    heads.Add(head);
+                    restStart = head.Clocks.End;
+                }
             }
 
-            client = item.Clocks.Client;
-            if (end < item.Clocks.End)
+            previousClient = item.Clocks.Client;
+            if (restStart < item.Clocks.End)
             {
-                rest.Add(item.Slice(item.Clocks with { Start = end }));
+                rest.Add(item.Slice(item.Clocks with { Start = restStart }));
             }
         }
 
@@ -146,8 +148,10 @@ internal static class UpdateMerge
             AddRuns(update, runs);
         }
 
-        // Yjs applies an update fastest when the highest client comes first.
+        // Runs of different updates may overlap, so this tracks how far the current client's clocks are done. After a
+        // run with the clocks 0 to 9, a run with 5 to 14 yields only 10 to 14.
         var yielded = new ClockRange(-1, 0, 0);
+        // Yjs applies an update fastest when the highest client comes first.
         foreach (var run in runs.OrderBy(static run => (-run.Clocks.Client, run.Clocks.Start)))
         {
             yielded = yielded.Client == run.Clocks.Client ? yielded : new ClockRange(run.Clocks.Client, 0, 0);
@@ -169,6 +173,7 @@ internal static class UpdateMerge
     /// <summary>Finds an update's runs: items that follow each other without a gap, which are kept as one.</summary>
     private static void AddRuns(byte[] update, List<EncodedItem> runs)
     {
+        // An update has the number of clients, and for each: its number of items, its id, its first clock, its items.
         var reader = new WireReader(update);
         for (var clients = reader.Number(); clients > 0; clients--)
         {
@@ -200,6 +205,7 @@ internal static class UpdateMerge
         }
     }
 
+    /// <summary>Returns a run's first item, and leaves the rest in <paramref name="run"/>.</summary>
     private static EncodedItem TakeFirst(ref EncodedItem run)
     {
         var reader = new WireReader(run.Bytes);

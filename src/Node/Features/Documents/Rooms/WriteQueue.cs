@@ -3,12 +3,14 @@ namespace RaftCluster.Node.Features.Documents;
 /// <summary>
 /// Turns the editors' pending messages into the writes of an open Yjs document, one at a time. Updates that arrive
 /// during one write share the next row. A fold, which replaces many rows with an editor's complete state, takes several
-/// writes. A save check is echoed to its editor once everything before it is stored.
+/// writes. A save check is echoed to its editor once everything before it is stored. An editor overflows when one of
+/// its updates does not fit: its further updates are then dropped, until its complete state has been stored instead.
 /// </summary>
 /// <param name="rows">The document's rows.</param>
 /// <param name="requestState">Requests an editor's complete state.</param>
 internal sealed class WriteQueue(StoredRows rows, Action<Editor> requestState)
 {
+    /// <summary>Several messages share a row up to about this size.</summary>
     private const int SharedRowBytes = 256 << 10;
 
     private readonly Queue<PendingMessage> _waiting = new();
@@ -41,6 +43,7 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> requestState)
     {
         if (IsEmpty)
         {
+            // The rejected editors are closed, so no more of their messages can arrive.
             _rejected.Clear();
             return null;
         }
@@ -59,6 +62,7 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> requestState)
         var size = 0;
         while (_waiting.TryPeek(out var next))
         {
+            // The first message is always taken, however long it is. A fold gets writes of its own.
             if (write.Resolved.Count > 0 && (next.IsFold || size + next.Cost > SharedRowBytes))
             {
                 break;
@@ -109,6 +113,7 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> requestState)
             }
             else
             {
+                // An earlier update was dropped, so the check must wait for the editor's complete state.
                 pending.From.DeferSaveCheck(saveCheck);
             }
         }
@@ -132,6 +137,7 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> requestState)
 
     private void AddUpdate(RoomWrite write, Editor author, DocumentUpdate update)
     {
+        // The rows already have all that it inserts and removes.
         if (rows.Union.Covers(update.Outline))
         {
             return;
@@ -160,12 +166,14 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> requestState)
     private RoomWrite BeginFold(PendingMessage fold)
     {
         var steps = _rejected.Contains(fold.From) ? [] : FoldPlan.Of(rows, fold.From, fold.Update!);
+        // If the complete state can't be stored either, there is no way to store the update that did not fit.
         if (steps.Count == 0 && fold.From.OverflowReason is { } overflow)
         {
             Reject(fold.From, overflow);
         }
 
         steps.ForEach(_steps.Enqueue);
+        // Without steps, an empty write resolves the message.
         var first = _steps.TryDequeue(out var step) ? step : new RoomWrite();
         first.Resolved.Add(fold);
         return first;
@@ -181,6 +189,7 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> requestState)
 
         foreach (var author in write.Authors)
         {
+            // A quota is used up. The editor's complete state may take less space than the rows that it replaces.
             if (rejection.IsForSpace && !write.IsFold)
             {
                 Overflow(author, rejection);

@@ -1,6 +1,7 @@
 using RaftCluster.Node.Api;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Subscriptions;
 
 namespace RaftCluster.Node.Features.Subscriptions;
 
@@ -27,19 +28,7 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
             found is not null
             && (found.Definition.Table, found.Definition.Prefix) != (requested.Table, requested.Prefix);
         var storedOwner = found is null ? null : SubscriptionOwner.Read(rows, Name);
-        var problem =
-            CheckTable(request.Node, rows) ?? CheckHold(request.Caller, found) ?? CheckOwner(request, storedOwner);
-        if (problem is null && found is null)
-        {
-            problem = CheckNew(request.Caller, rows);
-        }
-
-        if (problem is null && changesScope)
-        {
-            problem = CheckScopeChange(rows);
-        }
-
-        if (problem is not null)
+        if (CheckRequest(request, rows, found, storedOwner, changesScope) is { } problem)
         {
             return problem;
         }
@@ -52,14 +41,10 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
 
         var json = requested.ToJson();
         var owner = NewOwner(request, storedOwner);
-        // If the definition, the owner and the secrets all stay the same, nothing is written.
-        if (
-            found is not null
-            && owner is null
-            && found.Row.Value.Span.SequenceEqual(json)
-            && secrets.AsSpan().SequenceEqual(stored?.ToArray())
-        )
+        var keepsDefinition = found is not null && found.Row.Value.Span.SequenceEqual(json);
+        if (keepsDefinition && owner is null && secrets.AsSpan().SequenceEqual(stored?.ToArray()))
         {
+            // Definition, owner and secrets all stay the same, so nothing is written.
             return null;
         }
 
@@ -73,19 +58,41 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
         {
             operations.AddRange(StartAt(request, input.From, before: null));
         }
-        else if (
-            changesScope
-            && found.ReadProgress(rows) is var progress
-            && progress.RowsAt > 0
-            && progress.Next == progress.RowsAt
-        )
+        else if (changesScope && found.ReadProgress(rows) is var progress && IsDeliveringInitialRows(progress))
         {
-            // It is still delivering the initial rows, whose positions count within the table and the prefix. So it
-            // starts again.
+            // The positions of the initial rows count within the table and the prefix. They would now mean other rows,
+            // so the subscription starts again.
             operations.AddRange(StartAt(request, from: 0, progress));
         }
 
         return null;
+    }
+
+    // A subscription that starts "from 0" first delivers the rows that exist at the revision RowsAt.
+    private static bool IsDeliveringInitialRows(SubscriptionProgress progress) =>
+        progress.RowsAt > 0 && progress.Next == progress.RowsAt;
+
+    private Problem? CheckRequest(
+        RequestContext request,
+        IRowReader rows,
+        SubscriptionRow? found,
+        SubscriptionOwner? storedOwner,
+        bool changesScope
+    )
+    {
+        var problem =
+            CheckTable(request.Node, rows) ?? CheckHold(request.Caller, found) ?? CheckOwner(request, storedOwner);
+        if (problem is not null)
+        {
+            return problem;
+        }
+
+        if (found is null)
+        {
+            return CheckNew(request.Caller, rows);
+        }
+
+        return changesScope ? CheckScopeChange(rows) : null;
     }
 
     private Problem? CheckTable(NodeServices node, IRowReader rows)
@@ -140,8 +147,10 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
             return new Problem(ProblemCode.NotSupported, Detail, "owner");
         }
 
-        // Otherwise a token could take over another's subscription, or spread its dead letters over many quotas.
-        return stored is null && requested == request.Caller?.Name ? null : request.Caller?.Require(Right.Admin);
+        // Naming any other owner needs an administrator. Otherwise a token could take over another's subscription, or
+        // spread its dead letters over many quotas.
+        var createsForItself = stored is null && requested == request.Caller?.Name;
+        return createsForItself ? null : request.Caller?.Require(Right.Admin);
     }
 
     /// <summary>The owner to store; null when the stored one stays.</summary>
@@ -155,7 +164,9 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
 
         var token = input.Owner ?? request.Caller?.Name;
         var isAdmin = request.Caller is { Right: Right.Admin } admin && admin.Name == token;
-        return new SubscriptionOwner(token, HasQuota: token is not null && !isAdmin, stored?.HasOwnIds ?? true);
+        // An existing subscription keeps the form of its event ids, because its receivers already know them.
+        var hasOwnIds = stored?.HasOwnIds ?? true;
+        return new SubscriptionOwner(token, HasQuota: token is not null && !isAdmin, hasOwnIds);
     }
 
     private Problem? CheckNew(Caller? caller, IRowReader rows)
@@ -169,7 +180,7 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
             );
         }
 
-        // As with the memory budgets, a read-only token must leave at least as many free as it owns.
+        // A read-only token must own fewer than are free, so that it can't use up all of the cluster's subscriptions.
         if (!SubscriptionChecks.MayWrite(caller, input.Definition) && CountOwned(rows, caller?.Name) >= free)
         {
             return new Problem(

@@ -28,6 +28,8 @@ internal interface IEventSink
 internal sealed class EventReader : IChangeReceiver, IDisposable
 {
     private const int BytesInSlice = 4 << 20;
+
+    /// <summary>The bytes that a row counts besides its key and value, so that tiny rows end a slice too.</summary>
     private const int CostOfRow = 512;
 
     private readonly SubscriptionDefinition _definition;
@@ -91,7 +93,9 @@ internal sealed class EventReader : IChangeReceiver, IDisposable
     bool IChangeReceiver.LacksMemory => _isBlocked;
 
     /// <summary>Reads a slice.</summary>
-    /// <param name="awaited">A revision that must be read now, even if the hub has not reached it yet.</param>
+    /// <param name="awaited">
+    /// A revision that must be read now, even if the hub, which announces new changes to readers, has not reached it.
+    /// </param>
     /// <param name="cancellation">Cancelled when the subscription ends on this node.</param>
     /// <returns>Whether more can be read at once.</returns>
     public async ValueTask<bool> ReadAsync(long awaited, CancellationToken cancellation)
@@ -151,6 +155,7 @@ internal sealed class EventReader : IChangeReceiver, IDisposable
         }
 
         var step = await _cursor.ReadAsync(this, cancellation);
+        // A slice may end in the middle of a revision. The cursor's position is then the last change that it read.
         _sink.ReadUpTo(new EventPosition(_cursor.Next, _cursor.IsInsideTransaction ? _cursor.Position + 1 : 0));
         // The store has the awaited revision, but the hub has not announced it yet. Repositioning makes the cursor look
         // again.
@@ -163,6 +168,8 @@ internal sealed class EventReader : IChangeReceiver, IDisposable
         return step == FeedStep.More && !_isBlocked;
     }
 
+    /// <summary>Reads a slice of the initial rows, table by table.</summary>
+    /// <returns>False when they can't be read.</returns>
     private bool ReadRows(IRowReader view)
     {
         var revision = _nextInitialRow!.Value.Revision;

@@ -17,18 +17,24 @@ namespace RaftCluster.Node.Features.Subscriptions;
 internal sealed class EventSelector(SubscriptionDefinition definition, Definitions tables)
 {
     private readonly byte[] _table = Encoding.UTF8.GetBytes(definition.Table ?? "");
-    private readonly byte[][] _changed = [.. definition.Changed.Select(Encoding.UTF8.GetBytes)];
-    private readonly byte[]? _by = definition.By is null ? null : Encoding.UTF8.GetBytes(definition.By);
+    private readonly byte[][] _changedColumns = [.. definition.Changed.Select(Encoding.UTF8.GetBytes)];
+    private readonly byte[]? _orderColumn = definition.By is null ? null : Encoding.UTF8.GetBytes(definition.By);
+
+    // The last event's table, so that consecutive events share one string.
     private string _lastTable = "";
     private string? _localSite;
 
     // The filter is bound to the table's definition at the change's time, so every leader selects the same events.
-    private (long At, long Revision) _bound = (-1, -1);
+    // These are the revision for which it was last bound, and the revision of the definition that applied then.
+    private (long At, long Definition) _bound = (-1, -1);
     private RowFilter? _filter;
+
+    // Gives a stored row the columns of that definition.
     private RowShape? _shape;
     private bool _columnsExist = true;
 
-    private bool ReadsRows => !definition.Where.IsEmpty || _changed.Length > 0 || _by is not null;
+    // Whether selecting an event or its lane needs the row's value, and not only its key.
+    private bool ReadsRows => !definition.Where.IsEmpty || _changedColumns.Length > 0 || _orderColumn is not null;
 
     /// <summary>
     /// Whether the filter can evaluate the rows of a revision. It can't when the table had lost a column that the
@@ -43,9 +49,14 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
 
         var rows = view();
         Bind(rows, revision);
-        return _columnsExist
-            || tables.Find(rows, definition.Table!, rows.Position.Revision) is not { } now
-            || definition.CheckColumns(now.Definition) is null;
+        if (_columnsExist)
+        {
+            return true;
+        }
+
+        // A column was missing at that revision. That is accepted if the table has it now, or no longer exists.
+        return tables.Find(rows, definition.Table!, rows.Position.Revision) is not { } current
+            || definition.CheckColumns(current.Definition) is null;
     }
 
     /// <summary>The event for the iterator's current change; null when the change is filtered out.</summary>
@@ -71,9 +82,10 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
         {
             var isDelete = change.Kind == ChangeOperation.Delete;
             var row = isDelete ? change.ReadBefore() : change.ReadAfter();
-            var former = change.Kind == ChangeOperation.Update && _changed.Length > 0 ? change.ReadBefore() : null;
+            var comparesColumns = change.Kind == ChangeOperation.Update && _changedColumns.Length > 0;
+            var beforeUpdate = comparesColumns ? change.ReadBefore() : null;
             Bind(rows(), isDelete ? change.Revision - 1 : change.Revision);
-            lane = Evaluate(row, former, lane!.Value);
+            lane = Evaluate(row, beforeUpdate, lane!.Value);
         }
 
         _lastTable = Ascii.Equals(change.Table, _lastTable) ? _lastTable : Encoding.UTF8.GetString(change.Table);
@@ -90,7 +102,7 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
         if (ReadsRows)
         {
             Bind(rows, revision);
-            lane = Evaluate(row, former: null, lane!.Value);
+            lane = Evaluate(row, beforeUpdate: null, lane!.Value);
         }
 
         return lane is null
@@ -102,7 +114,7 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
         definition.HasTotalOrder ? 0 : XxHash3.HashToUInt64(key, (long)XxHash3.HashToUInt64(table));
 
     /// <returns>The event's lane; null when the filters leave it out.</returns>
-    private ulong? Evaluate(Row? row, Row? former, ulong laneOfKey)
+    private ulong? Evaluate(Row? row, Row? beforeUpdate, ulong laneOfKey)
     {
         if (row is null)
         {
@@ -113,12 +125,19 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
         try
         {
             var shaped = _shape!.Apply(row.Value);
-            if (!_filter!.Accepts(shaped) || (former is not null && !Differ(_shape.Apply(former.Value), shaped)))
+            if (!_filter!.Accepts(shaped))
             {
                 return null;
             }
 
-            var order = _by is null ? "null"u8 : RowFilter.Member(shaped, _by).Span;
+            // A subscription that lists columns in "changed" ignores updates that change none of them.
+            if (beforeUpdate is not null && !HasChangedColumn(_shape.Apply(beforeUpdate.Value), shaped))
+            {
+                return null;
+            }
+
+            // Rows with the same value in the ordering column share a lane. A row without a value keeps its key's lane.
+            var order = _orderColumn is null ? "null"u8 : RowFilter.Member(shaped, _orderColumn).Span;
             return order.SequenceEqual("null"u8) ? laneOfKey : LaneOfValue(order);
         }
         catch (Exception unreadable) when (unreadable is JsonException or InvalidOperationException)
@@ -148,8 +167,8 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
         return XxHash3.HashToUInt64(plain is null ? json : Encoding.UTF8.GetBytes(plain));
     }
 
-    private bool Differ(ReadOnlyMemory<byte> before, ReadOnlyMemory<byte> after) =>
-        _changed.Any(column =>
+    private bool HasChangedColumn(ReadOnlyMemory<byte> before, ReadOnlyMemory<byte> after) =>
+        _changedColumns.Any(column =>
             !JsonValues.Holds(RowFilter.Member(before, column), Comparison.Equal, RowFilter.Member(after, column))
         );
 
@@ -162,10 +181,11 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
             return;
         }
 
-        // The cache has one definition of a table. Requesting an older one for each change would parse both again.
+        // Check first whether the definition has changed. The node caches one definition of a table, so requesting an
+        // older one for each change would parse the old and the current one again and again.
         var at = Math.Max(revision, rows.OldestRevision);
         var defined = rows.Get(SystemTables.Tables, _table, at)?.Revision ?? 0;
-        if (_bound.Revision != defined)
+        if (_bound.Definition != defined)
         {
             var table = tables.Find(rows, definition.Table!, at);
             var columns = table?.Definition ?? TableDefinition.Free;

@@ -8,6 +8,11 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// lane is delivered in order. A blocked lane can be parked: its backlog is dropped from the window and read again
 /// later. Besides changes, the window has the dead letters that are being replayed. Not thread-safe.
 /// </summary>
+/// <remarks>
+/// A new leader fills the window in two steps. The constructor restores the saved open events, of which only position
+/// and state are known. Then the reader of the change log calls <see cref="Add"/>, which supplies their keys and lanes,
+/// and after them adds new events. A second reader calls <see cref="Refill"/> for the parked lanes.
+/// </remarks>
 internal sealed class EventWindow
 {
     /// <summary>The maximum number of unfinished events that are read from the change log.</summary>
@@ -38,15 +43,17 @@ internal sealed class EventWindow
     // has yet to read from the change log.
     private readonly Queue<PendingEvent> _awaitingMetadata = new();
 
-    // Every event before the first position was read or parked. Every event that was ever handed out is before the
-    // second.
+    // Every event before this position was read, or belongs to a parked lane.
     private EventPosition _readUpTo;
+
+    // Every event that was ever handed out is before this position. The unfinished ones before it are saved one by one.
     private EventPosition _savedUpTo;
+
     private long _eventBytes;
 
     /// <summary>Resumes from saved progress.</summary>
     /// <param name="saved">The progress.</param>
-    /// <param name="laneRule">The definition's <see cref="SubscriptionDefinition.LaneRule"/>.</param>
+    /// <param name="laneRule">A hash of the definition's options that assign events to lanes.</param>
     /// <param name="budget">Its part of the node's memory; null for no limit but its own.</param>
     public EventWindow(SubscriptionProgress saved, ulong laneRule, WindowBudget? budget)
     {
@@ -128,13 +135,14 @@ internal sealed class EventWindow
     {
         ReadUpTo(position);
         // If there is no memory for the next saved event, discard the saved progress from here on.
-        if (_awaitingMetadata.TryPeek(out var saved) && saved.Position == position && _budget?.MayLoad(Bytes) == false)
+        if (IsNextSavedEvent(position) && _budget?.MayLoad(Bytes) == false)
         {
             HasDiscardedProgress = true;
             DiscardFrom(position);
         }
 
-        if (_awaitingMetadata.TryPeek(out saved) && saved.Position == position)
+        // Any other event before _readUpTo is finished or parked: the reader passes it only to reach the saved ones.
+        if (IsNextSavedEvent(position))
         {
             SetMetadata(_awaitingMetadata.Dequeue(), facts);
         }
@@ -170,7 +178,8 @@ internal sealed class EventWindow
             return;
         }
 
-        foreach (var (lane, hasFailed) in Lanes.Backlogs(2 * LaneEvents))
+        // A lane whose first event has failed keeps only that event. A lane that is merely long keeps LaneEvents.
+        foreach (var (lane, hasFailed) in Lanes.Backlogs(longerThan: 2 * LaneEvents))
         {
             // The number of parked lanes is limited too.
             if (Parked.Count >= MaxEvents && !Parked.Contains(lane))
@@ -202,6 +211,7 @@ internal sealed class EventWindow
             }
             else
             {
+                // The lane has enough for now. A later refill continues here.
                 Parked.Park(facts.Lane, position);
             }
         }
@@ -285,13 +295,16 @@ internal sealed class EventWindow
     /// </summary>
     /// <param name="cluster">The cluster's id.</param>
     /// <param name="becomingLetters">Events that the same transaction writes as dead letters.</param>
-    /// <param name="keepsLettersOpen">Whether those stay open, as by <see cref="KeepAsLetter"/>.</param>
+    /// <param name="keepsLettersOpen">
+    /// Whether those stay unfinished and block their lanes, because the subscription stops a key on failure.
+    /// </param>
     public SubscriptionProgress ToProgress(
         ulong cluster,
         IReadOnlySet<PendingEvent> becomingLetters,
         bool keepsLettersOpen
     )
     {
+        // "Reached" is where the next leader starts to read new events. The unfinished ones before it are "open".
         var open = _changes.Values.TakeWhile(one => one.Position < _savedUpTo).ToList();
         var reached = _changes.Values.Skip(open.Count).FirstOrDefault()?.Position ?? _readUpTo;
 #if CHAOS
@@ -314,12 +327,13 @@ internal sealed class EventWindow
     /// <summary>Loads a saved event. A replayed letter for which there is no memory stays a dead letter.</summary>
     private void Load(OpenEvent open)
     {
-        // The constructor may have moved the read position back. A change at or after it will be read from the change
-        // log again.
+        // _readUpTo may have been moved back, for a new lane rule or for an earlier event that got no memory. A change
+        // at or after it will be read from the change log again.
         var isReadAgain = !open.IsDeadLetter && open.Place >= _readUpTo;
         var hasMemory = _budget?.MayLoad(Bytes) != false;
         if (!open.IsDeadLetter && !isReadAgain && !hasMemory)
         {
+            // Skipping the event would lose it, so read everything from it on again, even finished events.
             HasDiscardedProgress = true;
             _readUpTo = _savedUpTo = open.Place;
             Parked.DiscardFrom(open.Place);
@@ -345,8 +359,8 @@ internal sealed class EventWindow
     }
 
     /// <summary>
-    /// Discards the saved progress from a position on, which is before all events that are still to be located. Those
-    /// events are delivered again, even finished ones.
+    /// Discards the saved progress from a position on, with all saved events that still await their metadata. None of
+    /// those may be before the position. The events from there on are delivered again, even finished ones.
     /// </summary>
     private void DiscardFrom(EventPosition position)
     {
@@ -358,6 +372,9 @@ internal sealed class EventWindow
         Parked.DiscardFrom(position);
         _readUpTo = _savedUpTo = position;
     }
+
+    private bool IsNextSavedEvent(EventPosition position) =>
+        _awaitingMetadata.TryPeek(out var saved) && saved.Position == position;
 
     private void AddChange(EventPosition position, EventMetadata facts)
     {
@@ -372,7 +389,7 @@ internal sealed class EventWindow
     private void Insert(PendingEvent pending)
     {
         (pending.IsLetter ? _letters : _changes).Add(pending.Position, pending);
-        Count(EventBytes);
+        AccountMemory(EventBytes);
     }
 
     private void SetMetadata(PendingEvent pending, EventMetadata facts)
@@ -380,7 +397,7 @@ internal sealed class EventWindow
         if (!pending.IsFinished)
         {
             pending.Metadata = facts;
-            Count(facts.Key.Length);
+            AccountMemory(facts.Key.Length);
             Lanes.Add(pending);
         }
     }
@@ -388,10 +405,10 @@ internal sealed class EventWindow
     private void RemoveFromWindow(PendingEvent pending)
     {
         _ = (pending.IsLetter ? _letters : _changes).Remove(pending.Position);
-        Count(-(EventBytes + (pending.Metadata?.Key.Length ?? 0)));
+        AccountMemory(-(EventBytes + (pending.Metadata?.Key.Length ?? 0)));
     }
 
-    private void Count(int bytes)
+    private void AccountMemory(int bytes)
     {
         _eventBytes += bytes;
         _budget?.Resize(Bytes);

@@ -2,11 +2,14 @@ namespace RaftCluster.Node.Features.Subscriptions;
 
 /// <summary>
 /// Keeps a subscription's events in order. Each key has a lane, a queue of its events. Only a lane's first event can be
-/// ready, and only while no event of the lane is claimed. Not thread-safe.
+/// ready, and only while no event of the lane is claimed. An event is either a change from the change log, or a dead
+/// letter that is being replayed. Not thread-safe.
 /// </summary>
 internal sealed class Lanes
 {
     private readonly Dictionary<ulong, Lane> _lanes = [];
+
+    // The first event of each unclaimed lane: ready if its due time is 0, and delayed until that time otherwise.
     private readonly SortedSet<PendingEvent> _ready = new(Comparer<PendingEvent>.Create(ByPosition));
     private readonly SortedSet<PendingEvent> _delayed = new(Comparer<PendingEvent>.Create(ByDue));
 
@@ -33,6 +36,7 @@ internal sealed class Lanes
     /// </summary>
     public void Set(PendingEvent pending, long claim, long due, bool isFinished = false)
     {
+        // An event from saved progress is in no lane until its metadata has been read.
         var lane = pending.Metadata is { } facts ? _lanes[facts.Lane] : null;
         if (lane is not null)
         {
@@ -85,9 +89,11 @@ internal sealed class Lanes
         var lane = _lanes[number];
         var changes = lane.Events.Where(static one => one is { IsFinished: false, IsLetter: false });
         var removed = changes.Skip(keep).ToList();
+        // The lane is read again from one position on, so nothing before an event that must stay can be removed.
         removed.RemoveRange(0, removed.FindLastIndex(MustStay) + 1);
         if (removed.Count > 0)
         {
+            // This only retires the objects. Reading the events again creates new ones.
             removed.ForEach(static one => one.IsFinished = true);
             lane.Events = new Queue<PendingEvent>(lane.Events.Where(static one => !one.IsFinished));
             lane.Changes -= removed.Count;
@@ -95,6 +101,8 @@ internal sealed class Lanes
 
         return removed;
 
+        // Reading again would lose a claim, or that the event is to become a dead letter or has no attempts left. And
+        // a snapshot event, a row that existed when the subscription started, is not in the change log.
         static bool MustStay(PendingEvent one) =>
             one.Claim != 0
             || one.IsExpired
@@ -121,7 +129,8 @@ internal sealed class Lanes
             : [.. _ready.TakeWhile(static one => !one.IsSentAlone).Take(maxCount)];
 
     /// <summary>
-    /// Selects the events for one webhook request: one that has failed before, or several that have not.
+    /// Selects the events for one webhook request: one that has failed before, or several that have not. Unlike a
+    /// worker's claim, a request may have several events of one lane, in their order.
     /// </summary>
     public List<PendingEvent> ForWebhook(int maxCount)
     {

@@ -3,13 +3,20 @@ using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Features.Subscriptions;
 
-/// <content>What follows from a failure: a retry, a pause of the receiver, or a dead letter.</content>
+/// <content>
+/// What follows from a failure: a retry, a pause of all webhook requests, or a dead letter. An event runs out of
+/// attempts only when it fails alone: as the only event of its claim, or by a worker's verdict on it. A failed batch
+/// does not show which of its events is bad.
+/// </content>
 internal sealed partial class Ledger
 {
+    /// <summary>A scheduled pause is lengthened by up to a tenth, in this many steps.</summary>
+    private const int JitterSteps = 1000;
+
     /// <summary>The longest time that an event waits beyond its receiver's pause.</summary>
     private static readonly TimeSpan _maxDeferral = TimeSpan.FromMinutes(5);
 
-    /// <summary>Applies the outcome of a push.</summary>
+    /// <summary>Applies the outcome of a push, that is, of one webhook request.</summary>
     public void Report(long claim, DeliveryOutcome outcome)
     {
         var events = EventsOfClaim(claim);
@@ -20,15 +27,16 @@ internal sealed partial class Ledger
                 _backoff.OnSuccess();
                 break;
             case DeliveryOutcome.Failed { IsRateLimit: true } limited:
+                // FailingSince is 0 if the last outcome before this one was a success.
                 var othersGotThrough = FailingSince == 0;
                 _backoff.OnRateLimit(Now, limited.RetryAfter);
                 events.ForEach(one => Defer(one, limited.Why, othersGotThrough));
                 break;
             case DeliveryOutcome.Failed { RetryAfter: { } pause } failed:
-                events.ForEach(one => FailWithPause(one, failed.Why, pause, mayBeLast: events.Count == 1));
+                events.ForEach(one => FailWithPause(one, failed.Why, pause, failedAlone: events.Count == 1));
                 break;
             case DeliveryOutcome.Failed failed:
-                events.ForEach(one => Fail(one, failed.Why, after: null, mayBeLast: events.Count == 1));
+                events.ForEach(one => Fail(one, failed.Why, after: null, failedAlone: events.Count == 1));
                 break;
             case DeliveryOutcome.Gone gone:
                 Release(claim);
@@ -46,7 +54,8 @@ internal sealed partial class Ledger
 
     /// <summary>
     /// Turns the old events of failing keys into dead letters. Otherwise their history would be dropped, and the
-    /// subscription would be lost for all keys.
+    /// subscription would be lost for all keys. This also happens to a subscription that stops a key on failure. There
+    /// the letter stays in its lane, and only serves as a copy of the event that needs no history.
     /// </summary>
     /// <param name="before">The time before which a change is old, in microseconds since 1970 (UTC).</param>
     public void DeadLetterOldEvents(long before)
@@ -94,6 +103,7 @@ internal sealed partial class Ledger
             pause += Backoff.Of(pending.Deferrals - 1, TimeSpan.FromSeconds(1), _maxDeferral);
         }
 
+        // If nothing gets through, the receiver limits all keys, and this event's own delay does not grow.
         pending.Deferrals += pending.Deferrals == 0 || othersGotThrough ? 1 : 0;
         Delay(pending, pause);
     }
@@ -102,12 +112,12 @@ internal sealed partial class Ledger
     /// Handles a failure with <c>Retry-After</c>. It counts time instead of attempts, so that short pauses do not use
     /// up in seconds a schedule that is meant to last days.
     /// </summary>
-    private void FailWithPause(PendingEvent pending, string why, TimeSpan pause, bool mayBeLast)
+    private void FailWithPause(PendingEvent pending, string why, TimeSpan pause, bool failedAlone)
     {
         RecordFailure(pending, why);
         pending.IsSentAlone = true;
         var schedule = _definition.Retries.Sum(static retry => retry.TotalMilliseconds);
-        if (mayBeLast && Now - pending.FirstFailure >= schedule)
+        if (failedAlone && Now - pending.FirstFailure >= schedule)
         {
             pending.Attempts++;
             StopRetrying(pending);
@@ -117,9 +127,8 @@ internal sealed partial class Ledger
         Delay(pending, pause);
     }
 
-    // Counts a failed attempt and schedules the next, or stops retrying. mayBeLast is false if the event was sent in a
-    // batch.
-    private void Fail(PendingEvent pending, string why, TimeSpan? after, bool mayBeLast = true)
+    // Counts a failed attempt and schedules the next, or stops retrying. A worker may specify the pause in "after".
+    private void Fail(PendingEvent pending, string why, TimeSpan? after, bool failedAlone = true)
     {
         RecordFailure(pending, why);
         pending.Attempts++;
@@ -130,10 +139,10 @@ internal sealed partial class Ledger
             return;
         }
 #endif
-        // A failed batch does not show which event is bad, so each gets an attempt of its own.
+        // If its last attempt was in a batch, it gets one more, alone.
         var hasUsedAllAttempts = pending.Attempts > _definition.Retries.Length;
-        pending.IsSentAlone = hasUsedAllAttempts && !mayBeLast;
-        if (hasUsedAllAttempts && mayBeLast)
+        pending.IsSentAlone = hasUsedAllAttempts && !failedAlone;
+        if (hasUsedAllAttempts && failedAlone)
         {
             StopRetrying(pending);
             return;
@@ -141,7 +150,7 @@ internal sealed partial class Ledger
 
         // The jitter keeps events that failed together from coming back together.
         var scheduled = _definition.Retries.ElementAtOrDefault(pending.Attempts - 1);
-        Delay(pending, after ?? scheduled * (1 + (RandomNumbers.Next(0, 1000) / 10_000.0)));
+        Delay(pending, after ?? scheduled * (1 + (RandomNumbers.Next(0, JitterSteps) / (10.0 * JitterSteps))));
     }
 
     private void RecordFailure(PendingEvent pending, string why)
@@ -153,6 +162,7 @@ internal sealed partial class Ledger
         Version++;
     }
 
+    // The event now blocks its key: until its dead letter is written, or, with StopsOnFailure, until a resume.
     private void StopRetrying(PendingEvent pending)
     {
         Window.Lanes.Set(pending, claim: 0, PendingEvent.Never);

@@ -17,7 +17,7 @@ internal sealed record WorkerVerdict(EventPosition Position, bool IsDone, TimeSp
 /// The delivery state of one subscription: which events are claimed by which worker or webhook request (a push), and
 /// what follows from a success or a failure. A claim is a numbered, temporary right to some events: positive for a
 /// worker, negative for a push. The unfinished events themselves are in the <see cref="Window"/>. It does no I/O, and
-/// is not thread-safe.
+/// is not thread-safe. Ledger.Failures.cs has the retries, and decides which events become dead letters.
 /// </summary>
 internal sealed partial class Ledger
 {
@@ -72,6 +72,7 @@ internal sealed partial class Ledger
             _claims[claim.Key] = new ActiveClaim([.. claim]) { Since = time.GetTimestamp() };
         }
 
+        // The former leader saved these events as out of attempts, but had not written their dead letters yet.
         _pendingDeadLetters.UnionWith(
             Window.Events.Where(one => one.Due == PendingEvent.Never && !definition.StopsOnFailure)
         );
@@ -121,7 +122,7 @@ internal sealed partial class Ledger
             {
                 // Count it as an attempt. Otherwise an event that crashes each worker would be delivered for ever.
                 var events = EventsOfClaim(claim);
-                events.ForEach(one => Fail(one, "the claim ran out", TimeSpan.Zero, mayBeLast: events.Count == 1));
+                events.ForEach(one => Fail(one, "the claim ran out", TimeSpan.Zero, failedAlone: events.Count == 1));
                 _ = _claims.Remove(claim);
             }
         }
@@ -235,6 +236,8 @@ internal sealed partial class Ledger
     /// <summary>Ends a pause, and makes every event that waits for a retry ready now.</summary>
     public void Resume()
     {
+        // An event that is about to become a dead letter is not retried, unless its key stops on failure: then a
+        // resume is what lets the key continue.
         var waiting = Window.Events.Where(static one => one is { Claim: 0, Due: > 0 });
         foreach (var pending in waiting.Where(one => _definition.StopsOnFailure || !_pendingDeadLetters.Contains(one)))
         {

@@ -4,10 +4,13 @@ using RaftCluster.StateMachine.Subscriptions;
 
 namespace RaftCluster.Node.Features.Subscriptions;
 
-/// <content>Making dead letters, within their limits.</content>
+/// <content>
+/// Prepares, counts and replays dead letters. A letter is one row of metadata, and a copy of its event's change in
+/// further rows, the pieces. The <see cref="Ledger"/> selects the events, and Subscription.Saving.cs writes the rows.
+/// </content>
 internal sealed partial class Subscription
 {
-    private const string ClearLetters = "replay or discard them, and resume it";
+    private const string HowToResume = "replay or discard them, and resume it";
 
     // Counts the stored dead letters and those that are being written. Only the task that saves changes it.
     private readonly LetterTally _letters;
@@ -19,8 +22,8 @@ internal sealed partial class Subscription
     private (int Count, long Bytes) _storedLetters;
 
     /// <summary>
-    /// Opens a reservation for dead letters that are listed or written. It has a separate owner, so that pushes that
-    /// hang can't block either.
+    /// Opens a reservation of memory for dead letters that are listed or written. It counts against a separate share of
+    /// the pool, so that webhook requests that hang block neither the listing nor the writing.
     /// </summary>
     public Reservation ReserveForLetters() => _services.Budgets.SubscriptionEvents.Open($"{BudgetOwner}/letters");
 
@@ -116,6 +119,7 @@ internal sealed partial class Subscription
         List<DeadLetter> letters = [];
         List<Operation.Put> pieces = [];
         var candidates = WithLedger(static ledger => ledger.PendingDeadLetters.Take(MaxLettersPerTransaction).ToList());
+        // While a disk is low, no letter is written, and the keys wait.
         if (candidates.Count == 0 || _services.IsDiskLow())
         {
             return (events, letters, pieces);
@@ -123,42 +127,48 @@ internal sealed partial class Subscription
 
         using var rows = Store.Read();
         using var renderer = new EventRenderer(Name, Ids, rows, _services.Tables, memory);
-        var isFull = false;
+        var isAtLimit = false;
         foreach (var pending in candidates.TakeWhile(_ => renderer is { Bytes: < BatchBytes, DeniedBytes: 0 }))
         {
-            // An event that already has a letter needs no more space.
+            // A replayed event that failed again already has a letter. Only its metadata is rewritten, so the limits
+            // do not apply to it.
             var stored = DeadLetters.Find(rows, Name, pending.Position);
             var isNew = stored is null;
-            if (isNew && !isFull)
+            if (isNew && !isAtLimit)
             {
-                isFull = !Change(CheckLetterLimit);
+                isAtLimit = !Change(PauseUnlessLetterFits);
             }
 
-            if ((isNew && isFull) || renderer.ChangeOf(pending) is not { } change)
+            if ((isNew && isAtLimit) || renderer.ChangeOf(pending) is not { } change)
             {
                 continue;
             }
 
-            if (stored is null && !TryCountLetter(rows, pending.Metadata!.Table, change.Length))
+            if (isNew && !TryCountLetter(rows, pending.Metadata!.Table, change.Length))
             {
-                isFull = true;
+                isAtLimit = true;
                 continue;
             }
 
-            var position = pending.Position;
-            var facts = pending.Metadata!;
-            var why = pending.Why ?? "its attempts ran out";
-            var now = _services.Time.GetUtcNow();
-            var bytes = stored?.Bytes ?? change.Length;
-            letters.Add(
-                new(position.Revision, position.Position, facts.Time, facts.Lane, bytes, now, pending.Attempts, why)
-            );
-            pieces.AddRange(stored is null ? DeadLetters.WriteChange(Name, position, change) : []);
+            letters.Add(LetterOf(pending, stored?.Bytes ?? change.Length));
+            pieces.AddRange(isNew ? DeadLetters.WriteChange(Name, pending.Position, change) : []);
             _ = events.Add(pending);
         }
 
         return (events, letters, pieces);
     }
+
+    private DeadLetter LetterOf(PendingEvent pending, int changeBytes) =>
+        new(
+            pending.Position.Revision,
+            pending.Position.Position,
+            pending.Metadata!.Time,
+            pending.Metadata.Lane,
+            changeBytes,
+            At: _services.Time.GetUtcNow(),
+            Attempts: pending.Attempts,
+            Why: pending.Why ?? "its attempts ran out"
+        );
 
     /// <summary>Counts a new letter, or pauses the subscription when its owner's quota is used up.</summary>
     private bool TryCountLetter(IRowReader rows, string table, int bytes)
@@ -175,14 +185,15 @@ internal sealed partial class Subscription
     }
 
     /// <summary>Whether another dead letter is allowed. If not, it pauses the subscription.</summary>
-    private bool CheckLetterLimit(Ledger ledger)
+    private bool PauseUnlessLetterFits(Ledger ledger)
     {
-        // A replay must continue, even if new letters are written before old ones are removed.
+        // The limits are doubled during a replay, which must continue even if new letters are written before the
+        // delivered ones are removed.
         var factor = ledger.Window.Letters.Count > 0 ? 2 : 1;
         var fits = _letters.Count < factor * DeadLetters.MaxCount && _letters.Bytes < factor * DeadLetters.MaxBytes;
         if (!fits)
         {
-            ledger.PauseFor($"it has as many dead letters as it may: {ClearLetters}");
+            ledger.PauseFor($"it has as many dead letters as it may: {HowToResume}");
         }
 
         return fits;
@@ -193,7 +204,7 @@ internal sealed partial class Subscription
     {
         if (ledger.Window.Letters.Count == 0 && ledger.RedeliveredLetters.Count == 0)
         {
-            ledger.PauseFor($"{reason}: {ClearLetters}");
+            ledger.PauseFor($"{reason}: {HowToResume}");
         }
     }
 }

@@ -12,10 +12,16 @@ internal sealed partial class Subscription : IEventSink
     /// <summary>How long a request waits for the reader to skip a backlog of irrelevant changes.</summary>
     private static readonly TimeSpan _maxCatchUp = TimeSpan.FromSeconds(2);
 
-    // A request waits for the revision _awaited, and the reader has done what it can up to _caughtUp.
+    // The highest revision that a request has waited for in CatchUpAsync.
     private long _awaited;
+
+    // The last revision that the reader had read when it last went to sleep.
     private long _caughtUp = -1;
+
+    // Whether the reader stopped because the window was full.
     private bool _waitsForCapacity;
+
+    // Whether history was dropped that the subscription had yet to deliver.
     private bool _isLost;
 
     bool IEventSink.IsFull => WithLedger(static ledger => ledger.Window.IsFull);
@@ -99,6 +105,7 @@ internal sealed partial class Subscription : IEventSink
 
             lock (_gate)
             {
+                // Wake the requests that wait for the reader to catch up, or that must report the loss.
                 if (awaited > _caughtUp || _isLost)
                 {
                     _eventsReady.Raise();
@@ -162,6 +169,13 @@ internal sealed partial class Subscription : IEventSink
             LastFailure = ledger.LastFailure,
             Attempts = new AttemptCounts(ledger.Delivered, ledger.Failed, ledger.DeadLettered),
         };
+        return WithLoss(status, isLost, rows);
+    }
+
+    /// <summary>Marks a status as lost if the position is unknown, or if the history at it was dropped.</summary>
+    private static SubscriptionStatus WithLoss(SubscriptionStatus status, bool isLost, IRowReader rows)
+    {
+        var next = status.Next;
         if (next == SubscriptionProgress.Unknown.Next)
         {
             const string Reason = "the backup does not record its position at the restored revision";

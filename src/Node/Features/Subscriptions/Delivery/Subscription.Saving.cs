@@ -4,22 +4,31 @@ using RaftCluster.StateMachine.Subscriptions;
 
 namespace RaftCluster.Node.Features.Subscriptions;
 
-/// <content>Writing progress and dead letters to the log.</content>
+/// <content>
+/// Writes progress and dead letters to the log. The <see cref="Ledger"/> has the delivery state in memory, and a new
+/// leader continues from what was saved of it. Subscription.Letters.cs builds and counts the letters.
+/// </content>
 internal sealed partial class Subscription
 {
     /// <summary>The maximum number of dead letters that one transaction writes, and that it removes.</summary>
     private const int MaxLettersPerTransaction = 200;
+
+    /// <summary>The maximum bytes of dead letters' changes in one transaction.</summary>
+    private const int MaxPieceBytesPerTransaction = 2 * DeadLetters.PieceBytes;
 
     private static readonly TimeSpan _proposalTimeout = TimeSpan.FromSeconds(5);
 
     private readonly SemaphoreSlim _saving = new(1, 1);
     private readonly Signal _ticked = new();
 
+    // The last saved progress: the position that it had reached, the oldest revision that it still needed, and the
+    // ledger's version. Skipping an irrelevant change moves the position, but does not raise the version.
     private (EventPosition Reached, long Next) _savedPosition;
     private long _savedVersion;
+
     private bool _savesPosition;
     private string? _loggedReason;
-    private bool _hasLoggedForgetting;
+    private bool _hasLoggedDiscard;
 
     /// <summary>Triggers the periodic work: handling timeouts, and saving what has changed.</summary>
     /// <param name="savesPosition">Whether to save even if the only progress is skipped, irrelevant changes.</param>
@@ -91,7 +100,7 @@ internal sealed partial class Subscription
             if (savesPosition)
             {
                 LogIfStopped();
-                LogIfForgotten();
+                LogIfProgressDiscarded();
                 Change(IsolateFailingKeys);
             }
 
@@ -107,14 +116,16 @@ internal sealed partial class Subscription
     {
         if (_services.HistoryRetention is { } retention)
         {
-            // The margin covers a running attempt, and writing the letters.
-            var age = retention > Definition.Hold ? retention : Definition.Hold;
-            var margin = TimeSpan.FromTicks(Math.Min(age.Ticks / 10, TimeSpan.TicksPerHour));
-            ledger.DeadLetterOldEvents(
-                (_services.Consensus.Clock.GetUtcNow() - age + margin).ToUnixTimeMilliseconds() * 1000
-            );
+            // History stays for the longer of the two times. Shortly before that ends, the events of failing keys
+            // become dead letters, which need no history. The margin covers a running attempt, and writing the letters.
+            var maxAge = retention > Definition.Hold ? retention : Definition.Hold;
+            var margin = TimeSpan.FromTicks(Math.Min(maxAge.Ticks / 10, TimeSpan.TicksPerHour));
+            var oldBefore = _services.Consensus.Clock.GetUtcNow() - maxAge + margin;
+            ledger.DeadLetterOldEvents(oldBefore.ToUnixTimeMilliseconds() * TimeSpan.MicrosecondsPerMillisecond);
         }
 
+        // Parking drops a blocked lane's backlog from the window, to be read again later. With a total order there is
+        // no other lane that would gain, and older state versions can't save which lanes are parked.
         if (!Definition.HasTotalOrder && _services.Consensus.StateVersion >= EntryFormats.OfSubscriptionInfo)
         {
             ledger.Window.ParkBlockedLanes();
@@ -135,11 +146,11 @@ internal sealed partial class Subscription
         _loggedReason = reason;
     }
 
-    private void LogIfForgotten()
+    private void LogIfProgressDiscarded()
     {
-        if (!_hasLoggedForgetting && WithLedger(static ledger => ledger.Window.HasDiscardedProgress))
+        if (!_hasLoggedDiscard && WithLedger(static ledger => ledger.Window.HasDiscardedProgress))
         {
-            _hasLoggedForgetting = true;
+            _hasLoggedDiscard = true;
             LogForgotten(_services.Log, Name);
         }
     }
@@ -153,20 +164,14 @@ internal sealed partial class Subscription
             RecountLettersIfUnsure();
             using var memory = ReserveForLetters();
             var (becomingLetters, letters, pieces) = PrepareLetters(memory);
-            // A change may be too long for one entry, so its pieces are written first. The letter's row comes last, and
-            // makes them count.
-            while (pieces.Sum(static piece => (long)piece.Value.Length) > 2 * DeadLetters.PieceBytes)
+            // The letters' changes may be too long for one entry, so some of their pieces are written ahead. A piece
+            // has no effect until its letter's row exists, which comes last.
+            while (pieces.Sum(static piece => (long)piece.Value.Length) > MaxPieceBytesPerTransaction)
             {
-                var bytes = 0L;
-                var part = pieces
-                    .TakeWhile(piece => (bytes += piece.Value.Length) <= 2 * DeadLetters.PieceBytes)
-                    .ToList();
-                if (!await ProposeAsync(part, progress: null, cancellation))
+                if (!await ProposeAsync(TakeFirstPieces(pieces), progress: null, cancellation))
                 {
                     return false;
                 }
-
-                pieces.RemoveRange(0, part.Count);
             }
 
             var (version, progress, redelivered) = WithLedger(ledger =>
@@ -184,7 +189,8 @@ internal sealed partial class Subscription
                 .. pieces,
                 .. letters.Select(letter => DeadLetters.Write(Name, letter)),
             ];
-            if (rows.Count == 0 && version == _savedVersion && (progress.Reached, progress.Next) == _savedPosition)
+            var isProgressSaved = version == _savedVersion && (progress.Reached, progress.Next) == _savedPosition;
+            if (rows.Count == 0 && isProgressSaved)
             {
                 return true;
             }
@@ -201,20 +207,41 @@ internal sealed partial class Subscription
                 return true;
             }
 
-            // The letters are stored now. Update the counts, and let their keys continue.
-            _letters.Add(-redeliveredLetters.Count, -redeliveredLetters.Sum(static letter => (long)letter.Bytes));
-            _mustRecount = false;
-            Change(ledger =>
-            {
-                _storedLetters = (_letters.Count, _letters.Bytes);
-                ledger.RedeliveredLetters.ExceptWith(redelivered);
-                ledger.OnDeadLettersWritten(becomingLetters);
-                if (letters.Count > 0)
-                {
-                    _ = CheckLetterLimit(ledger);
-                }
-            });
+            OnLettersSaved(becomingLetters, redelivered, redeliveredLetters);
         }
+    }
+
+    /// <summary>Removes as many pieces from the start of a list as fit one transaction, and returns them.</summary>
+    private static List<Operation.Put> TakeFirstPieces(List<Operation.Put> pieces)
+    {
+        var bytes = 0L;
+        var first = pieces.TakeWhile(piece => (bytes += piece.Value.Length) <= MaxPieceBytesPerTransaction).ToList();
+        pieces.RemoveRange(0, first.Count);
+        return first;
+    }
+
+    /// <summary>Updates the counts of dead letters after a transaction, and lets their keys continue.</summary>
+    /// <param name="written">The events that it wrote as letters. They were counted when they were prepared.</param>
+    /// <param name="redelivered">The events that a replay has delivered.</param>
+    /// <param name="removed">The letters that those had, and that the transaction removed.</param>
+    private void OnLettersSaved(
+        HashSet<PendingEvent> written,
+        List<EventPosition> redelivered,
+        List<DeadLetter> removed
+    )
+    {
+        _letters.Add(-removed.Count, -removed.Sum(static letter => (long)letter.Bytes));
+        _mustRecount = false;
+        Change(ledger =>
+        {
+            _storedLetters = (_letters.Count, _letters.Bytes);
+            ledger.RedeliveredLetters.ExceptWith(redelivered);
+            ledger.OnDeadLettersWritten(written);
+            if (written.Count > 0)
+            {
+                _ = PauseUnlessLetterFits(ledger);
+            }
+        });
     }
 
     /// <summary>Writes rows and progress together, and only in this term and under this definition.</summary>

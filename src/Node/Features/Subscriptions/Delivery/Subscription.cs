@@ -37,9 +37,13 @@ internal sealed record SubscriptionServices(
 
 /// <summary>
 /// A running subscription on the leader, for one revision of its definition and one Raft term. It reads events from the
-/// change log into its <see cref="Ledger"/>, hands them to workers or a pusher, and saves its progress in the log.
-/// Thread-safe.
+/// change log into its <see cref="Ledger"/>, hands them to workers or to a push (a webhook), and saves its progress in
+/// the log. Thread-safe.
 /// </summary>
+/// <remarks>
+/// This part loads the subscription and hands events out. Subscription.Reading.cs fills the window and reports the
+/// status, Subscription.Saving.cs writes to the log, and Subscription.Letters.cs prepares dead letters.
+/// </remarks>
 #pragma warning disable CA1001 // Its fields have neither timers nor handles, and late callers may still use them.
 internal sealed partial class Subscription : IDeliveries
 #pragma warning restore CA1001
@@ -50,7 +54,7 @@ internal sealed partial class Subscription : IDeliveries
     /// <summary>With this many bytes of events in open requests, a push starts no further one.</summary>
     private const int MaxPushedBytes = 4 * BatchBytes;
 
-    private const string Restored =
+    private const string RestoredPauseReason =
         "the cluster was restored or recovered, so finished events may come again under new ids";
 
     private readonly SubscriptionServices _services;
@@ -84,19 +88,7 @@ internal sealed partial class Subscription : IDeliveries
         Owner = SubscriptionOwner.Read(rows, Name);
         var history = services.Consensus.HistoryId;
         Ids = Owner.HasOwnIds ? EventIds.Unique(history, Name) : EventIds.Shared(history);
-        _start = row.ReadProgress(rows);
-        if (_start.Cluster != services.Cluster)
-        {
-            // The progress comes from another cluster's backup. Pause, because a copy of production must not call
-            // production's receivers, and drop the claims, because the old cluster's workers are gone.
-            _start = _start with
-            {
-                Cluster = services.Cluster,
-                Pause = Restored,
-                Open = [.. _start.Open.Select(static open => open with { Claim = 0 })],
-            };
-        }
-
+        _start = PauseIfRestored(row.ReadProgress(rows), services.Cluster);
         _savedPosition = (_start.Reached, _start.Next);
         _letters = new LetterTally(Owner.HasQuota ? Owner.Token : null, Definition.Table);
         _windowBudget = new WindowBudget(services.Budgets.SubscriptionWindows);
@@ -240,6 +232,8 @@ internal sealed partial class Subscription : IDeliveries
                 _eventsReady.Raise();
             }
 
+            // The reader continues if it stopped at a full window, or if it skipped the events of a blocked key that
+            // may now need them (see ParkedLanes).
             if ((_waitsForCapacity || _ledger.Window.MayNeedRefill) && !_ledger.Window.IsFull)
             {
                 _readNeeded.Raise();
@@ -309,6 +303,25 @@ internal sealed partial class Subscription : IDeliveries
         }
     }
 
+    /// <summary>
+    /// Pauses progress that comes from another cluster's backup, because a copy of production must not call
+    /// production's receivers. It also drops the claims, because the old cluster's workers are gone.
+    /// </summary>
+    private static SubscriptionProgress PauseIfRestored(SubscriptionProgress saved, ulong cluster)
+    {
+        if (saved.Cluster == cluster)
+        {
+            return saved;
+        }
+
+        return saved with
+        {
+            Cluster = cluster,
+            Pause = RestoredPauseReason,
+            Open = [.. saved.Open.Select(static open => open with { Claim = 0 })],
+        };
+    }
+
     private async ValueTask<bool> WaitToClaimAsync(Func<bool> isReady, CancellationToken cancellation)
     {
         if (Volatile.Read(ref _deniedBytes) is > 0 and var bytes)
@@ -355,6 +368,10 @@ internal sealed partial class Subscription : IDeliveries
         }
     }
 
+    /// <summary>
+    /// Runs one of the subscription's tasks. A failure of the store fails the node. Any other exception is logged, and
+    /// ends only this instance.
+    /// </summary>
     private async Task RunSupervisedAsync(Func<Task> work)
     {
         var isDone = false;
@@ -367,6 +384,7 @@ internal sealed partial class Subscription : IDeliveries
             End();
         }
 
+        // Wake the waiters, so that they notice that the subscription has stopped.
         lock (_gate)
         {
             _eventsReady.Raise();

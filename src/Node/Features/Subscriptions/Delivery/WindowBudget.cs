@@ -21,10 +21,12 @@ internal sealed class WindowBudget(MemoryBudget pool) : IDisposable
     private long Total => Math.Max(pool.Guaranteed, pool.Used + pool.Available);
 
     /// <summary>
-    /// The size that every window may reach: one step less than its share, because its last event may start another
-    /// step.
+    /// The bytes that every window may reach: an equal share of the last quarter, less one step, because its last event
+    /// may start another step.
     /// </summary>
     private long SmallWindow => Math.Max(Step, (Total / 4 / SubscriptionManager.MaxSubscriptions) - Step);
+
+    private long AvailableBeforeLastQuarter => pool.Available - (Total / 4);
 
     /// <summary>Sets the reservation to the window's size.</summary>
     public void Resize(long bytes) => _reserved.Resize(_isDisposed ? 0 : (bytes + Step - 1) / Step * Step);
@@ -34,20 +36,23 @@ internal sealed class WindowBudget(MemoryBudget pool) : IDisposable
     {
         if (bytes >= SmallWindow)
         {
-            return hasConsumers ? bytes < pool.Available - (Total / 4) : pool.Available > Total / 2;
+            // With consumers, it must leave the last quarter free, and as much again as it has itself. So no single
+            // window takes the memory of the others. Without consumers, it must leave half of the pool free.
+            return hasConsumers ? bytes < AvailableBeforeLastQuarter : pool.Available > Total / 2;
         }
 
         // A small window may grow even when the pool is short. But one key can be far longer than a small window, so
-        // there is a limit too.
+        // there is a limit too: with consumers, until the pool is overdrawn by its own size; without, until only an
+        // eighth is free.
         return pool.Available > (hasConsumers ? -Total : Total / 8);
     }
 
     /// <summary>Whether dead letters that take so many bytes may be added.</summary>
-    public bool MayAdd(long bytes) => bytes < SmallWindow || bytes < pool.Available - (Total / 4);
+    public bool MayAdd(long bytes) => bytes < SmallWindow || bytes < AvailableBeforeLastQuarter;
 
     /// <summary>
-    /// Whether a window of a size may load one more saved event. That may overdraw the pool: the former leader had
-    /// memory for it, and other windows have merely loaded first here.
+    /// Whether a window of a size may load one more saved event. That may overdraw the pool by half of its size: the
+    /// former leader had memory for the event, and other windows have merely loaded first here.
     /// </summary>
     public bool MayLoad(long bytes) => bytes < SmallWindow || pool.Available > -Total / 2;
 

@@ -1,37 +1,7 @@
-using System.Text;
 using RaftCluster.Node.Consensus;
 using RaftCluster.StateMachine.Replicas;
 
 namespace RaftCluster.Node.Replication.Leaderless;
-
-/// <summary>What a member reports about its disk: <c>id:u64, weight:i32, low:u8, zone</c>.</summary>
-/// <param name="Id">The id of its replica.</param>
-/// <param name="Weight">The weight that it was started with.</param>
-/// <param name="IsLow">Whether the disk is below its reserve.</param>
-/// <param name="Zone">The zone that it was started with.</param>
-internal sealed record DiskReply(ulong Id, int Weight, bool IsLow, string Zone)
-{
-    /// <summary>Reads a response.</summary>
-    public static DiskReply Of(ReplicaResponse response) =>
-        new(
-            BitConverter.ToUInt64(response.Record.Span),
-            BitConverter.ToInt32(response.Record.Span[8..]),
-            response.Record.Span[12] == 1,
-            Encoding.UTF8.GetString(response.Record.Span[13..])
-        );
-
-    /// <summary>Writes the response.</summary>
-    public ReplicaResponse ToResponse() =>
-        ReplicaResponse.WithRecord(
-            (byte[])
-                [
-                    .. BitConverter.GetBytes(Id),
-                    .. BitConverter.GetBytes(Weight),
-                    IsLow ? (byte)1 : (byte)0,
-                    .. Encoding.UTF8.GetBytes(Zone),
-                ]
-        );
-}
 
 /// <summary>A member that can't accept rows now, and why.</summary>
 internal sealed record Obstacle(string Node, string Why);
@@ -53,7 +23,7 @@ internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer ser
     private static readonly TimeSpan _staleAfter = TimeSpan.FromSeconds(10);
 
     private readonly Lock _gate = new();
-    private readonly Dictionary<string, Member> _members = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, PollState> _members = new(StringComparer.Ordinal);
 
     /// <summary>How many partitions each disk may fetch at a time, and which disks are full.</summary>
     public MoveLimits MoveLimits { get; } = new(services.Time);
@@ -76,7 +46,7 @@ internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer ser
                 // Stale data starts over, so that time in which this node did not poll does not count as silence.
                 if (!_members.TryGetValue(node, out var member) || Age(member.PolledAt) > _staleAfter)
                 {
-                    _members[node] = member = new Member { RespondedAt = services.Time.GetTimestamp() };
+                    _members[node] = member = new PollState { RespondedAt = services.Time.GetTimestamp() };
                 }
 
                 var isDue = isUrgent || member.PolledAt == 0 || Age(member.PolledAt) >= _pollInterval;
@@ -122,7 +92,7 @@ internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer ser
         {
             foreach (var (node, member) in _members.Where(one => Age(one.Value.PolledAt) < _staleAfter))
             {
-                if (member.HasFailed || (!member.Poll.IsCompleted && Age(member.PolledAt) >= ResponseTimeout))
+                if (member.HasFailed || IsOverdue(member))
                 {
                     found.Add(new Obstacle(node, $"{node} does not respond: start it, or remove it"));
                 }
@@ -145,7 +115,8 @@ internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer ser
     public PlacementSettings Update(PlacementSettings settings)
     {
         var all = services.Gossip.Members;
-        if (!AwaitsMembers(settings))
+        // Drop the settings of former members.
+        if (!AwaitsMembersAfterRecovery(settings))
         {
             settings = settings with { Members = settings.Members.RemoveRange(settings.Members.Keys.Except(all)) };
         }
@@ -156,11 +127,7 @@ internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer ser
         {
             if (Of(node) is { } reported)
             {
-                // If a member is marked as leaving but now reports another disk, it was removed and has joined again.
-                // Its old settings, with the weight 0, no longer apply.
-                var before = settings.Of(node);
-                before =
-                    before.IsLeaving && before.Disk != reported.Id && before.Disk != 0 ? new MemberPlacement() : before;
+                var before = HasRejoined(settings.Of(node), reported) ? new MemberPlacement() : settings.Of(node);
                 settings = settings.With(
                     node,
                     before with
@@ -177,6 +144,13 @@ internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer ser
         return settings;
     }
 
+    /// <summary>
+    /// Whether a member is marked as leaving, but now reports another disk. It was then removed and has joined again,
+    /// so its old settings, with the weight 0, no longer apply.
+    /// </summary>
+    private static bool HasRejoined(MemberPlacement stored, DiskReply reported) =>
+        stored.IsLeaving && stored.Disk != reported.Id && stored.Disk != 0;
+
     /// <summary>The members as input for a plan. Those that respond and have free space accept partitions.</summary>
     public List<Candidate> Candidates(PlacementSettings settings) =>
         [
@@ -192,15 +166,17 @@ internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer ser
     /// Whether absent members must stay in the settings: after a recovery they rejoin, and must keep their zones and
     /// weights.
     /// </summary>
-    private bool AwaitsMembers(PlacementSettings settings) =>
+    private bool AwaitsMembersAfterRecovery(PlacementSettings settings) =>
         settings.ResumedIn < services.Options.Epoch
         && services.Tables.Placed.Any(table =>
             services.Layouts.Of(table.Created) is { } layout && settings.AwaitsResume(layout, services.Options.Epoch)
         );
 
+    private bool IsOverdue(PollState member) => !member.Poll.IsCompleted && Age(member.PolledAt) >= ResponseTimeout;
+
     private TimeSpan Age(long timestamp) => services.Time.GetElapsedTime(timestamp);
 
-    private async Task PollAsync(string node, Member member)
+    private async Task PollAsync(string node, PollState member)
     {
         // Send one request for each placed table, or one for the id 0 if there is none. Any of them returns the disk's
         // state. Naming each table makes the member also return its layout if that is newer, as it can be after a
@@ -230,7 +206,7 @@ internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer ser
     /// <summary>
     /// The state of the polls of one member. Times are timestamps; a <see cref="PolledAt"/> of 0 means never.
     /// </summary>
-    private sealed class Member
+    private sealed class PollState
     {
         public Task Poll { get; set; } = Task.CompletedTask;
 

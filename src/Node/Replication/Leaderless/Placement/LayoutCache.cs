@@ -6,9 +6,9 @@ namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
 /// Caches the newest layout of each placed table (which disks own which partitions), from this node's Raft log, its
-/// disk and the responses of other replicas. Each frame of requests for such a table also asks the receiver for a newer
-/// layout. So a node whose log is behind learns of a move from the first replica that knows of it, and requests need no
-/// leader. Thread-safe.
+/// disk and the responses of other replicas. Each frame (batch) of requests for such a table also asks the receiver for
+/// a newer layout. So a node whose log is behind learns of a move from the first replica that knows of it, and requests
+/// need no leader. Thread-safe.
 /// </summary>
 internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaManager local)
 {
@@ -17,6 +17,8 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
     private readonly Lock _gate = new();
     private readonly ConcurrentDictionary<long, CachedLayout> _layouts = new();
     private volatile PlacementSettings _settings = PlacementSettings.None;
+
+    /// <summary>The <see cref="PlacementRows.Version"/> that was last read; -1 for none.</summary>
     private long _rowsVersion = -1;
 
     /// <summary>The placement rows in the state machine.</summary>
@@ -41,18 +43,19 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
     /// <summary>The replica set of a placed partition; empty when its table is dropped.</summary>
     public ReplicaSet ReplicasOf(long partition)
     {
-        var known = Find(StorageKeys.TableOf(partition));
+        var cached = Find(StorageKeys.TableOf(partition));
         var at = StorageKeys.NumberOf(partition);
-        if (known is null || at >= known.Sets.Length)
+        if (cached is null || at >= cached.ReplicaSets.Length)
         {
             return _emptySet;
         }
 
-        return known.Sets[at] ??= known.Layout.Partitions[at].ToReplicaSet(LocalDisk);
+        return cached.ReplicaSets[at] ??= cached.Layout.Partitions[at].ToReplicaSet(LocalDisk);
     }
 
     /// <summary>
-    /// Builds the request that makes another replica store this node's layout and finish its pending writes.
+    /// Builds the request that makes another replica store this node's layout and finish its pending writes. That is a
+    /// fence: each of its later responses reports this layout, so no write under an older one succeeds there unnoticed.
     /// </summary>
     public ReplicaRequest FenceRequest(long table) =>
         new(ReplicaRequestKind.Fence, StorageKeys.Of(StorageKeys.Partition(table, 0), []), 0, Find(table)?.Encoded);
@@ -64,15 +67,17 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
     {
         lock (_gate)
         {
+            // Start from the layout on this node's disk, so that an older one never replaces it.
             if (!_layouts.ContainsKey(table) && local.Open().LayoutOf(table) is { } stored)
             {
                 _layouts[table] = new CachedLayout(TableLayout.Read(stored), stored) { IsPersisted = true };
             }
 
-            var known = _layouts.GetValueOrDefault(table);
-            var differs = !encoded.IsEmpty && !encoded.SequenceEqual(known?.Encoded);
+            // Most calls bring the cached layout again, which needs no decoding.
+            var cached = _layouts.GetValueOrDefault(table);
+            var differs = !encoded.IsEmpty && !encoded.SequenceEqual(cached?.Encoded);
             var received = differs ? TableLayout.Read(encoded) : null;
-            if (received is not null && received.Version > (known?.Layout.Version ?? 0))
+            if (received is not null && received.Version > (cached?.Layout.Version ?? 0))
             {
                 // The owners may have changed. An earlier attempt of a write may have read owners that its retry does
                 // not reach, so the log of attempts must report those from before this moment as unknown.
@@ -82,7 +87,9 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
         }
     }
 
-    /// <summary>Completes when a table's layout is on disk, so that this node never reports an older one.</summary>
+    /// <summary>
+    /// Completes when a table's layout is on disk, so that this node never reports an older one, even after a crash.
+    /// </summary>
     public async ValueTask PersistAsync(long table)
     {
 #if CHAOS
@@ -91,13 +98,13 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
             return;
         }
 #endif
-        if (Find(table) is { IsPersisted: false } known)
+        if (Find(table) is { IsPersisted: false } cached)
         {
             await local
                 .Open()
-                .StoreLayoutAsync(table, () => _layouts.GetValueOrDefault(table, known).Encoded)
+                .StoreLayoutAsync(table, () => _layouts.GetValueOrDefault(table, cached).Encoded)
                 .ConfigureAwait(false);
-            known.IsPersisted = true;
+            cached.IsPersisted = true;
         }
     }
 
@@ -137,8 +144,13 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
             tables ??= [];
             if (tables.Add(table))
             {
-                var known = (ulong)(Of(table)?.Version ?? 0);
-                requests.Add(ReplicaRequest.ForTable(ReplicaRequestKind.Layout, partition) with { Argument = known });
+                var cachedVersion = (ulong)(Of(table)?.Version ?? 0);
+                requests.Add(
+                    ReplicaRequest.ForTable(ReplicaRequestKind.Layout, partition) with
+                    {
+                        Argument = cachedVersion,
+                    }
+                );
             }
         }
     }
@@ -146,8 +158,8 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
     /// <summary>Serves a layout request: <c>disk:u64, [the layout, if it is newer]</c>.</summary>
     public ReplicaResponse Respond(in ReplicaRequest request)
     {
-        var known = Find(StorageKeys.TableOf(request.StorageKey));
-        var newer = known?.Layout.Version > (long)request.Argument ? known.Encoded : [];
+        var cached = Find(StorageKeys.TableOf(request.StorageKey));
+        var newer = cached?.Layout.Version > (long)request.Argument ? cached.Encoded : [];
 #if CHAOS
         newer = StateMachine.Mutant.Is(StateMachine.PlacementMutants.IgnoreNewerStep) ? [] : newer;
 #endif
@@ -176,6 +188,7 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
             }
         }
 
+        // One node has sent all responses of the frame, so any of these has its disk id.
         var disk = BitConverter.ToUInt64(responses[first].Record.Span);
         for (var at = 0; at < first; at++)
         {
@@ -186,9 +199,9 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
     private CachedLayout? Find(long table)
     {
         RefreshIfLogChanged();
-        if (_layouts.TryGetValue(table, out var known))
+        if (_layouts.TryGetValue(table, out var cached))
         {
-            return known;
+            return cached;
         }
 
         // The state machine exposes a new table a moment before it raises its version, so read the log's rows anyway.
@@ -213,6 +226,7 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
         {
             var version = rows.Version;
             _settings = rows.ReadSettings();
+            // The table 0 marks the layout of a dropped table.
             foreach (var row in rows.ReadLayouts().Where(row => row.Table > 0))
             {
                 Learn(row.Table, row.Value);
@@ -229,7 +243,7 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
         public byte[] Encoded => encoded;
 
         /// <summary>The replica set of each partition, built on first use.</summary>
-        public ReplicaSet?[] Sets { get; } = new ReplicaSet?[layout.Partitions.Length];
+        public ReplicaSet?[] ReplicaSets { get; } = new ReplicaSet?[layout.Partitions.Length];
 
         public bool IsPersisted { get; set; }
     }

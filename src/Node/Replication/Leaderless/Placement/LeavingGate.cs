@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Tables;
 
@@ -5,7 +6,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
 /// Delays a member's removal, on the leader, until no placed table can lose a row by it. A live member gets the weight
-/// 0, and must hand off all its rows. A dead one may go if half of each partition's owners remain.
+/// (share of the partitions) 0, and must hand off all its rows. A dead one may go if half of each partition's owners
+/// remain.
 /// </summary>
 internal sealed class LeavingGate(
     LeaderlessServices services,
@@ -16,7 +18,7 @@ internal sealed class LeavingGate(
 {
     /// <summary>How long one removal request waits for the member to hand off its rows.</summary>
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(2);
-    private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan _pollInterval = TimeSpan.FromMilliseconds(50);
 
     /// <inheritdoc cref="IReplicaHandler.IsLeaving"/>
     public bool IsLeaving(string node) =>
@@ -32,12 +34,9 @@ internal sealed class LeavingGate(
 
         var settings = disks.Update(services.Layouts.Settings);
         var others = services.Gossip.Members.Where(other => other != node).Select(settings.CandidateOf).ToList();
-        // A dead member can hand nothing off, so it may either go now or not at all.
         if (!isAlive)
         {
-            return services
-                .Tables.Placed.Select(table => RejectIfRowsWouldBeLost(table, node, others))
-                .FirstOrDefault(why => why is not null);
+            return CheckDeadMember(node, others);
         }
 
         if (!others.Exists(member => member.Weight > 0))
@@ -48,6 +47,7 @@ internal sealed class LeavingGate(
             );
         }
 
+        // The reason to report if the caller times out at the next step.
         var why = $"{node} does not respond";
         try
         {
@@ -77,7 +77,7 @@ internal sealed class LeavingGate(
                 }
 
                 why = found;
-                await Task.Delay(_pause, services.Time, cancellation).ConfigureAwait(false);
+                await Task.Delay(_pollInterval, services.Time, cancellation).ConfigureAwait(false);
             }
         }
         catch (OperationCanceledException) when (cancellation.IsCancellationRequested)
@@ -90,6 +90,12 @@ internal sealed class LeavingGate(
             IsFinal: false
         );
     }
+
+    /// <summary>A dead member can hand nothing off, so it may either go now (null) or not at all.</summary>
+    private RemovalWait? CheckDeadMember(string node, List<Candidate> others) =>
+        services
+            .Tables.Placed.Select(table => RejectIfRowsWouldBeLost(table, node, others))
+            .FirstOrDefault(why => why is not null);
 
     /// <summary>
     /// Sets a member's weight to 0, unless a concurrent removal has left it the last member with a weight.
@@ -107,23 +113,20 @@ internal sealed class LeavingGate(
     {
         var lost = services
             .Layouts.Of(table.Created)
-            ?.Partitions.Count(layout =>
-                new[] { layout.Owners, layout.Next }.Any(set =>
-                    set.Any(disk => disk.Node == node)
-                    && 2 * PartitionMover.ExistingDisks(set, others).Count < set.Length
-                )
-            );
+            ?.Partitions.Count(layout => WouldKeepTooFew(layout.Owners) || WouldKeepTooFew(layout.Next));
         return lost is null or 0
             ? null
             : new RemovalWait(
-                $"{node} does not respond, and without it {lost} partitions of {table.Name} would keep "
-                    + $"less than half of "
-                    + $"their "
-                    + $"owners: start it, or abandon what only the absent disks have by 'raftctl table "
-                    + $"compare {table.Name} "
-                    + "--accept-loss'",
+                $"{node} does not respond, and without it {lost} partitions of {table.Name} would keep less than "
+                    + "half of their owners: start it, or abandon what only the absent disks have by "
+                    + $"'raftctl table compare {table.Name} --accept-loss'",
                 IsFinal: true
             );
+
+        // Half of the owners overlap every majority, and so still have each write that a majority acknowledged.
+        bool WouldKeepTooFew(ImmutableArray<Disk> owners) =>
+            owners.Any(disk => disk.Node == node)
+            && 2 * PartitionMover.ExistingDisks(owners, others).Count < owners.Length;
     }
 
     /// <summary>Describes why a leaving member still has rows that a placed table needs; null if it has none.</summary>
@@ -149,8 +152,8 @@ internal sealed class LeavingGate(
                     );
             }
 
-            // It owns no partition any more. Send it the newest layout, and check that it has no hinted rows either:
-            // the generation long.MaxValue means that it has some now.
+            // It owns no partition any more. Send it the newest layout, so that it knows that, and check that it has no
+            // hinted rows (rows that it has yet to deliver to their owners) either.
             var requests = Partitions
                 .Of(table)
                 .Select(partition => ReplicaRequest.ForTable(ReplicaRequestKind.HintedRows, partition))
@@ -158,10 +161,7 @@ internal sealed class LeavingGate(
             var responses = await server
                 .RequestAsync(node, requests, stop, PeerChannel.CopyReads)
                 .ConfigureAwait(false);
-            if (
-                responses is null
-                || responses.Skip(1).Any(response => HintedRowDelivery.GenerationOf(response) == long.MaxValue)
-            )
+            if (responses is null || responses.Skip(1).Any(HasHintedRowsNow))
             {
                 return $"{node} has yet to bring its rows of {table.Name} to all of their owners, so retry; "
                     + $"see 'raftctl table copies {table.Name}'";
@@ -170,4 +170,7 @@ internal sealed class LeavingGate(
 
         return null;
     }
+
+    private static bool HasHintedRowsNow(ReplicaResponse response) =>
+        HintedRowDelivery.GenerationOf(response) == long.MaxValue;
 }

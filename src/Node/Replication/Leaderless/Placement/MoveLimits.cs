@@ -17,11 +17,15 @@ internal sealed class MoveLimits(TimeProvider time)
     /// </summary>
     public const int Maximum = 32;
 
+    /// <summary>After an overflow, a disk gets this many times fewer moves at once.</summary>
+    private const int ReductionFactor = 4;
+
     /// <summary>The time for a disk to drop the rows of its cancelled moves.</summary>
     private static readonly TimeSpan _pause = TimeSpan.FromSeconds(3);
 
-    private static readonly TimeSpan _firstBackoff = TimeSpan.FromMinutes(10);
-    private static readonly TimeSpan _maxBackoff = TimeSpan.FromDays(1);
+    // How long a full disk gets no moves, at first and at most.
+    private static readonly TimeSpan _firstBackoffWhenFull = TimeSpan.FromMinutes(10);
+    private static readonly TimeSpan _maxBackoffWhenFull = TimeSpan.FromDays(1);
 
     private readonly Lock _gate = new();
     private readonly Dictionary<Disk, Limit> _limits = [];
@@ -36,7 +40,8 @@ internal sealed class MoveLimits(TimeProvider time)
         };
 
     /// <summary>Whether not even one more partition fitted on a disk recently.</summary>
-    public bool IsFull(Disk disk) => Find(disk) is { } limit && limit.Backoff >= _firstBackoff && IsBackingOff(limit);
+    public bool IsFull(Disk disk) =>
+        Find(disk) is { } limit && limit.Backoff >= _firstBackoffWhenFull && IsBackingOff(limit);
 
     /// <summary>Records that moves to a disk are cancelled because it is low.</summary>
     public void ReportOverflow(Disk disk, int moves)
@@ -55,11 +60,11 @@ internal sealed class MoveLimits(TimeProvider time)
             if (before is { Moves: 1 })
             {
                 backoff = TimeSpan.FromTicks(
-                    Math.Clamp(2 * before.Backoff.Ticks, _firstBackoff.Ticks, _maxBackoff.Ticks)
+                    Math.Clamp(2 * before.Backoff.Ticks, _firstBackoffWhenFull.Ticks, _maxBackoffWhenFull.Ticks)
                 );
             }
 
-            _limits[disk] = new Limit(Math.Max(1, moves / 4), time.GetTimestamp(), backoff);
+            _limits[disk] = new Limit(Math.Max(1, moves / ReductionFactor), time.GetTimestamp(), backoff);
         }
     }
 
@@ -84,7 +89,7 @@ internal sealed class MoveLimits(TimeProvider time)
         {
             if (
                 _limits.TryGetValue(disk, out var limit)
-                && time.GetElapsedTime(limit.Since) > limit.Backoff + _firstBackoff
+                && time.GetElapsedTime(limit.Since) > limit.Backoff + _firstBackoffWhenFull
             )
             {
                 _limits.Remove(disk);

@@ -23,7 +23,8 @@ internal sealed class PartitionJobs(LeaderlessServices services) : IAsyncDisposa
     /// <param name="kind"><see cref="ReplicaRequestKind.Fill"/> or <see cref="ReplicaRequestKind.Repair"/>.</param>
     /// <param name="partition">The partition.</param>
     /// <param name="ticket">
-    /// Distinguishes the job from earlier ones. For a fill, it is the layout version in which the move started.
+    /// Distinguishes the job from earlier ones. For a fill, it is the version of the table's layout (the list of its
+    /// partitions' owners) in which the move started.
     /// </param>
     /// <param name="sources">The owners to compare with, as a bit mask over their indexes in the replica set.</param>
     public static ReplicaRequest Request(ReplicaRequestKind kind, long partition, long ticket, ulong sources) =>
@@ -39,13 +40,13 @@ internal sealed class PartitionJobs(LeaderlessServices services) : IAsyncDisposa
             ? null
             : new ComparisonResult(
                 BitConverter.ToInt64(bytes),
-                BitConverter.ToInt64(bytes[8..]),
-                BitConverter.ToInt64(bytes[16..]),
+                BitConverter.ToInt64(bytes[sizeof(long)..]),
+                BitConverter.ToInt64(bytes[(2 * sizeof(long))..]),
                 IsFinished: true,
                 Completeness.Complete
             )
             {
-                IsOneWay = bytes[24] == 1,
+                IsOneWay = bytes[3 * sizeof(long)] == 1,
             };
     }
 
@@ -61,15 +62,7 @@ internal sealed class PartitionJobs(LeaderlessServices services) : IAsyncDisposa
             var job = _jobs.GetValueOrDefault((kind, partition));
             if (job?.Ticket == ticket && job is { Work.IsCompleted: true, Result: { } done })
             {
-                return ReplicaResponse.WithRecord(
-                    (byte[])
-                        [
-                            .. BitConverter.GetBytes(done.Rows),
-                            .. BitConverter.GetBytes(done.Fetched),
-                            .. BitConverter.GetBytes(done.Sent),
-                            done.IsOneWay ? (byte)1 : (byte)0,
-                        ]
-                );
+                return ResponseOf(done);
             }
 
             // Start a job for a new ticket, or retry one that has failed.
@@ -78,14 +71,7 @@ internal sealed class PartitionJobs(LeaderlessServices services) : IAsyncDisposa
                 || (job.Work.IsCompleted && services.Time.GetElapsedTime(job.StartedAt) > _retryDelay);
             if (isDue && !_stopping.IsCancellationRequested)
             {
-                var next = new Job(ticket, services.Time.GetTimestamp());
-                _jobs[(kind, partition)] = next;
-                next.Work = BackgroundTasks.QueueJobAsync(
-                    "partition transfer",
-                    async () => next.Result = await RunAsync(kind, partition, ticket, sources).ConfigureAwait(false)
-                );
-                _running.RemoveAll(task => task.IsCompleted);
-                _running.Add(next.Work);
+                Start(kind, partition, ticket, sources);
             }
 
             // An empty response means that the job is not finished.
@@ -106,6 +92,31 @@ internal sealed class PartitionJobs(LeaderlessServices services) : IAsyncDisposa
         await running;
         _permits.Dispose();
         _stopping.Dispose();
+    }
+
+    /// <summary>Encodes what <see cref="ResultOf"/> reads.</summary>
+    private static ReplicaResponse ResponseOf(ComparisonResult result) =>
+        ReplicaResponse.WithRecord(
+            (byte[])
+                [
+                    .. BitConverter.GetBytes(result.Rows),
+                    .. BitConverter.GetBytes(result.Fetched),
+                    .. BitConverter.GetBytes(result.Sent),
+                    result.IsOneWay ? (byte)1 : (byte)0,
+                ]
+        );
+
+    /// <summary>Starts a job, which replaces the partition's last one of that kind. Called under the lock.</summary>
+    private void Start(ReplicaRequestKind kind, long partition, long ticket, ulong sources)
+    {
+        var job = new Job(ticket, services.Time.GetTimestamp());
+        _jobs[(kind, partition)] = job;
+        job.Work = BackgroundTasks.QueueJobAsync(
+            "partition transfer",
+            async () => job.Result = await RunAsync(kind, partition, ticket, sources).ConfigureAwait(false)
+        );
+        _running.RemoveAll(task => task.IsCompleted);
+        _running.Add(job.Work);
     }
 
     /// <summary>Runs a job once it has a permit; null if the job has failed, or the node is stopping.</summary>
@@ -135,16 +146,17 @@ internal sealed class PartitionJobs(LeaderlessServices services) : IAsyncDisposa
     /// Fetches a partition's rows for a move; null if that fails, or the move has ended. Before a source (a current
     /// owner) is read, it is fenced: it stores the layout with the move, and finishes its pending writes. So no write
     /// is missed. One that the source acknowledged before the fence is among the fetched rows. For a later one, the
-    /// source's response tells the coordinator of the move, and the coordinator repeats the write with the new owners.
+    /// source's response reports the move to the node that coordinates the write, which repeats the write with the new
+    /// owners.
     /// </summary>
     private async Task<ComparisonResult?> FillAsync(long partition, long layoutVersion, ulong sources)
     {
         await services.Layouts.PersistAsync(StorageKeys.TableOf(partition)).ConfigureAwait(false);
         var replicaSet = services.ReplicasOf(partition);
-        var result =
-            replicaSet.Version == layoutVersion && replicaSet.LocalIndex >= 0
-                ? await CompareAsync(partition, replicaSet, sources, services.MoveRateLimit).ConfigureAwait(false)
-                : null;
+        var isStillMovingHere = replicaSet.Version == layoutVersion && replicaSet.LocalIndex >= 0;
+        var result = isStillMovingHere
+            ? await CompareAsync(partition, replicaSet, sources, services.MoveRateLimit).ConfigureAwait(false)
+            : null;
         services.Metrics.Moved.Add(result is null ? 0 : 1);
         return result;
     }
@@ -209,7 +221,11 @@ internal sealed class PartitionJobs(LeaderlessServices services) : IAsyncDisposa
                 return null;
             }
 
-            total = total.With(result) with { Rows = Math.Max(total.Rows, result.Rows) };
+            // Each comparison covers the same rows, so their number is not added up.
+            total = total.With(result) with
+            {
+                Rows = Math.Max(total.Rows, result.Rows),
+            };
         }
 
         return total;

@@ -73,6 +73,7 @@ internal sealed record PartitionLayout(long Version, ImmutableArray<Disk> Owners
     public ReplicaSet ToReplicaSet(Disk localDisk)
     {
         ImmutableArray<Disk> all = [.. All];
+        // Both sets are bit masks over that array, in which the current owners come first.
         var next = Next.Aggregate(0ul, (set, disk) => set | (1ul << all.IndexOf(disk)));
         return new ReplicaSet(
             Version,

@@ -11,6 +11,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// </summary>
 internal static class PartitionList
 {
+    private const int BitmapOffset = 1;
     private const int BitmapLength = StorageKeys.MaxPartitions / 8;
 
     /// <summary>
@@ -43,27 +44,30 @@ internal static class PartitionList
         var table = StorageKeys.TableOf(request.StorageKey);
         var payload = request.Record.ToArray();
         var range = new StorageKeyRange(
-            Partitions.WithPartition(table, request.StorageKey),
-            payload[(1 + BitmapLength)..],
-            payload[0] == 1
+            From: Partitions.WithPartition(table, request.StorageKey),
+            To: payload[(BitmapOffset + BitmapLength)..],
+            Descending: payload[0] == 1
         );
         var ranges = Enumerable
             .Range(0, range.IsEmpty ? 0 : StorageKeys.MaxPartitions)
-            .Where(number => (payload[1 + (number / 8)] & (1 << (number % 8))) != 0)
-            .Select(number => In(StorageKeys.Partition(table, number), range))
+            .Where(IsRequested)
+            .Select(number => WithinPartition(StorageKeys.Partition(table, number), range))
             .Select(part => (part.From, part.To));
         var page = new ReplicaPage(
             range,
             replica.ReadByKey([.. ranges], ReplicaPage.MaxRows, ReplicaPage.MaxBytes, range.Descending)
         );
         var output = new ArrayBufferWriter<byte>();
-        output.Write([page.Rows.Count < ReplicaPage.MaxRows && page.Bytes < ReplicaPage.MaxBytes ? (byte)1 : (byte)0]);
+        var isComplete = page.Rows.Count < ReplicaPage.MaxRows && page.Bytes < ReplicaPage.MaxBytes;
+        output.Write([isComplete ? (byte)1 : (byte)0]);
         foreach (var row in page.Rows)
         {
             ReplicaDump.Write(output, row with { StorageKey = Partitions.WithPartition(table, row.StorageKey) });
         }
 
         return ReplicaResponse.WithRecord(output.WrittenMemory);
+
+        bool IsRequested(int number) => (payload[BitmapOffset + (number / 8)] & (1 << (number % 8))) != 0;
     }
 
     /// <summary>Decodes a response. If it is not complete, the page ends at its last row.</summary>
@@ -92,7 +96,7 @@ internal static class PartitionList
             .SelectMany(number =>
                 replica.Conflicts.FindFirst(
                     replica,
-                    In(StorageKeys.Partition(table, number), range),
+                    WithinPartition(StorageKeys.Partition(table, number), range),
                     ReplicaPage.MaxRows
                 )
             )
@@ -101,8 +105,11 @@ internal static class PartitionList
             .Take(ReplicaPage.MaxRows);
     }
 
-    /// <summary>Converts a key range of a table to the same range within one of its partitions.</summary>
-    private static StorageKeyRange In(long partition, StorageKeyRange range) =>
+    /// <summary>
+    /// Converts a key range of a table to the same range within one of its partitions. A range to the table's end has
+    /// the next table's id as its end, which becomes the partition's end.
+    /// </summary>
+    private static StorageKeyRange WithinPartition(long partition, StorageKeyRange range) =>
         range with
         {
             From = Partitions.WithPartition(partition, range.From),

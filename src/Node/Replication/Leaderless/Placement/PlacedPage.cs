@@ -42,6 +42,7 @@ internal sealed class PlacedPage(
         foreach (var (replicaSet, responded) in _partitions.Select(one => (one.ReplicaSet, one.Responded)))
         {
             var quorum = requested.QuorumOf(replicaSet, isWrite: false);
+            // A sloppy read is content with one current owner.
             var isMetSloppily = quorum.IsSloppy && (responded & replicaSet.Current) != 0;
             if (!quorum.IsReachedBy(responded) && !isMetSloppily)
             {
@@ -57,8 +58,14 @@ internal sealed class PlacedPage(
     /// <param name="cancellation">Cancels the wait.</param>
     public async Task ReadAsync(RecordReservation? reservation, CancellationToken cancellation)
     {
-        while (!SendRequests() && IsWorthWaiting(cancellation))
+        while (true)
         {
+            var haveAllQuorums = RequestMissingResponses();
+            if (haveAllQuorums || !IsWorthWaiting(cancellation))
+            {
+                return;
+            }
+
             Task any = Task.WhenAny(_pending.Select(one => one.Response));
             await any.WaitAsync(_lateAfter, services.Time, cancellation)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -74,11 +81,7 @@ internal sealed class PlacedPage(
                 Receive(ended, await ended.Response.ConfigureAwait(false));
             }
 
-            // The reservation is sized for the pages of two replicas, but more nodes may respond here. So it must cover
-            // the largest page, and half of the total.
-            var largest = Pages.Max(page => page.Bytes);
-            var all = Pages.Sum(page => page.Bytes);
-            if (reservation?.TryCover(Math.Max(largest, all / 2)) == false)
+            if (!FitsMemory(reservation))
             {
                 return;
             }
@@ -86,13 +89,24 @@ internal sealed class PlacedPage(
     }
 
     /// <summary>
+    /// Whether the reservation covers the pages so far. It is sized for the pages of two replicas, but more nodes may
+    /// respond here. So it must cover the largest page, and half of the total.
+    /// </summary>
+    private bool FitsMemory(RecordReservation? reservation)
+    {
+        var largest = Pages.Max(page => page.Bytes);
+        var all = Pages.Sum(page => page.Bytes);
+        return reservation?.TryCover(Math.Max(largest, all / 2)) != false;
+    }
+
+    /// <summary>
     /// Sends requests to as many more owners as each partition needs. A partition that has moved meanwhile starts over.
     /// </summary>
     /// <returns>Whether all partitions have their quorums.</returns>
-    private bool SendRequests()
+    private bool RequestMissingResponses()
     {
         var targets = new List<(Progress Partition, int At)>();
-        var isReached = true;
+        var haveAllQuorums = true;
         for (var number = 0; number < _partitions.Length; number++)
         {
             var replicaSet = services.ReplicasOf(StorageKeys.Partition(table.Created, number));
@@ -101,25 +115,10 @@ internal sealed class PlacedPage(
                 _partitions[number] = new Progress(number, replicaSet);
             }
 
-            var one = _partitions[number];
+            var partition = _partitions[number];
             var quorum = options.QuorumOf(replicaSet, isWrite: false);
-            isReached &= quorum.IsReachedBy(one.Responded);
-            foreach (
-                var at in services
-                    .Peers.OrderByPreference(replicaSet, PeerChannel.CopyReads)
-                    .Prepend(replicaSet.LocalIndex)
-            )
-            {
-                // Query one more owner, unless it was queried already, or those that have responded or are expected to
-                // are a quorum. The index is -1 if this node is no owner. An owner that seems down is queried, but not
-                // counted as expected, so that another one is queried too.
-                if (at >= 0 && (one.Queried & (1ul << at)) == 0 && !quorum.IsReachedBy(one.Responded | one.Expected))
-                {
-                    one.Queried |= 1ul << at;
-                    one.Expected |= IsDown(replicaSet.Nodes[at]) ? 0 : 1ul << at;
-                    targets.Add((one, at));
-                }
-            }
+            haveAllQuorums &= quorum.IsReachedBy(partition.Responded);
+            ChooseOwners(partition, replicaSet, quorum, targets);
         }
 
         foreach (var node in targets.GroupBy(one => one.Partition.ReplicaSet.Nodes[one.At]))
@@ -131,7 +130,33 @@ internal sealed class PlacedPage(
             _pending.Add(new PendingRequest(node.Key, [.. node], response));
         }
 
-        return isReached;
+        return haveAllQuorums;
+    }
+
+    /// <summary>
+    /// Adds owners of a partition to <paramref name="targets"/>, this node first, until those that have responded or
+    /// are expected to are a quorum.
+    /// </summary>
+    private void ChooseOwners(
+        Progress partition,
+        ReplicaSet replicaSet,
+        Quorum quorum,
+        List<(Progress Partition, int At)> targets
+    )
+    {
+        var others = services.Peers.OrderByPreference(replicaSet, PeerChannel.CopyReads);
+        foreach (var at in others.Prepend(replicaSet.LocalIndex))
+        {
+            // The local index is -1 if this node is no owner.
+            var isUnqueriedOwner = at >= 0 && (partition.Queried & (1ul << at)) == 0;
+            if (isUnqueriedOwner && !quorum.IsReachedBy(partition.Responded | partition.Expected))
+            {
+                partition.Queried |= 1ul << at;
+                // An owner that seems down is queried but not expected, so that another one is queried too.
+                partition.Expected |= IsDown(replicaSet.Nodes[at]) ? 0 : 1ul << at;
+                targets.Add((partition, at));
+            }
+        }
     }
 
     /// <summary>

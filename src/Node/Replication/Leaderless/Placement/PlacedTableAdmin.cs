@@ -14,10 +14,10 @@ internal sealed class PlacedTableAdmin(LeaderlessServices services, ReplicaServe
     /// <summary>While comparisons run, every this many polls check that all owners still respond.</summary>
     private const int PollsPerOwnerCheck = 40;
 
-    /// <summary>This many pages are counted per frame.</summary>
+    /// <summary>This many pages are counted in one batch of requests.</summary>
     private const int PagesAtOnce = 16;
 
-    private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan _pollInterval = TimeSpan.FromMilliseconds(50);
 
     /// <summary>
     /// Counts a member's rows of a table, page by page; null if it does not respond. Rows of partitions that it does
@@ -35,22 +35,17 @@ internal sealed class PlacedTableAdmin(LeaderlessServices services, ReplicaServe
                 .Select(_ => remaining.Dequeue())
                 .ToList();
             var requests = ranges.Select(range => new ReplicaRequest(ReplicaRequestKind.Count, range.From, 0, default));
-            if (
-                await server.RequestAsync(node, requests, stop, PeerChannel.CopyReads).ConfigureAwait(false)
-                is not { } responses
-            )
+            var responses = await server
+                .RequestAsync(node, requests, stop, PeerChannel.CopyReads)
+                .ConfigureAwait(false);
+            if (responses is null)
             {
                 return null;
             }
 
             foreach (var (range, response) in ranges.Zip(responses))
             {
-                var replicaSet = services.ReplicasOf(StorageKeys.PartitionOf(range.From));
-                // The disk ids that the layout names for this node. They differ from the responding disk's if the node
-                // has lost its disk.
-                var expectedDisks = replicaSet
-                    .Disks.Where((id, at) => replicaSet.Nodes[at] == node && id != 0)
-                    .ToList();
+                var expectedDisks = DisksInLayout(node, StorageKeys.PartitionOf(range.From));
                 byte[] next;
                 if (expectedDisks.Contains(response.Disk))
                 {
@@ -81,6 +76,16 @@ internal sealed class PlacedTableAdmin(LeaderlessServices services, ReplicaServe
         };
     }
 
+    /// <summary>
+    /// The ids of a node's disks among a partition's owners. They differ from the id with which it responds if it has
+    /// lost its disk. During the move that refills its new disk, there are two.
+    /// </summary>
+    private List<ulong> DisksInLayout(string node, long partition)
+    {
+        var replicaSet = services.ReplicasOf(partition);
+        return [.. replicaSet.Disks.Where((id, at) => replicaSet.Nodes[at] == node && id != 0)];
+    }
+
     /// <summary>Has the first responding owner of each partition compare it with the other responding owners.</summary>
     /// <returns>For each owner, the totals over the partitions that it has compared.</returns>
     public async Task<(string Node, ComparisonResult Result)[]> CompareAsync(Table table, CancellationToken stop)
@@ -91,7 +96,9 @@ internal sealed class PlacedTableAdmin(LeaderlessServices services, ReplicaServe
         var layouts = layout?.Partitions ?? [];
         var all = layouts.SelectMany(one => one.Owners).Distinct().ToList();
         var responding = await FindRespondingAsync(table, all, stop).ConfigureAwait(false);
-        var partitionsByDisk = layouts.Index().ToLookup(one => one.Item.Owners.FirstOrDefault(responding.Contains));
+        var partitionsByFirstResponder = layouts
+            .Index()
+            .ToLookup(one => one.Item.Owners.FirstOrDefault(responding.Contains));
         var results = await Task.WhenAll(all.Select(CompareOnAsync)).ConfigureAwait(false);
 
         // A node may have several disks in the layout, so add up their results.
@@ -112,20 +119,29 @@ internal sealed class PlacedTableAdmin(LeaderlessServices services, ReplicaServe
                 return (disk.Node, default(ComparisonResult));
             }
 
-            var requests = partitionsByDisk[disk].Select(one => RepairRequest(one.Index, one.Item)).ToList();
+            var requests = partitionsByFirstResponder[disk]
+                .Select(one =>
+                    RepairRequest(StorageKeys.Partition(table.Created, one.Index), one.Item, responding, ticket)
+                )
+                .ToList();
             return (disk.Node, await PollJobsAsync(table, disk, requests, responding, stop).ConfigureAwait(false));
         }
+    }
 
-        ReplicaRequest RepairRequest(int number, PartitionLayout partitionLayout)
-        {
-            // One bit for each responding owner, at its index among the owners.
-            var sources = partitionLayout
-                .Owners.Index()
-                .Where(owner => responding.Contains(owner.Item))
-                .Aggregate(0ul, (mask, owner) => mask | (1ul << owner.Index));
-            var partition = StorageKeys.Partition(table.Created, number);
-            return PartitionJobs.Request(ReplicaRequestKind.Repair, partition, ticket, sources);
-        }
+    /// <summary>Builds the request that makes an owner compare a partition with the responding owners.</summary>
+    private static ReplicaRequest RepairRequest(
+        long partition,
+        PartitionLayout layout,
+        HashSet<Disk> responding,
+        long ticket
+    )
+    {
+        // One bit for each responding owner, at its index among the owners.
+        var sources = layout
+            .Owners.Index()
+            .Where(owner => responding.Contains(owner.Item))
+            .Aggregate(0ul, (mask, owner) => mask | (1ul << owner.Index));
+        return PartitionJobs.Request(ReplicaRequestKind.Repair, partition, ticket, sources);
     }
 
     /// <summary>
@@ -158,7 +174,7 @@ internal sealed class PlacedTableAdmin(LeaderlessServices services, ReplicaServe
         var total = new ComparisonResult(0, 0, 0, IsFinished: true, Completeness.Complete);
         for (var polls = 1; remaining.Count > 0; polls++)
         {
-            await Task.Delay(_pause, services.Time, stop).ConfigureAwait(false);
+            await Task.Delay(_pollInterval, services.Time, stop).ConfigureAwait(false);
             var responses = await server
                 .RequestAsync(disk.Node, remaining, stop, PeerChannel.CopyReads)
                 .ConfigureAwait(false);

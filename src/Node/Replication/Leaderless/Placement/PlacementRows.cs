@@ -1,45 +1,14 @@
 using System.Text;
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 
-/// <summary>The part of consensus that partition placement needs.</summary>
-internal interface IPlacementLog
-{
-    /// <summary>Whether this node is the leader.</summary>
-    bool IsLeader { get; }
-
-    /// <summary>The cluster's state version: the newest format of log entries that every member can apply.</summary>
-    int StateVersion { get; }
-
-    /// <summary>Proposes a transaction on this node.</summary>
-    ValueTask<Proposal> ProposeAsync(ReadOnlyMemory<byte> transaction, CancellationToken cancellation);
-}
-
-/// <summary>Implements <see cref="IPlacementLog"/> with a node's consensus.</summary>
-internal sealed class PlacementLog(IConsensus consensus) : IPlacementLog
-{
-    /// <inheritdoc/>
-    public bool IsLeader => consensus.Leadership.Role == Role.Leader;
-
-    /// <inheritdoc/>
-    public int StateVersion => consensus.StateVersion;
-
-    /// <inheritdoc/>
-    public ValueTask<Proposal> ProposeAsync(ReadOnlyMemory<byte> transaction, CancellationToken cancellation) =>
-        consensus.ProposeAsync(transaction, Durability.Quorum, cancellation);
-
-    /// <inheritdoc cref="LeaderlessOptions.CatchUp"/>
-    public async Task<bool> CatchUpAsync(CancellationToken cancellation) =>
-        await ReadBarrier.WaitAsync(consensus, cancellation).ConfigureAwait(false) is not null;
-}
-
 /// <summary>
-/// Reads and writes the system table <c>$placement</c>, which has each placed table's layout under its name, and the
-/// settings. Each write is conditional on the revision that was read, so a lagging or deposed leader changes nothing.
+/// Reads and writes the system table <c>$placement</c>, which has each placed table's layout (the owners of its
+/// partitions) under its name, and the settings. Each write is conditional on the revision that was read, so a lagging
+/// or deposed leader changes nothing.
 /// </summary>
 internal sealed class PlacementRows(IStateMachine store, IPlacementLog? log)
 {
@@ -59,7 +28,10 @@ internal sealed class PlacementRows(IStateMachine store, IPlacementLog? log)
     public static Operation Put(string table, TableLayout layout) =>
         new Operation.Put(SystemTables.Placement, Encoding.UTF8.GetBytes(table), layout.Encode(), Binary);
 
-    /// <summary>A table's layout as of a revision; null when it has none.</summary>
+    /// <summary>
+    /// A table's layout as of a revision; null when it has none. A row from before the table was created belonged to a
+    /// dropped table of that name.
+    /// </summary>
     public static TableLayout? Find(IRowReader rows, Table table, long revision) =>
         rows.Get(SystemTables.Placement, Encoding.UTF8.GetBytes(table.Name), revision) is { } row
         && row.Revision >= table.Created
@@ -101,7 +73,9 @@ internal sealed class PlacementRows(IStateMachine store, IPlacementLog? log)
         return found;
     }
 
-    /// <summary>Replaces a table's layout.</summary>
+    /// <summary>
+    /// Replaces a table's layout, unless that or the table's definition has changed since it was read.
+    /// </summary>
     /// <returns>Whether that is committed.</returns>
     public async Task<bool> WriteAsync(Table table, LayoutRow before, TableLayout layout, CancellationToken stop) =>
         IsDone(
@@ -137,7 +111,8 @@ internal sealed class PlacementRows(IStateMachine store, IPlacementLog? log)
 
             var put = new Operation.Put(SystemTables.Placement, _settingsKey, after, SystemTables.ContentType);
             var proposal = await ProposeAsync(_settingsKey, before.Revision, put, stop).ConfigureAwait(false);
-            if (proposal is not Proposal.Done { Outcome: Outcome.Transacted { Succeeded: false } })
+            var wasChangedMeanwhile = proposal is Proposal.Done { Outcome: Outcome.Transacted { Succeeded: false } };
+            if (!wasChangedMeanwhile)
             {
                 return proposal;
             }

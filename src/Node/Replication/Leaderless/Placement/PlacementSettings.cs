@@ -41,6 +41,8 @@ internal sealed record PlacementSettings(
     int ResumedIn = 0
 )
 {
+    private const int NoWeight = -1;
+
     /// <summary>The settings of a cluster that has stored none.</summary>
     public static PlacementSettings None { get; } =
         new(ImmutableSortedDictionary.Create<string, MemberPlacement>(StringComparer.Ordinal));
@@ -75,11 +77,13 @@ internal sealed record PlacementSettings(
     /// </summary>
     public bool AwaitsResume(TableLayout layout, int epoch) => layout.Epoch < epoch && ResumedIn < epoch;
 
-    /// <summary>A member as the planner sees it.</summary>
+    /// <summary>A member as the planner sees it. One without a zone is alone in a zone of its name.</summary>
     public Candidate CandidateOf(string node) =>
         new(new Disk(node, Of(node).Disk), Of(node).Zone ?? node, Of(node).Weight ?? MemberPlacement.DefaultWeight);
 
-    /// <summary>Encodes the settings as JSON. The weight -1 means none.</summary>
+    /// <summary>
+    /// Encodes the settings as JSON. A member without a weight of its own has <see cref="NoWeight"/>.
+    /// </summary>
     public byte[] Encode() =>
         JsonText.Write(json =>
         {
@@ -92,7 +96,7 @@ internal sealed record PlacementSettings(
                 json.WriteStartObject(node);
                 json.WriteString("disk", placement.Disk.ToString("x16", CultureInfo.InvariantCulture));
                 json.WriteString("zone", placement.Zone);
-                json.WriteNumber("weight", placement.Weight ?? -1);
+                json.WriteNumber("weight", placement.Weight ?? NoWeight);
                 json.WriteBoolean("leaving", placement.IsLeaving);
                 if (placement.IsFull)
                 {

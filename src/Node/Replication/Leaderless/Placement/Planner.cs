@@ -7,7 +7,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>A member that may own partitions.</summary>
 /// <param name="Disk">Its current disk.</param>
-/// <param name="Zone">Its zone.</param>
+/// <param name="Zone">Its zone. Members of a zone may fail together, so a row's replicas are spread over zones.</param>
 /// <param name="Weight">Its relative share; with 0 it owns nothing.</param>
 /// <param name="AcceptsPartitions">Whether it can accept more partitions now. One that can't keeps what it has.</param>
 internal readonly record struct Candidate(Disk Disk, string Zone, int Weight, bool AcceptsPartitions = true);
@@ -27,7 +27,9 @@ internal sealed class Planner
     // Members are identified by their index in this array, and partitions by their number.
     private readonly Candidate[] _members;
     private readonly SortedSet<int>[] _partitionsOfMember;
-    private readonly List<List<int>> _owners = [];
+    private readonly List<List<int>> _ownersOfPartition = [];
+
+    /// <summary>The hash of the table's name, which makes each table rank the members differently.</summary>
     private readonly long _seed;
 
     /// <summary>
@@ -35,7 +37,7 @@ internal sealed class Planner
     /// have members. For example, 5 replicas in 3 large zones are spread 2, 2 and 1: the maximum is 2, and two zones
     /// may reach it.
     /// </summary>
-    private readonly int _fullZones;
+    private readonly int _zonesAtMax;
 
     /// <summary>Creates a planner for one plan.</summary>
     /// <param name="members">The members.</param>
@@ -54,7 +56,8 @@ internal sealed class Planner
             MaxInZone++;
         }
 
-        _fullZones = Replicas - zones.Sum(size => Math.Min(MaxInZone - 1, size));
+        // The replicas that are left when every zone has up to one less than the maximum.
+        _zonesAtMax = Replicas - zones.Sum(size => Math.Min(MaxInZone - 1, size));
     }
 
     /// <summary>How many replicas a row gets: fewer than requested when too few members have a weight.</summary>
@@ -66,7 +69,7 @@ internal sealed class Planner
     /// <summary>
     /// Whether the table has fewer replicas in total than there are members, so that some members get none.
     /// </summary>
-    private bool IsSparse => _owners.Count * Replicas < _members.Length;
+    private bool IsSparse => _ownersOfPartition.Count * Replicas < _members.Length;
 
     /// <summary>A hash that orders a partition's preference for members, as in rendezvous hashing.</summary>
     public static ulong Rank(long partition, string node) =>
@@ -87,7 +90,10 @@ internal sealed class Planner
             // first. So the loop can't oscillate.
         }
 
-        return [.. _owners.Select(owners => owners.Select(member => _members[member].Disk).ToImmutableArray())];
+        return
+        [
+            .. _ownersOfPartition.Select(owners => owners.Select(member => _members[member].Disk).ToImmutableArray()),
+        ];
     }
 
     /// <summary>
@@ -100,13 +106,15 @@ internal sealed class Planner
             .ToDictionary(one => one.Item.Disk.Node, one => one.Index, StringComparer.Ordinal);
         foreach (var (partition, disks) in current.Index())
         {
-            _owners.Add([]);
+            _ownersOfPartition.Add([]);
+
+            var known = disks.Select(disk => indexes.GetValueOrDefault(disk.Node, -1)).Where(member => member >= 0);
 
             // When there are too many owners, the least loaded stay.
-            var known = disks.Select(disk => indexes.GetValueOrDefault(disk.Node, -1)).Where(member => member >= 0);
-            foreach (var member in disks.Length > Replicas ? [.. known.OrderBy(one => Load(one, 1))] : known.ToList())
+            var inOrder = disks.Length > Replicas ? known.OrderBy(LoadWithOneMore).ToList() : known.ToList();
+            foreach (var member in inOrder)
             {
-                if (_owners[partition].Count < Replicas && Fits(member, partition))
+                if (_ownersOfPartition[partition].Count < Replicas && Fits(member, partition))
                 {
                     Assign(partition, member);
                 }
@@ -117,9 +125,11 @@ internal sealed class Planner
     /// <summary>Gives each partition that has too few owners the least loaded members that fit.</summary>
     private void FillGaps()
     {
-        for (var partition = 0; partition < _owners.Count; partition++)
+        for (var partition = 0; partition < _ownersOfPartition.Count; partition++)
         {
-            while (_owners[partition].Count < Replicas && MinLoaded(partition) is >= 0 and var member)
+            while (
+                _ownersOfPartition[partition].Count < Replicas && LeastLoadedFitting(partition) is >= 0 and var member
+            )
             {
                 Assign(partition, member);
             }
@@ -127,11 +137,11 @@ internal sealed class Planner
     }
 
     /// <summary>The member that fits a partition and would have the lowest load with it; -1 if none fits.</summary>
-    private int MinLoaded(int partition) =>
+    private int LeastLoadedFitting(int partition) =>
         Enumerable
             .Range(0, _members.Length)
             .Where(member => _members[member].AcceptsPartitions && Fits(member, partition))
-            .OrderBy(member => (Load(member, 1), RankOf(member, partition)))
+            .OrderBy(member => (LoadWithOneMore(member), RankOf(member, partition)))
             .FirstOrDefault(-1);
 
     /// <summary>
@@ -142,7 +152,7 @@ internal sealed class Planner
         var members = Enumerable.Range(0, _members.Length).ToList();
         var receivers = members
             .Where(member => _members[member].AcceptsPartitions)
-            .OrderBy(member => Load(member, 1))
+            .OrderBy(member => LoadWithOneMore(member))
             .ToList();
         foreach (var giver in members.OrderByDescending(member => Load(member)))
         {
@@ -154,7 +164,7 @@ internal sealed class Planner
                     .FirstOrDefault(-1);
                 if (partition >= 0)
                 {
-                    _owners[partition][_owners[partition].IndexOf(giver)] = receiver;
+                    _ownersOfPartition[partition][_ownersOfPartition[partition].IndexOf(giver)] = receiver;
                     _partitionsOfMember[giver].Remove(partition);
                     _partitionsOfMember[receiver].Add(partition);
                     return true;
@@ -169,14 +179,17 @@ internal sealed class Planner
     /// Whether moving a replica improves the balance. In a table with fewer replicas than members, rank breaks ties, so
     /// that a new member gets its share of such tables.
     /// </summary>
-    private bool ImprovesBalance(int receiver, int giver) =>
-        Load(receiver, 1) < Load(giver)
-        || (
-            IsSparse
-            && _partitionsOfMember[receiver].Count == 0
-            && Load(receiver, 1) <= Load(giver)
-            && RankOf(receiver, 0) < RankOf(giver, 0)
-        );
+    private bool ImprovesBalance(int receiver, int giver)
+    {
+        if (LoadWithOneMore(receiver) < Load(giver))
+        {
+            return true;
+        }
+
+        var isTieWithEmptyReceiver =
+            _partitionsOfMember[receiver].Count == 0 && LoadWithOneMore(receiver) <= Load(giver);
+        return IsSparse && isTieWithEmptyReceiver && RankOf(receiver, 0) < RankOf(giver, 0);
+    }
 
     /// <summary>
     /// A member's rank for a partition; the lowest is preferred. A sparse table ranks members alike for all partitions.
@@ -187,10 +200,10 @@ internal sealed class Planner
     private void Assign(int partition, int member)
     {
         Invariant.Holds(
-            _owners[partition].Count < Replicas && !_owners[partition].Contains(member),
+            _ownersOfPartition[partition].Count < Replicas && !_ownersOfPartition[partition].Contains(member),
             "a partition has at most n owners, and each is another member"
         );
-        _owners[partition].Add(member);
+        _ownersOfPartition[partition].Add(member);
         _partitionsOfMember[member].Add(partition);
     }
 
@@ -200,12 +213,14 @@ internal sealed class Planner
     /// </summary>
     private bool Fits(int member, int partition, int without = -1)
     {
-        if (_owners[partition].Contains(member))
+        if (_ownersOfPartition[partition].Contains(member))
         {
             return false;
         }
 
-        var zones = _owners[partition].Where(other => other != without).Select(other => _members[other].Zone);
+        var zones = _ownersOfPartition[partition]
+            .Where(other => other != without)
+            .Select(other => _members[other].Zone);
         var inZone = 1 + zones.Count(zone => zone == _members[member].Zone);
         if (inZone != MaxInZone || MaxInZone == 1)
         {
@@ -213,12 +228,13 @@ internal sealed class Planner
         }
 
         // The member would bring its zone to the maximum, which only so many zones may have.
-        return zones.CountBy(zone => zone).Count(zone => zone.Value == MaxInZone) < _fullZones;
+        return zones.CountBy(zone => zone).Count(zone => zone.Value == MaxInZone) < _zonesAtMax;
     }
 
-    /// <summary>
-    /// A member's partitions per unit of weight, if it had <paramref name="more"/> partitions in addition.
-    /// </summary>
-    private double Load(int member, int more = 0) =>
-        (double)(_partitionsOfMember[member].Count + more) / _members[member].Weight;
+    /// <summary>A member's partitions per unit of weight.</summary>
+    private double Load(int member) => (double)_partitionsOfMember[member].Count / _members[member].Weight;
+
+    /// <summary>The load that a member would have with one more partition.</summary>
+    private double LoadWithOneMore(int member) =>
+        (double)(_partitionsOfMember[member].Count + 1) / _members[member].Weight;
 }

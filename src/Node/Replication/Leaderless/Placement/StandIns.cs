@@ -13,7 +13,8 @@ internal sealed class StandIns(LeaderlessServices services)
     private static readonly TimeSpan _lateAfter = TimeSpan.FromMilliseconds(150);
 
     /// <summary>
-    /// A partition's stand-ins, in order of preference: the members with a weight that do not own it.
+    /// A partition's stand-ins, in order of preference: the members that may own partitions (have a weight), but do not
+    /// own this one. The order is a hash, so every node tries the same ones, and a read finds what a write has left.
     /// </summary>
     public IEnumerable<string> Of(long partition, ReplicaSet replicaSet)
     {
@@ -82,9 +83,11 @@ internal sealed class StandIns(LeaderlessServices services)
         CancellationToken cancellation
     )
     {
+        // One stand-in for each owner, and as many again to replace those that fail.
         var others = Of(StorageKeys.PartitionOf(write.StorageKey), replicaSet)
             .Where(node => !IsDown(node))
             .Take(2 * replicaSet.Replicas);
+        // If this node is an owner, its disk already counts as one, and can't stand in too.
         var candidates = new Queue<string>(replicaSet.LocalIndex < 0 ? others.Union([services.Options.Node]) : others);
         var pending = new List<Task<bool>>();
         var acknowledged = 0;
@@ -108,7 +111,7 @@ internal sealed class StandIns(LeaderlessServices services)
         {
             while (count-- > 0 && candidates.TryDequeue(out var node))
             {
-                pending.Add(WriteAsync(node, write));
+                pending.Add(WriteToAsync(node, write));
             }
         }
     }
@@ -121,7 +124,7 @@ internal sealed class StandIns(LeaderlessServices services)
         );
 
     /// <summary>Writes a row to one stand-in, which may be this node, and returns whether it is on that disk.</summary>
-    private async Task<bool> WriteAsync(string node, ReplicaRequest write)
+    private async Task<bool> WriteToAsync(string node, ReplicaRequest write)
     {
         if (node != services.Options.Node)
         {

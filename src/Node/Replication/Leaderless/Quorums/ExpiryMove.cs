@@ -4,8 +4,8 @@ using RaftCluster.StateMachine.Versions;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// Builds the record that changes when a row of a table without a leader expires. The row's versions keep their stamps
-/// (time and writer), so a write or delete that replaces one of them also replaces it with its new expiry.
+/// Builds the record that gives a row of a table without a leader a new TTL. This does not count as a new write: the
+/// row's versions keep their stamps (time and writer), so a concurrent write or delete still replaces them.
 /// </summary>
 internal static class ExpiryMove
 {
@@ -14,19 +14,18 @@ internal static class ExpiryMove
     /// <param name="row">The row.</param>
     /// <param name="ttlMs">The new TTL, from now; 0 for no expiry.</param>
     /// <param name="clock">Assigns timestamps.</param>
-    /// <param name="now">A time at which the row is live.</param>
+    /// <param name="now">The time at which the row was found live, in microseconds since 1970.</param>
     public static byte[] BuildRecord(ConflictRule rule, RowVersions row, long ttlMs, ReplicaClock clock, long now)
     {
-        // A merged row (one whose columns merge concurrent writes) keeps its expiry in heads: the metadata of the
-        // writes that it consists of.
+        // A row whose columns merge concurrent writes keeps an expiry in the head (the metadata) of each such write.
         if (row.Merged is { } merged)
         {
-            return ReplicaRecord.Encode(
-                RowVersions.Of(MergedRowExpiry.MapHeads(MergedRowExpiry.At(merged, now), WithNewExpiry))
-            );
+            var unexpired = MergedRowExpiry.At(merged, now);
+            return ReplicaRecord.Encode(RowVersions.Of(MergedRowExpiry.MapHeads(unexpired, WithNewExpiry)));
         }
 
-        var moved = row.Versions.Select(version =>
+        // Deleted and expired versions stay as they are, so that none is revived.
+        var versions = row.Versions.Select(version =>
             Tombstones.IsLive(version, now)
                 ? version with
                 {
@@ -34,15 +33,20 @@ internal static class ExpiryMove
                 }
                 : version
         );
+        // Where the newest version wins, a record has only that version, and no version vector.
         return rule == ConflictRule.Newest
-            ? ReplicaRecord.Encode(moved.First())
-            : ReplicaRecord.Encode(RowVersions.Of(row.Seen, moved));
+            ? ReplicaRecord.Encode(versions.First())
+            : ReplicaRecord.Encode(RowVersions.Of(row.Seen, versions));
 
-        // The time of the change decides between concurrent changes of the same version's expiry.
-        ReplicaValue WithNewExpiry(Stamp stamp, ReplicaValue content) =>
-            content.WithExpiry(ttlMs == 0 ? null : now + (1000 * ttlMs), stamp.Time) with
+        ReplicaValue WithNewExpiry(Stamp stamp, ReplicaValue content)
+        {
+            long? expiresAt = ttlMs == 0 ? null : now + (TimeSpan.MicrosecondsPerMillisecond * ttlMs);
+            // An expiry is stored relative to the time of the version's stamp. Of two concurrent changes of the same
+            // version's expiry, the one with the later ExpiryChangedAt wins.
+            return content.WithExpiry(expiresAt, stamp.Time) with
             {
                 ExpiryChangedAt = clock.Next(Math.Max(content.ExpiryChangedAt, stamp.Time)),
             };
+        }
     }
 }

@@ -1,4 +1,3 @@
-using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine.Replicas;
 using RaftCluster.StateMachine.Versions;
@@ -6,11 +5,38 @@ using RaftCluster.StateMachine.Versions.Merging;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 
-/// <content>The checks that reject a request, or spare a write, after its read phase.</content>
+/// <content>The reasons to reject a request. Each check returns the rejection, or null to continue.</content>
 internal sealed partial class LeaderlessRows
 {
+    /// <summary>Checks what needs no other replica: the context, the table's state and the quorum sizes.</summary>
+    private RowOutcome? CheckBeforeRead(Table table, in VersionedWrite write, RowOptions options)
+    {
+        var hasUndecodableContext = write.Request.Context is not null && write.Replaced is null;
+        return hasUndecodableContext ? new RowOutcome.WrongContext() : services.CheckRequest(table, options);
+    }
+
     /// <summary>
-    /// Rejects an attempt of a write if this node or a replica has learned of a later attempt; otherwise null.
+    /// Checks a write against what its read phase found. <paramref name="liveVersions"/> is the number of the row's
+    /// versions that are neither deleted nor expired.
+    /// </summary>
+    private RowOutcome? CheckAfterRead(
+        Table table,
+        in VersionedWrite write,
+        QuorumRecords records,
+        RowOptions options,
+        RowVersions row,
+        int liveVersions
+    ) =>
+        services.RejectIfDropped(table)
+        ?? RejectSuperseded(records, options)
+        ?? (write.MaySkipReadQuorum(records.Quorum) ? null : TooFewToWrite(records, options))
+        ?? RejectIfDiskLow(write.Request)
+        ?? RejectUnsafeAttempt(write, row, records)
+        ?? CheckContext(write, row, liveVersions);
+
+    /// <summary>
+    /// Rejects an attempt of a write that is superseded: its client has retried the write, and this node or a replica
+    /// has learned of that. If the old attempt continued, it could overwrite a write that followed the retry.
     /// </summary>
     private RowOutcome.Superseded? RejectSuperseded(QuorumRecords records, RowOptions options) =>
         records.IsSuperseded || (options.Attempt is { } attempt && services.Local.Attempts.IsSuperseded(attempt))
@@ -24,37 +50,42 @@ internal sealed partial class LeaderlessRows
     private RowOutcome.RetryRejected RejectRetry(TableDefinition table, RetryInfo retry, RowVersions row) =>
         new(table.Conflicts == ConflictRule.Newest && retry.IsOvertaken(row, services.Clock.Now));
 
-    /// <summary>
-    /// Returns the reason why a write must not be applied to the row that was read; null if it may.
-    /// <paramref name="live"/> is the number of the row's versions that are neither deleted nor expired.
-    /// </summary>
-    private RowOutcome? CheckWrite(in VersionedWrite write, RowVersions row, QuorumRecords records, int live)
-    {
-        if (!write.Request.IsDelete && services.Options.IsDiskLow())
-        {
-            return new RowOutcome.DiskLow();
-        }
+    /// <summary>A low disk accepts only deletes, which free space.</summary>
+    private RowOutcome.DiskLow? RejectIfDiskLow(RequestedWrite requested) =>
+        !requested.IsDelete && services.Options.IsDiskLow() ? new RowOutcome.DiskLow() : null;
 
+    /// <summary>Rejects an abandoned attempt or a retry, if it could undo a later write.</summary>
+    private RowOutcome.RetryRejected? RejectUnsafeAttempt(
+        in VersionedWrite write,
+        RowVersions row,
+        QuorumRecords records
+    )
+    {
         // The client has stopped waiting, and may have retried on another node.
         if (write.Request.Abandoned.IsCancellationRequested)
         {
             return new RowOutcome.RetryRejected();
         }
 
-        if (MayUndo(write.Request, row, records.Merged.Span))
-        {
-            return RejectRetry(write.Table, write.Request.Retry!, row);
-        }
+        return MayUndo(write.Request, row, records.Merged.Span)
+            ? RejectRetry(write.Table, write.Request.Retry!, row)
+            : null;
+    }
 
+    /// <summary>Rejects a write whose context (the versions that its client has read) is missing or unusable.</summary>
+    private RowOutcome? CheckContext(in VersionedWrite write, RowVersions row, int liveVersions)
+    {
         if (write.Replaced is not { } seen)
         {
-            // Without a context, the write does not say which of several versions it replaces.
-            var needsContext = live > 1 && (write.Request.IsDelete || write.Table.Conflicts == ConflictRule.Prompt);
+            // Without a context, the write does not say which of several versions it replaces. A put may still add one
+            // more version, unless the table's rule is "prompt".
+            var needsContext =
+                liveVersions > 1 && (write.Request.IsDelete || write.Table.Conflicts == ConflictRule.Prompt);
 
             // If this may be a retry, one of the versions may be its own earlier attempt. ConflictOpen would tell the
             // client that nothing was done, so the write continues instead, and is rejected later as a retry.
             return needsContext && !write.MayRepeatEarlierAttempt(exists: true, hasChanged: false)
-                ? new RowOutcome.ConflictOpen(live)
+                ? new RowOutcome.ConflictOpen(liveVersions)
                 : null;
         }
 
@@ -70,8 +101,8 @@ internal sealed partial class LeaderlessRows
 
     /// <summary>
     /// Whether the client's context names writes that the replicas did not return now. This applies only to rows with
-    /// merged columns. If all its writes are no later than the timestamp floor, they may belong to a deleted row whose
-    /// tombstone was removed, so their absence is no sign of a lagging replica.
+    /// merged columns. The timestamp floor is the latest time of a tombstone that was removed. Writes up to that time
+    /// may belong to a deleted row, so their absence is no sign of a lagging replica.
     /// </summary>
     private bool IsBehindContext(RowVersions row, ReadContext? read) =>
         read is not null
@@ -100,19 +131,8 @@ internal sealed partial class LeaderlessRows
         return !isDeletedAlready;
     }
 
-    /// <summary>Whether this node is a voter that the leader is about to make a learner.</summary>
-    private bool IsLosingVote(ReplicaNodes members) => members.LocalIndex >= 0 && transition.IsPending(members);
-
-    /// <summary>
-    /// Whether a delete can skip writing a tombstone, because the row has no version other than deletes. The exception
-    /// is a table in which the newest version wins, while an abandoned disk may still return. That disk may have a
-    /// version of the row, and only a new tombstone would win over it.
-    /// </summary>
-    private bool NeedsNoTombstone(Table table, RowVersions row) =>
-        row.Versions.All(static one => one.IsDelete)
-        && !(table.Definition.Conflicts == ConflictRule.Newest && services.Gossip.State.MayRowsReturn);
-
-    private static RowOutcome.TooFewReplicas? TooFew(QuorumRecords records) =>
+    /// <summary>The error if too few replicas responded to a read; otherwise null.</summary>
+    private static RowOutcome.TooFewReplicas? TooFewToRead(QuorumRecords records) =>
         records.IsEnough ? null : TooFew(records.Responded, records.Quorum);
 
     /// <summary>

@@ -3,7 +3,7 @@ using RaftCluster.StateMachine.Replicas;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 
-/// <content>Moving a row's expiry.</content>
+/// <content>The path of a request that changes only a row's TTL.</content>
 internal sealed partial class LeaderlessRows
 {
     /// <summary>
@@ -28,15 +28,11 @@ internal sealed partial class LeaderlessRows
         var arrivedAt = services.Time.GetTimestamp();
         var storageKey = Partitions.StorageKeyOf(table, key);
         var replica = await services.OpenAsync(table, cancellation).ConfigureAwait(false);
-        var invalid = services.CheckRequest(table, options);
-        if (invalid is null && services.Options.IsDiskLow())
-        {
-            invalid = new RowOutcome.DiskLow();
-        }
-
+        var invalid =
+            services.CheckRequest(table, options) ?? (services.Options.IsDiskLow() ? new RowOutcome.DiskLow() : null);
         if (invalid is not null)
         {
-            return services.Metrics.CountOutcome(invalid);
+            return Counted(invalid);
         }
 
         options = options.WithDefaultsOf(table);
@@ -44,6 +40,8 @@ internal sealed partial class LeaderlessRows
         retry = await _retries
             .AnnounceIfRetryAsync(table.Name, storageKey, retry, options, arrivedAt, cancellation)
             .ConfigureAwait(false);
+
+        // Phase 1: read the row from a quorum.
         using var reservation = new RecordReservation(
             services.Memory,
             table.Definition.Conflicts,
@@ -53,7 +51,7 @@ internal sealed partial class LeaderlessRows
             .ConfigureAwait(false);
         if (records is null)
         {
-            return services.Metrics.CountOutcome(new RowOutcome.Busy());
+            return Counted(new RowOutcome.Busy());
         }
 
         var row = services.Metrics.DecodeOrCountUnreadable(records.Merged);
@@ -62,40 +60,38 @@ internal sealed partial class LeaderlessRows
         rejection ??= TooFewToWrite(records, options);
         if (rejection is not null)
         {
-            return services.Metrics.CountOutcome(rejection);
+            return Counted(rejection);
         }
 
         if (row is null || RowView.Live(row, now).Count == 0)
         {
             // There is no row to change. Finish like a read, so that no later read can find an older version.
             var missing = row is null ? (RowOutcome)new RowOutcome.Unreadable() : new RowOutcome.Absent();
-            return services.Metrics.CountOutcome(
+            return Counted(
                 await ReadRepairAsync(replica, storageKey, records, cancellation).ConfigureAwait(false) ?? missing
             );
         }
 
         // A retry must not undo a write that followed its first attempt.
         if (
-            retry?.MayBeOvertaken(row, records.Merged.Span, services.Clock, services.Gossip.State.TimestampFloor)
-            == true
+            retry is not null
+            && retry.MayBeOvertaken(row, records.Merged.Span, services.Clock, services.Gossip.State.TimestampFloor)
         )
         {
-            return services.Metrics.CountOutcome(RejectRetry(table.Definition, retry, row));
+            return Counted(RejectRetry(table.Definition, retry, row));
         }
 
+        // Phase 2: write the same versions, with their new expiry, to a quorum.
         var record = ExpiryMove.BuildRecord(table.Definition.Conflicts, row, ttlMs, services.Clock, now);
-        var (unconfirmed, replicas, isEnough) = await WriteQuorumAsync(
-                table,
-                storageKey,
-                record,
-                records,
-                options,
-                cancellation
-            )
+        var written = await WriteQuorumAsync(table, storageKey, record, records, options, cancellation)
             .ConfigureAwait(false);
-        var moved = RowView.Live(ReplicaRecord.Read(record), now)[0];
-        return services.Metrics.CountOutcome(
-            unconfirmed ?? new RowOutcome.Written(moved, replicas, isEnough, Context: null) { IsExpiryChange = true }
+        var changed = RowView.Live(ReplicaRecord.Read(record), now)[0];
+        return Counted(
+            written.Unconfirmed
+                ?? new RowOutcome.Written(changed, written.Replicas, written.HadFullQuorums, Context: null)
+                {
+                    IsExpiryChange = true,
+                }
         );
     }
 }

@@ -19,37 +19,53 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
     /// <summary>Builds the row's new record, or a rejection.</summary>
     public StampedWrite Build()
     {
-        var requested = write.Request;
-        var forms = write.Table.Forms;
-        var row = MergedRowExpiry.At(known.Merged ?? MergedRow.None, write.Clock.Now);
-        if (MayRepeatEarlierAttempt(row))
+        var unexpired = MergedRowExpiry.At(known.Merged ?? MergedRow.None, write.Clock.Now);
+        if (MayRepeatEarlierAttempt(unexpired))
         {
             return new StampedWrite(new RowOutcome.RetryRejected());
         }
 
-        if (requested.IsDelete)
+        if (write.Request.IsDelete)
         {
-            // The head says: unknown creation time, one write, no expiry. Only the format without branches stores it. A
-            // concurrent update that survives this delete is then shown with it.
-            var remaining = row.Remove(
-                stamp,
-                write.Read?.Seen,
-                new ReplicaValue(0, 1, 0, default).Encode(),
-                requested.MayUseBranches
-            );
-            return Encode(remaining, new RowVersion(stamp, IsDelete: true, default)) with
-            {
-                OtherVersions = remaining.Exists ? 1 : 0,
-            };
+            return Delete(unexpired);
         }
 
-        // A put or steps: check the request, and apply it to the columns.
-        if (Check(row) is { } rejection)
-        {
-            return new StampedWrite(rejection);
-        }
+        return Check(unexpired) is { } rejection ? new StampedWrite(rejection) : Update(unexpired);
+    }
 
-        var edit = new MergedEdit(row, stamp, forms) { AssignsSums = AssignsSums };
+    /// <summary>
+    /// Whether a put sets its sums to the given values. Normally it adds the difference between the given value and the
+    /// one that it has read, so that concurrent additions survive.
+    /// </summary>
+    private bool AssignsSums => IsPossiblyRetriedPut || IsPlainOverwrite;
+
+    /// <summary>
+    /// Whether this is a put that may be sent twice, and so must not add differences. For example, two attempts to put
+    /// 12 over 10 may reach replicas that don't know of each other. Each would add 2, and the merged sum would be 14.
+    /// </summary>
+    private bool IsPossiblyRetriedPut => write.Request is { Retry.Kind: RetryKind.Maybe, Value: not null };
+
+    /// <summary>Whether the write has no context, and a majority has responded in its read phase.</summary>
+    private bool IsPlainOverwrite => write.HasMajority && write.Read is null;
+
+    /// <summary>Removes the writes that the context names (all, without one). Others keep the row alive.</summary>
+    private StampedWrite Delete(MergedRow row)
+    {
+        // The older format has one head for the complete row, which a delete replaces. If a concurrent update survives
+        // the delete, it is shown with this head: unknown creation time, one write, no expiry.
+        var headOfSurvivor = new ReplicaValue(Created: 0, Writes: 1, TtlMs: 0, Value: default).Encode();
+        var remaining = row.Remove(stamp, write.Read?.Seen, headOfSurvivor, write.Request.MayUseBranches);
+        return Encode(remaining, new RowVersion(stamp, IsDelete: true, default)) with
+        {
+            OtherVersions = remaining.Exists ? 1 : 0,
+        };
+    }
+
+    /// <summary>Applies a put or steps to the columns, and checks the limits of the result.</summary>
+    private StampedWrite Update(MergedRow row)
+    {
+        var requested = write.Request;
+        var edit = new MergedEdit(row, stamp, write.Table.Forms) { AssignsSums = AssignsSums };
         if (requested.Value is { } value)
         {
             edit.Put(value, write.Read);
@@ -65,43 +81,47 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
             return new StampedWrite(new RowOutcome.SumTooLong());
         }
 
-        // Build the new head, and check the limits. A row that already exceeds one may still be written, if it does not
-        // grow.
         var before = row.Exists ? MergedRowExpiry.VersionOf(row) : null;
-        var head = write.BuildHead(before, stamp);
-        if (before is not null && requested is { Steps: not null, TtlMs: null, MayUseBranches: true })
-        {
-            // The patch only inherits the expiry, so a concurrent change of the expiry must still win.
-            head = head with
-            {
-                ExpiryChangedAt = MergedRowExpiry.ExpirySetAt(row),
-            };
-        }
-
-        var written = edit.End(head.Encode(), requested.MayUseBranches);
-        if (written.ItemCount > Math.Max(write.MaxItems, row.Exists ? row.ItemCount : 0))
+        var written = edit.End(BuildHead(row, before).Encode(), requested.MayUseBranches);
+        if (written.ItemCount > MaxItemsOf(row))
         {
             return new StampedWrite(new RowOutcome.TooManyItems(write.MaxItems));
         }
 
+        // As with items, a row that is already too long may still be written, if it does not grow.
         var version = MergedRowExpiry.VersionOf(written);
-        return LengthOf(version) > Math.Max(requested.MaxValueLength, before is null ? 0 : LengthOf(before))
-            ? new StampedWrite(new RowOutcome.TooLarge())
-            : Encode(written, version) with
+        if (LengthOf(version) > Math.Max(requested.MaxValueLength, before is null ? 0 : LengthOf(before)))
+        {
+            return new StampedWrite(new RowOutcome.TooLarge());
+        }
+
+        return Encode(written, version) with
+        {
+            Sums = sums,
+        };
+    }
+
+    /// <summary>Builds the head of a put or steps. <paramref name="before"/> is null for a missing row.</summary>
+    private ReplicaValue BuildHead(MergedRow row, RowVersion? before)
+    {
+        var head = write.BuildHead(before, stamp);
+
+        // Steps without a TTL only inherit the expiry. They keep the time at which it was set, so that a concurrent
+        // change of the expiry still wins.
+        var inheritsExpiry = before is not null && write.Request is { Steps: not null, TtlMs: null };
+        return inheritsExpiry && write.Request.MayUseBranches
+            ? head with
             {
-                Sums = sums,
-            };
+                ExpiryChangedAt = MergedRowExpiry.ExpirySetAt(row),
+            }
+            : head;
     }
 
     /// <summary>
-    /// Whether a put sets its sums to the given values. Otherwise it adds the difference between the given value and
-    /// the one that it has read. It sets them in two cases. One is a put without a context that has read a majority.
-    /// The other is a put that may be sent twice. For example, two attempts to put 12 over 10 may reach replicas that
-    /// don't know of each other. Each would add 2, and the merged sum would be 14.
+    /// How many items (set elements and map members) the row may have after the write. A row that already exceeds the
+    /// limit may still be written, if it does not grow.
     /// </summary>
-    private bool AssignsSums => IsPossiblyRetriedPut || (write.HasMajority && write.Read is null);
-
-    private bool IsPossiblyRetriedPut => write.Request is { Retry.Kind: RetryKind.Maybe, Value: not null };
+    private long MaxItemsOf(MergedRow row) => Math.Max(write.MaxItems, row.Exists ? row.ItemCount : 0);
 
     private static int LengthOf(RowVersion version) => ReplicaValue.Read(version.Content).Value.Length;
 
@@ -150,6 +170,7 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
             return new RowOutcome.RetryRejected();
         }
 
+        // Steps need a row to change: the stored one, or defaults.
         if (!row.Exists && requested is { Steps: not null, Defaults: null })
         {
             return new RowOutcome.Absent();
@@ -157,11 +178,12 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
 
         // Reject before building the row, which would already use the memory. The input may repeat elements, hence the
         // factor of two.
-        if (HasMoreItemsThan(2L * Math.Max(write.MaxItems, row.Exists ? row.ItemCount : 0)))
+        if (HasMoreItemsThan(2 * MaxItemsOf(row)))
         {
             return new RowOutcome.TooManyItems(write.MaxItems);
         }
 
+        // A put finds its changes by comparing with its context, which may no longer suffice for that.
         return write.Read?.IsUsableFor(row, write.Table.Forms) == false ? new RowOutcome.StaleContext() : null;
     }
 
@@ -181,6 +203,7 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
         return items > max;
     }
 
+    /// <summary>Encodes the new row as a record, or rejects it as too large.</summary>
     private StampedWrite Encode(MergedRow row, RowVersion version) =>
         ReplicaRecord.EncodeWithinLimits(RowVersions.Of(row), known, version.IsDelete) is { } record
             ? new StampedWrite(null, version, record)

@@ -38,7 +38,7 @@ internal readonly record struct Quorum(ReplicaSet ReplicaSet, int Needed, int Ne
     /// <summary>Whether the given replicas form the quorum.</summary>
     public bool IsReachedBy(ulong mask) => Count(mask) >= Needed;
 
-    /// <summary>Whether this many responses are enough, allowing for sloppiness.</summary>
+    /// <summary>Whether this many responses are the quorum, or at least the one that a sloppy request needs.</summary>
     public bool IsMetBy(int responses) => responses >= Needed || (IsSloppy && responses > 0);
 
     /// <summary>

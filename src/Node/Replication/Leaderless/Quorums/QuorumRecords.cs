@@ -8,11 +8,11 @@ namespace RaftCluster.Node.Replication.Leaderless;
 internal sealed class QuorumRecords
 {
     private readonly ReadOnlyMemory<byte>?[] _records;
-    private readonly ulong _responded;
+    private readonly ulong _respondedMask;
 
     /// <summary>Merges the records.</summary>
     /// <param name="quorum">The quorum that was required.</param>
-    /// <param name="generation">The generation of tombstone sweeps from before the first request was sent.</param>
+    /// <param name="generation">See <see cref="Generation"/>.</param>
     /// <param name="records">The records by replica index; null for a replica that has not responded.</param>
     public QuorumRecords(Quorum quorum, long generation, ReadOnlyMemory<byte>?[] records)
     {
@@ -27,15 +27,15 @@ internal sealed class QuorumRecords
         }
 
         Responded = quorum.Count(responded);
-        _responded = responded;
+        _respondedMask = responded;
     }
 
     /// <summary>The quorum that was required.</summary>
     public Quorum Quorum { get; }
 
     /// <summary>
-    /// The generation of tombstone sweeps in which the records were read. Replicas reject a write that is based on too
-    /// old a generation.
+    /// The sweep generation (a counter of the rounds that remove tombstones) from before the first request was sent.
+    /// Replicas reject a write that is based on too old a generation, because it could bring a deleted row back.
     /// </summary>
     public long Generation { get; }
 
@@ -60,7 +60,7 @@ internal sealed class QuorumRecords
     public bool IsEnough =>
         Responded >= Quorum.Needed
         || HasStandInRecord
-        || (Quorum.IsSloppy && (_responded & Quorum.ReplicaSet.Current) != 0);
+        || (Quorum.IsSloppy && (_respondedMask & Quorum.ReplicaSet.Current) != 0);
 
     /// <summary>Whether all responding replicas have <see cref="Merged"/>.</summary>
     public bool AreEqual

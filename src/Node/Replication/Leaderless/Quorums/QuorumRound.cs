@@ -8,17 +8,20 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// more responses are expected. Sets of replicas are bit masks.
 /// </summary>
 /// <remarks>
-/// Only a write with w=1 has an awaited replica: the local one. Otherwise a faster replica could acknowledge the write,
+/// Only a write with w=1 has a required replica: the local one. Otherwise a faster replica could acknowledge the write,
 /// and a following read with r=1 on this node would miss it.
 /// </remarks>
 /// <param name="quorum">The quorum that is required.</param>
-/// <param name="awaited">
-/// The index of a replica that is waited for even when enough others have responded; -1 for none.
+/// <param name="requiredReplica">
+/// The index of a replica that is waited for even when enough others have responded, or <see cref="NoReplica"/>.
 /// </param>
-internal abstract class QuorumRound(Quorum quorum, int awaited = -1)
+internal abstract class QuorumRound(Quorum quorum, int requiredReplica = QuorumRound.NoReplica)
     : TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously),
         IReplicaWaiter
 {
+    /// <summary>The index that names no replica.</summary>
+    public const int NoReplica = -1;
+
     // One bit for each replica: a cluster has at most 64 members.
     private ulong _finished;
     private ulong _down;
@@ -63,31 +66,36 @@ internal abstract class QuorumRound(Quorum quorum, int awaited = -1)
             succeeded = BitOperations.PopCount(succeededBefore) + 1;
         }
 
-        var endedBefore = Interlocked.Or(ref _finished, 1ul << replicaIndex);
-        Invariant.Holds((endedBefore & (1ul << replicaIndex)) == 0, "a replica counts once in a quorum");
+        var finishedBefore = Interlocked.Or(ref _finished, 1ul << replicaIndex);
+        Invariant.Holds((finishedBefore & (1ul << replicaIndex)) == 0, "a replica counts once in a quorum");
         CompleteIfFinished();
         return succeeded;
     }
 
     /// <summary>
-    /// Completes the task if the quorum is reached and the awaited replica has responded, or if no replica is left to
-    /// wait for.
+    /// Completes the task if the quorum is reached and the required replica has responded, or if no replica is left
+    /// to wait for.
     /// </summary>
     private void CompleteIfFinished()
     {
-        var ended = Volatile.Read(ref _finished);
+        var finished = Volatile.Read(ref _finished);
         var succeeded = Succeeded;
-        // notAwaited is the mask of the replicas from which no response is expected any more. It has nothing to do with
-        // the parameter "awaited". It has those that have finished, and for a sloppy request also those that seem down.
-        // But a sloppy request keeps waiting for the latter until it has one success, unless the table is placed and
-        // can turn to stand-ins instead.
-        var notAwaited = succeeded != 0 || quorum.ReplicaSet.IsPlaced ? ended | Volatile.Read(ref _down) : ended;
-        var isFinished = quorum.IsReachedBy(succeeded)
-            ? awaited < 0 || (ended & (1ul << awaited)) != 0
-            : BitOperations.PopCount(notAwaited) == quorum.ReplicaSet.Nodes.Length;
-        if (isFinished)
+        var isComplete = quorum.IsReachedBy(succeeded)
+            ? requiredReplica < 0 || (finished & (1ul << requiredReplica)) != 0
+            : IsNoneLeftToWaitFor(finished, succeeded);
+        if (isComplete)
         {
             TrySetResult();
         }
+    }
+
+    /// <summary>Whether each replica has finished, or seems down to a sloppy request that can do without it.</summary>
+    private bool IsNoneLeftToWaitFor(ulong finished, ulong succeeded)
+    {
+        // A sloppy request needs one success, or stand-ins, which only a placed table has. With neither, a replica that
+        // seems down is its last chance.
+        var maySkipDownReplicas = succeeded != 0 || quorum.ReplicaSet.IsPlaced;
+        var finishedOrSkipped = maySkipDownReplicas ? finished | Volatile.Read(ref _down) : finished;
+        return BitOperations.PopCount(finishedOrSkipped) == quorum.ReplicaSet.Nodes.Length;
     }
 }

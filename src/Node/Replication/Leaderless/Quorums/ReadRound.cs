@@ -21,10 +21,13 @@ internal sealed class ReadRound(
     RecordReservation? reservation = null
 ) : QuorumRound(quorum)
 {
+    /// <summary>The other replicas' indexes, in the order in which they are queried. Also the lock.</summary>
     private readonly int[] _order = peers.OrderByPreference(quorum.ReplicaSet, PeerChannel.CopyReads);
+
+    /// <summary>The records by replica index; null after <see cref="TakeRecords"/>.</summary>
     private ReadOnlyMemory<byte>?[]? _records = new ReadOnlyMemory<byte>?[quorum.ReplicaSet.Nodes.Length];
     private ReadOnlyMemory<byte> _localRecord = localRecord;
-    private int _requested;
+    private int _queriedCount;
     private volatile bool _isSuperseded;
 
     /// <summary>
@@ -65,29 +68,9 @@ internal sealed class ReadRound(
     /// <inheritdoc/>
     public override void OnResponse(int replicaIndex, ReplicaResponse? response)
     {
-        if (
-            response is { IsAccepted: true } received
-            && Quorum.Trusts(received.Completeness)
-            && Quorum.ReplicaSet.IsFromExpectedDisk(replicaIndex, received)
-        )
+        if (response is { IsAccepted: true } received && CountsTowardQuorum(replicaIndex, received))
         {
-            // Don't keep a large record that comes too late, or has no memory. In the second case, the caller reserves
-            // more and reads again.
-            if (
-                received.Record.Length > RecordReservation.SmallRecordBytes
-                && (Task.IsCompleted || reservation?.TryCover(received.Record.Length) == false)
-            )
-            {
-                TrySetResult();
-                return;
-            }
-
-            lock (_order)
-            {
-                _records?[replicaIndex] = received.Kind == ReplicaResponseKind.Same ? _localRecord : received.Record;
-            }
-
-            Count(replicaIndex, isSuccess: true);
+            OnRecord(replicaIndex, received);
             return;
         }
 
@@ -107,12 +90,36 @@ internal sealed class ReadRound(
         RequestMore(_order.Length);
     }
 
+    /// <summary>False for a replica that may lack writes, or has another disk than the one that owns the row.</summary>
+    private bool CountsTowardQuorum(int replicaIndex, in ReplicaResponse response) =>
+        Quorum.Trusts(response.Completeness) && Quorum.ReplicaSet.IsFromExpectedDisk(replicaIndex, response);
+
+    /// <summary>Keeps a replica's record, and counts its response.</summary>
+    private void OnRecord(int replicaIndex, in ReplicaResponse response)
+    {
+        // Don't keep a large record that comes too late, or has no memory. In the second case, the round ends here, and
+        // the caller reserves more and reads again.
+        var isLarge = response.Record.Length > RecordReservation.SmallRecordBytes;
+        if (isLarge && (Task.IsCompleted || reservation?.TryCover(response.Record.Length) == false))
+        {
+            TrySetResult();
+            return;
+        }
+
+        lock (_order)
+        {
+            _records?[replicaIndex] = response.Kind == ReplicaResponseKind.Same ? _localRecord : response.Record;
+        }
+
+        Count(replicaIndex, isSuccess: true);
+    }
+
     /// <summary>Queries up to <paramref name="more"/> further replicas, in the order of preference.</summary>
     private void RequestMore(int more)
     {
         for (; more > 0 && !Task.IsCompleted; more--)
         {
-            var next = Interlocked.Increment(ref _requested);
+            var next = Interlocked.Increment(ref _queriedCount);
             if (next > _order.Length)
             {
                 return;

@@ -10,6 +10,9 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <param name="skew">How far clocks may differ.</param>
 internal sealed class ReplicaClock(TimeProvider time, TimeSpan skew)
 {
+    /// <summary>Tells <see cref="IsCertainlyExpired"/> that another node has stamped a version.</summary>
+    public const long NotStampedHere = 0;
+
     private readonly long _skew = skew.Ticks / TimeSpan.TicksPerMicrosecond;
 
     // The first and the last timestamp that this process has assigned.
@@ -39,7 +42,8 @@ internal sealed class ReplicaClock(TimeProvider time, TimeSpan skew)
             // Normally each timestamp is above the last one. But if the last one is further ahead than the skew allows,
             // the clock was wrong and has been corrected. Then start again from now, so that other rows don't inherit
             // the wrong time.
-            var next = last - _skew > now ? now : Math.Max(now, last + 1);
+            var wasClockCorrected = last - _skew > now;
+            var next = wasClockCorrected ? now : Math.Max(now, last + 1);
             if (Interlocked.CompareExchange(ref _last, next, last) == last)
             {
                 if (last == 0)
@@ -67,7 +71,7 @@ internal sealed class ReplicaClock(TimeProvider time, TimeSpan skew)
             return 0;
         }
 
-        var aheadMs = Math.Max(0, stamp - Now) / 1000;
+        var aheadMs = Math.Max(0, stamp - Now) / TimeSpan.MicrosecondsPerMillisecond;
         var adjusted = ttlMs - aheadMs;
 
         // A TTL of 0 would mean that the row never expires.
@@ -80,8 +84,8 @@ internal sealed class ReplicaClock(TimeProvider time, TimeSpan skew)
     /// set its expiry. And if this node reaches a majority, its clock is within the allowed skew, so an expiry that
     /// lies further back than that has passed.
     /// </summary>
-    /// <param name="expiry">When it expires.</param>
-    /// <param name="localStamp">Its time, if this node stamped it; otherwise 0.</param>
+    /// <param name="expiry">When it expires, in microseconds since 1970.</param>
+    /// <param name="localStamp">Its time, if this node stamped it; otherwise <see cref="NotStampedHere"/>.</param>
     /// <param name="hasMajority">Whether this node reaches a majority, whose clock it then follows.</param>
     public bool IsCertainlyExpired(long expiry, long localStamp, bool hasMajority)
     {

@@ -1,33 +1,21 @@
 using RaftCluster.Node.Consensus;
-using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.Node.Core.Routing;
 using RaftCluster.Node.Platform.Budgets;
-using RaftCluster.StateMachine;
-using RaftCluster.StateMachine.Replicas;
-using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 
-/// <summary>Receives the responses of replicas. Its methods are called on any thread, and must not block.</summary>
-internal interface IReplicaWaiter
-{
-    /// <summary>Receives a replica's response; null when none will come.</summary>
-    void OnResponse(int replicaIndex, ReplicaResponse? response);
-
-    /// <summary>Reports that a replica is slow, or seems down. Its response may still come.</summary>
-    void OnDelay(int replicaIndex, bool isDown);
-}
-
 /// <summary>
-/// Batches the requests to one other replica on one channel. Only one frame is in flight at a time, and the requests
-/// that arrive meanwhile share the next frame. The queue also tracks whether that node is late or down, and applies
-/// what each response frame reports: the gossip state, newer layouts and dropped tables.
+/// Batches the requests to one other replica on one channel (a connection for one kind of traffic). A frame is one
+/// message with a batch of requests. Only one is in flight at a time, and the requests that arrive meanwhile share the
+/// next. This file has the queue, and decides when a frame is due. <c>ReplicaQueue.Sending.cs</c> sends the frames, and
+/// notices when the other node is late or down.
 /// </summary>
-internal sealed class ReplicaQueue
+internal sealed partial class ReplicaQueue
 {
     private const int MaxFrameBytes = 4 << 20;
     private const int MaxRequestsPerFrame = 1024;
 
+    /// <summary>A request fails at once if the queue would grow beyond this.</summary>
     private const int MaxWaitingBytes = 64 << 20;
 
     /// <summary>
@@ -68,6 +56,8 @@ internal sealed class ReplicaQueue
     /// Covers the queued records, which may stay after their request has ended and released its own reservation.
     /// </summary>
     private readonly Reservation _memory;
+
+    /// <summary>The requests of the frame that awaits its response; null for none.</summary>
     private List<Pending>? _inFlight;
     private long _waitingBytes;
 
@@ -75,6 +65,8 @@ internal sealed class ReplicaQueue
     private bool _isDue;
     private bool _isSendTimerSet;
     private volatile bool _isLate;
+
+    /// <summary>The timestamp at which the last attempt failed; 0 if it succeeded.</summary>
     private long _failedAt;
 
     /// <summary>Creates the queue to a node.</summary>
@@ -123,11 +115,13 @@ internal sealed class ReplicaQueue
         bool isHealthy;
         lock (_gate)
         {
+            // An empty queue accepts a request of any length.
             hasCapacity = _waiting.Count == 0 || TryReserve(_waitingBytes + request.Length);
             isHealthy = IsHealthy;
             if (hasCapacity)
             {
                 Enqueue(new Pending(request, waiter, replicaIndex));
+                // While the node is down, even urgent requests wait for the backoff.
                 _isDue |= isUrgent && !IsDown;
                 batch = DequeueFrame();
             }
@@ -146,14 +140,14 @@ internal sealed class ReplicaQueue
         Send(batch);
     }
 
-    // Dividing and multiplying rounds down to whole steps, which is why the first step is free.
-    private bool TryReserve(long bytes) =>
-        bytes <= MaxWaitingBytes && _memory.TryResize(bytes / MemoryStep * MemoryStep);
+    private static long RoundDownToStep(long bytes) => bytes / MemoryStep * MemoryStep;
+
+    private bool TryReserve(long bytes) => bytes <= MaxWaitingBytes && _memory.TryResize(RoundDownToStep(bytes));
 
     private void AddWaiting(long bytes)
     {
         _waitingBytes += bytes;
-        _memory.Resize(_waitingBytes / MemoryStep * MemoryStep);
+        _memory.Resize(RoundDownToStep(_waitingBytes));
     }
 
     private void Enqueue(in Pending pending)
@@ -193,156 +187,33 @@ internal sealed class ReplicaQueue
             return null;
         }
 
-        var batch = new List<Pending>(Math.Min(_waiting.Count, MaxRequestsPerFrame));
-        var bytes = 0L;
-        while (
-            batch.Count < MaxRequestsPerFrame
-            && _waiting.TryPeek(out var next)
-            && (bytes == 0 || bytes + next.Request.Length <= MaxFrameBytes)
-        )
-        {
-            bytes += next.Request.Length;
-            batch.Add(_waiting.Dequeue());
-        }
-
-        AddWaiting(-bytes);
+        var batch = DequeueWhatFits();
         _isDue = _waiting.Count > 0;
         _lateTimer.Change(_lateAfter, Timeout.InfiniteTimeSpan);
         _inFlight = batch;
         return batch;
     }
 
-    private void Send(List<Pending>? batch)
+    /// <summary>Dequeues as many requests as fit into a frame, and at least one. Called under the lock.</summary>
+    private List<Pending> DequeueWhatFits()
     {
-        if (batch is not null)
+        var batch = new List<Pending>(Math.Min(_waiting.Count, MaxRequestsPerFrame));
+        var bytes = 0L;
+        while (batch.Count < MaxRequestsPerFrame && _waiting.TryPeek(out var next))
         {
-            BackgroundTasks.Forget("replica requests", OnFailure.EndNode, SendAsync(batch));
-        }
-    }
-
-    /// <summary>Sends a frame, with one retry, and passes each response to its waiter.</summary>
-    private async Task SendAsync(List<Pending> batch)
-    {
-        var wasDown = IsDown;
-        var responses = await TrySendAsync(batch, seconds: wasDown ? 2 : 1).ConfigureAwait(false);
-        if (responses is null && !wasDown)
-        {
-            // The connection may have been stale, or this machine was paused. Every request is safe to retry.
-            ReportDelay();
-            responses = await TrySendAsync(batch, seconds: 2).ConfigureAwait(false);
-        }
-
-        // The next frame goes out before this one's callers are woken.
-        Send(Finish(batch, responses));
-        MemoryReturn.AfterRecord(responses?.Sum(static response => (long)response.Record.Length) ?? 0);
-        for (var at = 0; at < batch.Count; at++)
-        {
-            if (responses is not null && responses[at].IsRejected(ReplicaRejection.TableDropped))
+            if (bytes > 0 && bytes + next.Request.Length > MaxFrameBytes)
             {
-                _tables.RecordDropped(StorageKeys.TableOf(batch[at].Request.StorageKey));
+                break;
             }
 
-            // A request whose response did not fit into the frame is queued again, so its waiter keeps waiting.
-            if (responses is null || !responses[at].IsRejected(ReplicaRejection.FrameFull))
-            {
-                batch[at].Waiter.OnResponse(batch[at].ReplicaIndex, responses?[at]);
-            }
+            bytes += next.Request.Length;
+            batch.Add(_waiting.Dequeue());
         }
+
+        AddWaiting(-bytes);
+        return batch;
     }
 
-    /// <summary>
-    /// Sends a frame once, and returns the responses; null if that fails. The timeout is <paramref name="seconds"/>,
-    /// plus one for each MiB.
-    /// </summary>
-    private async ValueTask<ReplicaResponse[]?> TrySendAsync(List<Pending> batch, int seconds)
-    {
-        ReplicaResponse[]? responses = null;
-        try
-        {
-            if (_nodes.LinkTo(_node) is { } link)
-            {
-                var requests = batch.ConvertAll(static pending => pending.Request);
-                _layouts.AddLayoutRequests(requests);
-                var frame = ReplicaFrames.EncodeRequests(_guard.EncodeFor(_node), requests);
-                // No client waits for a comparison, whose responses may be long.
-                var limit = TimeSpan.FromSeconds(
-                    (seconds * (_channel == PeerChannel.CopyComparisons ? 3 : 1)) + (frame.Length >> 20)
-                );
-                (var gossipState, responses) = await link.CallReplicaAsync(
-                        _channel,
-                        frame,
-                        body => ReplicaFrames.DecodeResponses(body, requests.Count),
-                        limit,
-                        CancellationToken.None
-                    )
-                    .ConfigureAwait(false);
-                // Check the sender and merge its gossip state, before any response is used.
-                _guard.RememberMark(await _guard.ReceiveAsync(gossipState).ConfigureAwait(false));
-                _layouts.ReceiveLayouts(requests, responses, batch.Count);
-            }
-        }
-        catch (Exception failure)
-            when (failure is PeerUnavailableException or ObjectDisposedException or InvalidDataException)
-        {
-            responses = null;
-        }
-
-        Volatile.Write(ref _failedAt, responses is null ? _time.GetTimestamp() : 0);
-        return responses;
-    }
-
-    /// <summary>
-    /// Ends the frame in flight, and returns the next one if it is due. Requests that must fail with this frame are
-    /// added to <paramref name="batch"/>.
-    /// </summary>
-    private List<Pending>? Finish(List<Pending> batch, ReplicaResponse[]? responses)
-    {
-        lock (_gate)
-        {
-            Invariant.Holds(ReferenceEquals(_inFlight, batch), "one frame is under way to a replica on a channel");
-            _inFlight = null;
-            _isLate = false;
-            for (var at = 0; responses is not null && at < batch.Count; at++)
-            {
-                if (responses[at].IsRejected(ReplicaRejection.FrameFull))
-                {
-                    Enqueue(batch[at]);
-                    _isDue = true;
-                }
-            }
-
-            // After a failure, keep one frame's worth for another attempt, because the node may be back. Fail the rest,
-            // which would pile up.
-            while (
-                responses is null
-                && _waiting.Count > 1
-                && (_waiting.Count > MaxRequestsPerFrame || _waitingBytes > MaxFrameBytes)
-            )
-            {
-                batch.Add(_waiting.Dequeue());
-                AddWaiting(-batch[^1].Request.Length);
-            }
-
-            return DequeueFrame();
-        }
-    }
-
-    /// <summary>Tells all waiters that the frame in flight is late, so that they can turn to other replicas.</summary>
-    private void ReportDelay()
-    {
-        Pending[] delayed;
-        lock (_gate)
-        {
-            _isLate = _inFlight is not null;
-            delayed = _inFlight is null ? [] : [.. _inFlight, .. _waiting];
-        }
-
-        var isDown = IsDown;
-        foreach (var pending in delayed)
-        {
-            pending.Waiter.OnDelay(pending.ReplicaIndex, isDown);
-        }
-    }
-
+    /// <summary>A request that has no response yet.</summary>
     private readonly record struct Pending(ReplicaRequest Request, IReplicaWaiter Waiter, int ReplicaIndex);
 }

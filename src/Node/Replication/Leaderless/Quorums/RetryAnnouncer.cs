@@ -12,8 +12,12 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <seealso cref="AttemptLog"/>
 internal sealed class RetryAnnouncer(LeaderlessServices services)
 {
+    /// <summary>What <see cref="ReplicaRecord.StateOf"/> returns for a row that does not exist.</summary>
+    private const long StateOfMissingRow = 0;
+
     private static readonly TimeSpan _betweenWarnings = TimeSpan.FromMinutes(1);
 
+    // The timestamps of the last warning of each kind; 0 for none.
     private long _warnedAt;
     private long _warnedOfAgeAt;
 
@@ -39,14 +43,14 @@ internal sealed class RetryAnnouncer(LeaderlessServices services)
             return retry;
         }
 
-        var known = await AnnounceAsync(table, storageKey, retry, options, arrivedAt, cancellation)
+        var announced = await AnnounceAsync(table, storageKey, retry, options, arrivedAt, cancellation)
             .ConfigureAwait(false);
-        if (DependsOnAge(known) && TryStartWarning(ref _warnedOfAgeAt))
+        if (DependsOnAge(announced) && TryStartWarning(ref _warnedOfAgeAt))
         {
             LossWarnings.JudgedByAge(services.Logger, table);
         }
 
-        return known;
+        return announced;
     }
 
     /// <summary>Warns if an attempt has written although its retry was announced meanwhile.</summary>
@@ -71,19 +75,7 @@ internal sealed class RetryAnnouncer(LeaderlessServices services)
         CancellationToken cancellation
     )
     {
-        // Older nodes neither know this request nor identify their attempts.
-        if (services.Layouts.Rows.StateVersion < EntryFormats.OfAnnouncedRetries)
-        {
-            Warn(table, "retries are ordered only after 'raftctl upgrade finish'");
-            return retry;
-        }
-
-        if (!retry.HasSameKey || options.Attempt is null)
-        {
-            Warn(table, "the client does not send all attempts under one idempotency key, with their age");
-        }
-
-        if (options.Attempt is not { AgeMs: > 0 } attempt)
+        if (AttemptToAnnounce(table, retry, options) is not { } attempt)
         {
             return retry;
         }
@@ -91,22 +83,20 @@ internal sealed class RetryAnnouncer(LeaderlessServices services)
         var partition = StorageKeys.PartitionOf(storageKey);
         var replicaSet = services.ReplicasOf(partition);
         var quorum = options.QuorumOf(replicaSet, isWrite: true).AtMostMajority;
-        // The age of the first attempt includes the time that this retry has waited here. The sum must not overflow.
-        var waited = (long)services.Time.GetElapsedTime(arrivedAt).TotalMilliseconds;
-        var age = Math.Min(attempt.AgeMs, long.MaxValue - waited) + waited;
-        byte[] payload = [.. attempt.Encode(), .. BitConverter.GetBytes(age)];
+        var payload = EncodeAnnouncement(attempt, arrivedAt);
         var request = new ReplicaRequest(ReplicaRequestKind.AnnounceRetry, storageKey, 0, payload);
 
         // With small quorums, the node that gets an earlier attempt may contact no other, so all owners are notified.
-        var isMajority = !quorum.IsSloppy && quorum.Needed >= replicaSet.Majority;
+        var needsMajority = !quorum.IsSloppy && quorum.Needed >= replicaSet.Majority;
         foreach (var node in replicaSet.Nodes.Where(node => node != services.Options.Node))
         {
             BackgroundTasks.StartJob(
                 "retry announcement",
-                () => NotifyAsync(table, node, request, isNeeded: !isMajority)
+                () => NotifyAsync(table, node, request, warnsIfMissed: !needsMajority)
             );
         }
 
+        // Wait only for a quorum. The round treats each response as a record, starting with the local one.
         var round = new ReadRound(quorum, services.Peers, request, services.Local.Attempts.Announce(payload));
         round.Start(localCounts: true);
         using (round.CompleteOnCancellation(cancellation))
@@ -118,19 +108,50 @@ internal sealed class RetryAnnouncer(LeaderlessServices services)
         var responded = responses
             .Index()
             .Aggregate(0ul, (set, one) => one.Item is null ? set : set | (1ul << one.Index));
-        // The responses prove something only if they overlap the quorum of every earlier attempt.
-        var overlaps =
-            retry.HasSameKey
-            && isMajority
-            && quorum.IsReachedBy(responded)
-            && services.ReplicasOf(partition).Version == replicaSet.Version;
-        return overlaps ? ApplyTraces(retry, [.. responses.OfType<ReadOnlyMemory<byte>>()]) : retry;
+
+        // The responses prove something only if they overlap the quorum of every earlier attempt, and if the replicas
+        // can recognize those attempts by their idempotency key.
+        var hasMajority = needsMajority && quorum.IsReachedBy(responded);
+        var isConclusive =
+            retry.HasSameKey && hasMajority && services.ReplicasOf(partition).Version == replicaSet.Version;
+        return isConclusive ? ApplyTraces(retry, [.. responses.OfType<ReadOnlyMemory<byte>>()]) : retry;
     }
 
-    private async Task NotifyAsync(string table, string node, ReplicaRequest request, bool isNeeded)
+    /// <summary>
+    /// Returns the attempt that the replicas can order after the earlier ones; null if there is none. Warns if some
+    /// earlier attempt can't be stopped.
+    /// </summary>
+    private WriteAttempt? AttemptToAnnounce(string table, RetryInfo retry, RowOptions options)
+    {
+        // Older nodes neither know the announcement nor identify their attempts.
+        if (services.Layouts.Rows.StateVersion < EntryFormats.OfAnnouncedRetries)
+        {
+            Warn(table, "retries are ordered only after 'raftctl upgrade finish'");
+            return null;
+        }
+
+        if (!retry.HasSameKey || options.Attempt is null)
+        {
+            Warn(table, "the client does not send all attempts under one idempotency key, with their age");
+        }
+
+        // The age 0 marks a first attempt.
+        return options.Attempt is { AgeMs: > 0 } ? options.Attempt : null;
+    }
+
+    /// <summary>Encodes an attempt, followed by the milliseconds from the first attempt until now.</summary>
+    private byte[] EncodeAnnouncement(WriteAttempt attempt, long arrivedAt)
+    {
+        // Add the time that this retry has waited here. The sum must not overflow.
+        var waitedMs = (long)services.Time.GetElapsedTime(arrivedAt).TotalMilliseconds;
+        var ageMs = Math.Min(attempt.AgeMs, long.MaxValue - waitedMs) + waitedMs;
+        return [.. attempt.Encode(), .. BitConverter.GetBytes(ageMs)];
+    }
+
+    private async Task NotifyAsync(string table, string node, ReplicaRequest request, bool warnsIfMissed)
     {
         var response = await services.Peers.RequestAsync(node, request, PeerChannel.CopyReads).ConfigureAwait(false);
-        if (isNeeded && response is not { IsAccepted: true })
+        if (warnsIfMissed && response is not { IsAccepted: true })
         {
             Warn(table, $"{node} can't be notified of the retry, and the write needs no majority");
         }
@@ -156,14 +177,26 @@ internal sealed class RetryAnnouncer(LeaderlessServices services)
 
     /// <summary>
     /// Whether only the age that the client reported keeps this retry from undoing a later write. That age is too low
-    /// by the retry's time in transit, which has no bound. There are two such cases. In the first, no replica remembers
-    /// an earlier attempt, but the age decided whether their memory reaches back far enough. In the second, the client
-    /// sent no revision, and no earlier attempt is known, or one found no row (the state 0). The row may then have been
-    /// written and deleted since, and its tombstone removed.
+    /// by the retry's time in transit, which has no bound.
     /// </summary>
-    private static bool DependsOnAge(RetryInfo known) =>
-        known.Kind == RetryKind.First
-        || (known is { AgeMs: not null, Revision: null } && known.StatesBefore.DefaultIfEmpty().Contains(0));
+    private static bool DependsOnAge(RetryInfo announced)
+    {
+        // No replica remembers an earlier attempt, but the age decided whether their memory reaches back far enough.
+        if (announced.Kind == RetryKind.First)
+        {
+            return true;
+        }
+
+        // A revision from the client is exact. And a retry without an age can't depend on it.
+        if (announced.Revision is not null || announced.AgeMs is null)
+        {
+            return false;
+        }
+
+        // The replicas don't know what an earlier attempt read, or it found no row. In the second case the row may have
+        // been written and deleted since, and its tombstone removed.
+        return announced.StatesBefore.Count == 0 || announced.StatesBefore.Contains(StateOfMissingRow);
+    }
 
     /// <summary>
     /// Adds what the replicas know of earlier attempts. Each response is <c>trace:u8, state:i64</c>, from

@@ -31,6 +31,7 @@ internal enum RetryKind
 /// <param name="Kind">Whether there were any.</param>
 internal sealed record RetryInfo(RetryKind Kind)
 {
+    /// <summary>A higher age counts as this one (a year), so that computing with it can't overflow.</summary>
     private const long MaxAgeMs = 365L * 24 * 3600 * 1000;
 
     /// <summary>How many milliseconds ago the first attempt started; null if not specified.</summary>
@@ -71,14 +72,16 @@ internal sealed record RetryInfo(RetryKind Kind)
             ? new RetryInfo(kind)
             : new RetryInfo(kind)
             {
-                AgeMs = NumberOf(parameters, "age="),
-                Revision = NumberOf(parameters, "revision="),
+                // A malformed number becomes the value that lets the fewest retries through.
+                AgeMs = NumberOf(parameters, "age=", ifMalformed: MaxAgeMs),
+                Revision = NumberOf(parameters, "revision=", ifMalformed: 0),
                 HasSameKey = parameters.Contains("same-key", StringComparer.OrdinalIgnoreCase),
             };
     }
 
     /// <summary>When the first attempt started, in microseconds since 1970; null if not specified.</summary>
-    public long? FirstAttemptAt(long now) => AgeMs is { } age ? now - (1000 * Math.Min(age, MaxAgeMs)) : null;
+    public long? FirstAttemptAt(long now) =>
+        AgeMs is { } age ? now - (TimeSpan.MicrosecondsPerMillisecond * Math.Min(age, MaxAgeMs)) : null;
 
     /// <summary>Whether a row may have been written or deleted since the first attempt started.</summary>
     /// <param name="row">The row.</param>
@@ -89,31 +92,39 @@ internal sealed record RetryInfo(RetryKind Kind)
     {
         var now = clock.Now;
         var latest = Tombstones.Latest(row.Seen);
-        // The client knows the row's revision from before its first attempt.
+        var isMissing = latest == 0;
+
+        // There are three kinds of evidence, the best first. One: the client knows the row's revision (the time of its
+        // last write) from before its first attempt.
         if (Revision is { } revision)
         {
             return latest > revision;
         }
 
-        // Prefer the replicas' evidence: the row's state when an earlier attempt read it. The client's age is less
-        // reliable, because it excludes the retry's time in transit, so it decides only if the states can't.
+        // Two: the replicas remember the row's state from when an earlier attempt read it.
         if (StatesBefore.Count > 0)
         {
-            var isUnchanged = StatesBefore.Contains(ReplicaRecord.StateOf(record));
-            // A row that is still missing proves nothing: a tombstone may have been written and forgotten meanwhile.
-            if (!isUnchanged || latest > 0)
+            if (!StatesBefore.Contains(ReplicaRecord.StateOf(record)))
             {
-                return !isUnchanged;
+                return true;
+            }
+
+            // The state is the same. That proves nothing for a missing row, because a tombstone may have been written
+            // and forgotten meanwhile.
+            if (latest > 0)
+            {
+                return false;
             }
         }
 
+        // Three: the client's age. It is the least reliable, because it excludes the retry's time in transit.
         if (FirstAttemptAt(now) is not { } first)
         {
             return false;
         }
 
         // For a missing row, only the forgotten tombstones can be later than the first attempt.
-        return latest == 0 ? floor >= first : latest >= first - clock.Skew;
+        return isMissing ? floor >= first : latest >= first - clock.Skew;
     }
 
     /// <summary>
@@ -124,16 +135,16 @@ internal sealed record RetryInfo(RetryKind Kind)
     {
         var latest = Tombstones.Latest(row.Seen);
 
-        // The row must be newer than every state that an earlier attempt read; in such a table a state is the row's
-        // time. If those states are not from a majority, they may be from replicas that lagged behind an older write.
-        // Then the row's time must also be no earlier than the first attempt.
-        return StatesBefore.Count > 0
-            && latest > StatesBefore.Max()
-            && (AreStatesFromMajority || latest >= FirstAttemptAt(now));
+        // In such a table, a state is the time of the row's last write.
+        var isNewerThanWasRead = StatesBefore.Count > 0 && latest > StatesBefore.Max();
+
+        // States from fewer than a majority may be from replicas that lagged behind a write from before the first
+        // attempt. Then the row's time must rule that out.
+        return isNewerThanWasRead && (AreStatesFromMajority || latest >= FirstAttemptAt(now));
     }
 
-    /// <summary>Reads a parameter. A malformed number becomes the value that lets the fewest retries through.</summary>
-    private static long? NumberOf(string[] parameters, string name)
+    /// <summary>Reads a parameter; null if it is missing.</summary>
+    private static long? NumberOf(string[] parameters, string name, long ifMalformed)
     {
         if (Array.Find(parameters, part => part.StartsWith(name, StringComparison.OrdinalIgnoreCase)) is not { } found)
         {
@@ -145,6 +156,6 @@ internal sealed record RetryInfo(RetryKind Kind)
             return number;
         }
 
-        return name == "age=" ? MaxAgeMs : 0;
+        return ifMalformed;
     }
 }

@@ -9,7 +9,10 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <param name="Sloppy">
 /// Whether fewer are enough when the others are unreachable. At least one is always needed.
 /// </param>
-/// <param name="N">How many replicas the client expects the table to have.</param>
+/// <param name="N">
+/// How many replicas the client expects the table to have. <see cref="WithDefaultsOf"/> replaces it with the n of a
+/// placed table.
+/// </param>
 internal readonly record struct RowOptions(int? W = null, int? R = null, bool? Sloppy = null, int? N = null)
 {
     /// <summary>The value that means all replicas, however many there are.</summary>
@@ -52,27 +55,46 @@ internal readonly record struct RowOptions(int? W = null, int? R = null, bool? S
     public Quorum QuorumOf(ReplicaSet replicaSet, bool isWrite)
     {
         var requested = isWrite ? W : R;
-        var next = replicaSet.Next == 0 ? 0 : Resolve(requested, BitOperations.PopCount(replicaSet.Next));
+        var neededNext = replicaSet.IsMoving ? Resolve(requested, BitOperations.PopCount(replicaSet.Next)) : 0;
 #if CHAOS
-        next = !isWrite && StateMachine.Mutant.Is(StateMachine.PlacementMutants.ReadOldOnly) ? 0 : next;
+        neededNext = !isWrite && StateMachine.Mutant.Is(StateMachine.PlacementMutants.ReadOldOnly) ? 0 : neededNext;
 #endif
-        return new Quorum(replicaSet, Resolve(requested, Math.Max(1, replicaSet.Replicas)), next, Sloppy == true);
+        var needed = Resolve(requested, Math.Max(1, replicaSet.Replicas));
+        return new Quorum(replicaSet, needed, neededNext, IsSloppy: Sloppy == true);
     }
 
     /// <summary>
-    /// Resolves w or r to a number of replicas. After n was lowered, a partition keeps its former owners until it has
-    /// moved. A number that means all or a majority of n must then mean all or a majority of those owners, or reads and
-    /// writes might not overlap. For example, with n lowered from 5 to 3, w=3 needs all 5 owners, w=2 needs 3, and w=1
-    /// still needs 1.
+    /// Resolves w or r to a number of replicas, out of the <paramref name="owners"/> that a partition has.
     /// </summary>
-    private int Resolve(int? requested, int replicas) =>
-        requested switch
+    private int Resolve(int? requested, int owners)
+    {
+        var majority = (owners / 2) + 1;
+        if (requested is not { } count || count == Majority)
         {
-            null or Majority => (replicas / 2) + 1,
-            All => replicas,
-            // Both cases below apply only while the partition has more owners than n: all of n, and a majority of n.
-            > 1 when replicas > N && requested == N => replicas,
-            { } count when replicas > N && count > N / 2 => Math.Max(count, (replicas / 2) + 1),
-            { } count => Math.Min(count, replicas),
-        };
+            return majority;
+        }
+
+        if (count == All)
+        {
+            return owners;
+        }
+
+        // After n was lowered, a partition keeps its former owners until it has moved. A number that means all or a
+        // majority of n must then mean all or a majority of those owners, or reads and writes might not overlap. For
+        // example, with n lowered from 5 to 3, w=3 needs all 5 owners, w=2 needs 3, and w=1 still needs 1.
+        if (N is { } n && owners > n)
+        {
+            if (count > 1 && count == n)
+            {
+                return owners;
+            }
+
+            if (count > n / 2)
+            {
+                return Math.Max(count, majority);
+            }
+        }
+
+        return Math.Min(count, owners);
+    }
 }

@@ -43,7 +43,7 @@ internal abstract record RowOutcome
     /// <summary>The row is written.</summary>
     /// <param name="Row">The row after the write.</param>
     /// <param name="Replicas">How many replicas have stored it.</param>
-    /// <param name="IsEnough">Whether that is the full quorum.</param>
+    /// <param name="IsEnough">False if a sloppy request made do with fewer replicas than its quorum.</param>
     /// <param name="Context">
     /// The context with which a later write replaces it; null if the row has other versions, or its table keeps none.
     /// </param>
@@ -59,7 +59,7 @@ internal abstract record RowOutcome
     /// <summary>The row is removed.</summary>
     /// <param name="Time">The time of the delete, which is the response's revision.</param>
     /// <param name="Replicas">How many replicas have stored it.</param>
-    /// <param name="IsEnough">Whether that is the full quorum.</param>
+    /// <param name="IsEnough">False if a sloppy request made do with fewer replicas than its quorum.</param>
     /// <param name="RemainingVersions">
     /// How many versions remain, because the writer's context does not cover them.
     /// </param>

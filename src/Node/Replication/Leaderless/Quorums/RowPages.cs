@@ -25,6 +25,8 @@ internal sealed record RowPage(IReadOnlyList<(byte[] Key, RowView Row)> Rows, Ke
 /// </summary>
 internal sealed class RowPages(LeaderlessServices services, ReplicaServer server)
 {
+    private const int BytesPerKiB = 1024;
+
     /// <summary>After this long, one more replica is queried.</summary>
     private static readonly TimeSpan _lateAfter = TimeSpan.FromMilliseconds(50);
 
@@ -43,6 +45,7 @@ internal sealed class RowPages(LeaderlessServices services, ReplicaServer server
         CancellationToken cancellation
     )
     {
+        // A storage key is the table's id followed by the row's key. An empty end means the end of the table.
         var range = new StorageKeyRange(
             StorageKeys.Of(table.Created, keys.Start.Span),
             keys.End.IsEmpty ? StorageKeyRange.Of(table.Created).To : StorageKeys.Of(table.Created, keys.End.Span),
@@ -118,9 +121,10 @@ internal sealed class RowPages(LeaderlessServices services, ReplicaServer server
         while (true)
         {
             var replicaSet = services.ReplicasOf(table.Created);
-
             var quorum = options.WithDefaultsOf(table).QuorumOf(replicaSet, isWrite: false);
             var localCounts = replicaSet.LocalIndex >= 0 && quorum.Trusts(replica.Tables.CompletenessOf(table.Created));
+
+            // If the local replica does not count, the others compare with an empty page, and so send all their rows.
             var localPage = localCounts ? ReplicaPage.Read(replica, range) : new ReplicaPage(range, []);
             var pages = await GatherAsync(quorum, localPage, localCounts ? [localPage] : [], reservation, cancellation)
                 .ConfigureAwait(false);
@@ -162,9 +166,14 @@ internal sealed class RowPages(LeaderlessServices services, ReplicaServer server
             {
                 pending.Add((node, FetchAsync(quorum, node, localPage)));
             }
-            else if (pending.Count == 0 || (quorum.IsMetBy(pages.Count) && pending.TrueForAll(one => IsDown(one.Node))))
+            else if (pending.Count == 0)
             {
-                // No replica is left to query or to wait for, or a sloppy read has a page and the rest seem down.
+                // No replica is left to query or to wait for.
+                break;
+            }
+            else if (quorum.IsMetBy(pages.Count) && pending.TrueForAll(one => IsDown(one.Node)))
+            {
+                // A sloppy read has a page, and the remaining replicas seem down.
                 break;
             }
 
@@ -174,15 +183,17 @@ internal sealed class RowPages(LeaderlessServices services, ReplicaServer server
             foreach (var ended in pending.FindAll(one => one.Page.IsCompleted))
             {
                 pending.Remove(ended);
-                if (await ended.Page.ConfigureAwait(false) is { } page)
+                if (await ended.Page.ConfigureAwait(false) is not { } page)
                 {
-                    if (reservation?.TryCover(page.Bytes) == false)
-                    {
-                        return [];
-                    }
-
-                    pages.Add(page);
+                    continue;
                 }
+
+                if (reservation?.TryCover(page.Bytes) == false)
+                {
+                    return [];
+                }
+
+                pages.Add(page);
             }
         }
 
@@ -205,6 +216,7 @@ internal sealed class RowPages(LeaderlessServices services, ReplicaServer server
             return null;
         }
 
+        // The response has only keys and hashes. Fetch the records that differ from the local ones.
         var (covered, differing, _) = localPage.Diff(response);
         var records = await services
             .Peers.RequestAllAsync(
@@ -214,17 +226,13 @@ internal sealed class RowPages(LeaderlessServices services, ReplicaServer server
                 PeerChannel.CopyReads
             )
             .ConfigureAwait(false);
-        return records is null
-            ? null
-            : covered with
-            {
-                Rows =
-                [
-                    .. differing.Select(
-                        (storageKey, at) => new StoredReplicaRow(storageKey, records[at].Record.ToArray())
-                    ),
-                ],
-            };
+        if (records is null)
+        {
+            return null;
+        }
+
+        var rows = differing.Select((storageKey, at) => new StoredReplicaRow(storageKey, records[at].Record.ToArray()));
+        return covered with { Rows = [.. rows] };
     }
 
     /// <summary>Decodes the live rows of a merged page, and computes the key range that remains after it.</summary>
@@ -235,23 +243,18 @@ internal sealed class RowPages(LeaderlessServices services, ReplicaServer server
         var now = services.Clock.Now;
         foreach (var (storageKey, record) in page.Rows)
         {
-            if (
-                services.Metrics.DecodeOrCountUnreadable(record) is { } read
-                && RowView.Live(read, now) is [var row, ..]
-            )
+            var decoded = services.Metrics.DecodeOrCountUnreadable(record);
+            if (decoded is not null && RowView.Live(decoded, now) is [var row, ..])
             {
-                // The page outlives its memory reservation, so it must not retain the other versions of a large record.
+                // The value is a slice of the record. The page outlives its memory reservation, so a copy replaces a
+                // slice that would retain much else, such as other versions.
                 var hasLargeRemainder = record.Length - row.Value.Length > RecordReservation.SmallRecordBytes;
-                live.Add(
-                    (
-                        storageKey[StorageKeys.PrefixLength..],
-                        hasLargeRemainder ? row with { Value = row.Value.ToArray() } : row
-                    )
-                );
+                var retained = hasLargeRemainder ? row with { Value = row.Value.ToArray() } : row;
+                live.Add((storageKey[StorageKeys.PrefixLength..], retained));
             }
             else
             {
-                skipped += 1 + (record.Length >> 10);
+                skipped += 1 + (record.Length / BytesPerKiB);
             }
         }
 

@@ -34,6 +34,7 @@ internal sealed record RowView(
     {
         var value = ReplicaValue.Read(version.Content);
         var (time, origin, _) = version.Stamp;
+        // A creation time of 0 means unknown.
         return new RowView(
             time,
             value.Created == 0 ? time : value.Created,
@@ -67,14 +68,14 @@ internal sealed record RowView(
             }
 
             var view = Of(version);
-            var same = live.FindIndex(other => other.Value.Span.SequenceEqual(view.Value.Span));
-            if (same < 0)
+            var equalAt = live.FindIndex(other => other.Value.Span.SequenceEqual(view.Value.Span));
+            if (equalAt < 0)
             {
                 live.Add(view.WithTtlAt(now));
             }
-            else if ((view.Expires ?? long.MaxValue) > live[same].Expires)
+            else if ((view.Expires ?? long.MaxValue) > live[equalAt].Expires)
             {
-                live[same] = (live[same] with { Expires = view.Expires, TtlMs = null }).WithTtlAt(now);
+                live[equalAt] = (live[equalAt] with { Expires = view.Expires, TtlMs = null }).WithTtlAt(now);
             }
         }
 

@@ -7,27 +7,6 @@ using RaftCluster.StateMachine.Versions.Merging;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 
-/// <summary>The result of stamping a write: the new version and record, or a rejection.</summary>
-/// <param name="Rejection">Why the write is rejected; null if it is not.</param>
-/// <param name="Version">The version that it adds.</param>
-/// <param name="Record">The row's new record.</param>
-/// <param name="SoleVersionContext">
-/// The context with which a later write replaces this version; null if the row has other live versions too.
-/// </param>
-internal readonly record struct StampedWrite(
-    RowOutcome? Rejection,
-    RowVersion? Version = null,
-    ReadOnlyMemory<byte> Record = default,
-    VersionVector? SoleVersionContext = null
-)
-{
-    /// <summary>How many concurrent versions of other writers remain in the row.</summary>
-    public int OtherVersions { get; init; }
-
-    /// <summary>For each step of the write, the resulting sum; empty for a step that adds to no sum.</summary>
-    public IReadOnlyList<ReadOnlyMemory<byte>>? Sums { get; init; }
-}
-
 /// <summary>
 /// Turns a client's write into a new version of a row in a table without a leader, once the row was read from a quorum.
 /// Each version has a stamp: a time, and the id of the replica that wrote it (its origin). <see cref="Replace"/> serves
@@ -56,7 +35,10 @@ internal readonly record struct VersionedWrite(
     /// A write that was delayed for more than this many microseconds is stamped with its start time, so that it loses
     /// to the writes that overtook it.
     /// </summary>
-    private const long MaxDelay = 100_000;
+    private const long MaxDelayMicroseconds = 100_000;
+
+    /// <summary>The lowest time that a stamp can have.</summary>
+    private const long EarliestTime = 1;
 
     /// <summary>
     /// The versions that the client has read and wants to replace, from its context token; null without a context.
@@ -66,16 +48,16 @@ internal readonly record struct VersionedWrite(
     /// <summary>What the client has read of a row with merged columns; null without a context.</summary>
     public ReadContext? Read { get; init; }
 
-    /// <summary>The time at which its read phase started.</summary>
+    /// <summary>The time at which its read phase started, in microseconds since 1970.</summary>
     public long StartedAt { get; init; }
 
     /// <summary>Whether a majority of the replicas responded in the read phase.</summary>
     public bool HasMajority { get; init; }
 
     /// <summary>
-    /// Whether this node writes a row of a placed table that it does not own. Such a node removes the row after
-    /// delivering it to the owners. An origin must keep all its earlier writes, so the node gets a new origin after
-    /// each such removal. Stand-ins can therefore add many origins to a row, and have a lower limit for them.
+    /// Whether this node writes a row of a placed table that it does not own. Such writes can add many origins to a
+    /// row: the node removes its rows once it has delivered them to the owners, and must then change its origin,
+    /// because a stamp claims that its origin has all its earlier writes of the row.
     /// </summary>
     public bool IsStandIn { get; init; }
 
@@ -83,33 +65,36 @@ internal readonly record struct VersionedWrite(
     /// Whether the write may go to stand-ins although no owner responded in the read phase. A write that depends on the
     /// stored row may not: a patch, and a delete that removes only what it has seen.
     /// </summary>
-    public bool MaySkipReadQuorum(Quorum quorum) =>
-        quorum is { IsSloppy: true, ReplicaSet.IsPlaced: true }
-        && (
-            Request.Value is not null
-            || Request.Defaults is not null
-            || (Request.IsDelete && (Table.Conflicts == ConflictRule.Newest || Request.Context is not null))
-        );
+    public bool MaySkipReadQuorum(Quorum quorum)
+    {
+        var hasStandIns = quorum is { IsSloppy: true, ReplicaSet.IsPlaced: true };
+        var bringsCompleteRow = Request.Value is not null || Request.Defaults is not null;
+        // Such a delete wins by its time alone, or names the versions that it removes.
+        var deletesUnread = Request.IsDelete && (Table.Conflicts == ConflictRule.Newest || Request.Context is not null);
+        return hasStandIns && (bringsCompleteRow || deletesUnread);
+    }
 
     /// <summary>
     /// Whether the client can't tell if this is a retry, and the row may already reflect an earlier attempt. Applying
-    /// the write again would then undo what others did since. A put without a context is treated as if its client had
-    /// found no row.
+    /// the write again would then undo what others did since.
     /// </summary>
     /// <param name="exists">Whether the row exists.</param>
     /// <param name="hasChanged">Whether it was written or deleted since the context was read.</param>
     public bool MayRepeatEarlierAttempt(bool exists, bool hasChanged)
     {
+        // MergedWrite has its own check for steps.
         if (Request is not { Retry.Kind: RetryKind.Maybe, Steps: null })
         {
             return false;
         }
 
+        // Deleting a missing row again is harmless.
         if (Request.IsDelete)
         {
             return exists && hasChanged;
         }
 
+        // A put without a context is treated as if its client had found no row.
         return hasChanged || (exists && Replaced is null);
     }
 
@@ -119,18 +104,20 @@ internal readonly record struct VersionedWrite(
     /// </summary>
     public StampedWrite Replace(RowVersions row, ulong origin, long floor)
     {
-        // A retry uses the time of its first attempt, so that it loses to a later write that this node has not seen.
         var latest = Math.Max(floor, Tombstones.Latest(row.Seen));
+
+        // A retry uses the time of its first attempt, so that it loses to a later write that this node has not seen.
         var time = Request.Retry?.FirstAttemptAt(Clock.Now) is { } first
             ? Math.Max(first, latest + 1)
             : Clock.Next(latest);
-        // The write has stalled since its read phase started. Date it back, but keep it later than what it has read.
-        if (time - StartedAt > MaxDelay)
+
+        // A write that has stalled since its read phase is dated back, but stays later than what it has read.
+        if (time - StartedAt > MaxDelayMicroseconds)
         {
             time = Math.Max(StartedAt, latest + 1);
         }
 
-        // A stored row may have any time, even the maximum.
+        // The exception is a stored row with the maximum time, for which latest + 1 overflows.
         Invariant.Holds(time > latest || latest == long.MaxValue, "a write is later than all that it has read");
 
 #if CHAOS
@@ -146,29 +133,47 @@ internal readonly record struct VersionedWrite(
     /// </summary>
     public StampedWrite Add(RowVersions row, ulong origin, long floor)
     {
-        // A row remembers only so many origins. Stand-ins leave half of them to its owners.
-        var max = IsStandIn ? ReplicaRecord.MaxOrigins / 2 : ReplicaRecord.MaxOrigins;
-        var isFull = !Request.IsDelete && row.Seen.Origins.Length >= max;
-        // A full row still accepts an origin that it already has. Write numbers start at 1, so the test with 1 asks
-        // whether the row has seen any write of this origin.
-        if (isFull && !row.Seen.Has(Stamp.At(1, origin)))
+        // A row remembers only so many origins. Stand-ins leave half of them to its owners. A delete is exempt, so that
+        // a full row can still be removed.
+        var maxOrigins = IsStandIn ? ReplicaRecord.MaxOrigins / 2 : ReplicaRecord.MaxOrigins;
+        if (!Request.IsDelete && HasNoSpaceFor(origin, row, maxOrigins))
         {
-            return new StampedWrite(new RowOutcome.TooManyWriters(max));
+            return new StampedWrite(new RowOutcome.TooManyWriters(maxOrigins));
         }
 
-        var stamp = Stamp.At(
-            Clock.Next(Math.Max(floor, Tombstones.Latest(row.Seen.With(Replaced ?? VersionVector.Empty)))),
-            origin
-        );
-        if (Table.Conflicts != ConflictRule.Merge)
+        var latestSeen = Tombstones.Latest(row.Seen.With(Replaced ?? VersionVector.Empty));
+        var stamp = Stamp.At(Clock.Next(Math.Max(floor, latestSeen)), origin);
+        return Table.Conflicts == ConflictRule.Merge ? MergeIntoColumns(row, stamp) : AddConcurrent(row, stamp);
+    }
+
+    /// <summary>Builds the new version's head, which is its metadata: creation time, write count and expiry.</summary>
+    /// <param name="before">The row's current version; null for none.</param>
+    /// <param name="stamp">The write's stamp.</param>
+    public ReplicaValue BuildHead(RowVersion? before, in Stamp stamp)
+    {
+        var ttl = Clock.TtlFrom(stamp.Time, Request.TtlMs ?? Table.Leaderless!.TtlMs);
+        if (before is null)
         {
-            var now = Clock.Now;
-            var exists = row.Versions.Any(version => Tombstones.IsLive(version, now));
-            return MayRepeatEarlierAttempt(exists, hasChanged: Replaced?.Covers(row.Seen) == false)
-                ? new StampedWrite(new RowOutcome.RetryRejected())
-                : AddConcurrent(row, BuildVersion(row, stamp));
+            return new ReplicaValue(Created: stamp.Time, Writes: 1, TtlMs: ttl, Value: default);
         }
 
+        var previous = RowView.Of(before);
+        var head = new ReplicaValue(previous.Created, unchecked((uint)previous.Version + 1), ttl, default);
+        // Steps that specify no TTL keep the row's expiry.
+        return Request is { Steps: not null, TtlMs: null } ? head.WithExpiry(previous.Expires, stamp.Time) : head;
+    }
+
+    private StampedWrite AddConcurrent(RowVersions row, Stamp stamp)
+    {
+        var now = Clock.Now;
+        var exists = row.Versions.Any(version => Tombstones.IsLive(version, now));
+        return MayRepeatEarlierAttempt(exists, hasChanged: Replaced?.Covers(row.Seen) == false)
+            ? new StampedWrite(new RowOutcome.RetryRejected())
+            : ConcurrentVersions.Add(this, row, BuildVersion(row, stamp));
+    }
+
+    private StampedWrite MergeIntoColumns(RowVersions row, Stamp stamp)
+    {
         try
         {
             return new MergedWrite(this, row, stamp).Build();
@@ -181,25 +186,20 @@ internal readonly record struct VersionedWrite(
         }
     }
 
-    /// <summary>Builds the new version's metadata: creation time, write count and expiry.</summary>
-    /// <param name="before">The row's current version; null for none.</param>
-    /// <param name="stamp">The write's stamp.</param>
-    public ReplicaValue BuildHead(RowVersion? before, in Stamp stamp)
+    /// <summary>Whether the row has no space for <paramref name="origin"/> in its version vector.</summary>
+    private static bool HasNoSpaceFor(ulong origin, RowVersions row, int maxOrigins)
     {
-        var ttl = Clock.TtlFrom(stamp.Time, Request.TtlMs ?? Table.Leaderless!.TtlMs);
-        if (before is null)
+        if (row.Seen.Origins.Length < maxOrigins)
         {
-            return new ReplicaValue(stamp.Time, 1, ttl, default);
+            return false;
         }
 
-        var previous = RowView.Of(before);
-        var head = new ReplicaValue(previous.Created, unchecked((uint)previous.Version + 1), ttl, default);
-        // Steps that specify no TTL keep the row's expiry.
-        return Request is { Steps: not null, TtlMs: null } ? head.WithExpiry(previous.Expires, stamp.Time) : head;
+        // A vector that has any write of an origin also covers the earliest one that is possible.
+        var isKnownOrigin = row.Seen.Has(Stamp.At(EarliestTime, origin));
+        return !isKnownOrigin;
     }
 
-    private static long ExpiryOf(RowVersion version) => RowView.Of(version).Expires ?? long.MaxValue;
-
+    /// <summary>Builds the version that a put or a delete adds.</summary>
     private RowVersion BuildVersion(RowVersions row, in Stamp stamp)
     {
         if (Request.Value is not { } value)
@@ -209,69 +209,5 @@ internal readonly record struct VersionedWrite(
 
         var before = row.Newest is { } newest && Tombstones.IsLive(newest, Clock.Now) ? newest : null;
         return new RowVersion(stamp, IsDelete: false, (BuildHead(before, stamp) with { Value = value }).Encode());
-    }
-
-    /// <summary>
-    /// Adds a version to the concurrent ones. Those that have expired or have the same value are dropped too: clients
-    /// never see them, so they would pile up with each heartbeat write.
-    /// </summary>
-    private StampedWrite AddConcurrent(RowVersions row, RowVersion version)
-    {
-        // A delete without a context replaces every version that was read.
-        var replaced = Replaced ?? (version.IsDelete ? row.Seen : VersionVector.Empty);
-        var now = Clock.Now;
-        var remaining = new List<RowVersion>();
-        foreach (var other in row.Versions.Where(other => !other.IsDelete && !replaced.Has(other.Stamp)))
-        {
-            var hasSameValue = Request.Value is { } value && RowView.Of(other).Value.Span.SequenceEqual(value.Span);
-            if (!hasSameValue)
-            {
-                // A version with another value stays, unless it has certainly expired. If it has this write's origin,
-                // this node stamped it, and its time lets the clock check whether this very process did. The value 0
-                // says that another origin wrote it, so its expiry may have been set by another clock.
-                var localStamp = other.Stamp.Origin == version.Stamp.Origin ? other.Stamp.Time : 0;
-                if (!Clock.IsCertainlyExpired(ExpiryOf(other), localStamp, HasMajority))
-                {
-                    remaining.Add(other);
-                }
-            }
-            else if (ExpiryOf(other) > ExpiryOf(version))
-            {
-                // The other writer's value must last as long as its TTL promised.
-                var content = ReplicaValue
-                    .Read(version.Content)
-                    .WithExpiry(RowView.Of(other).Expires, version.Stamp.Time);
-                version = version with { Content = content.Encode() };
-            }
-        }
-
-        // If the row exceeds a limit, try again without the versions that have expired by this node's clock.
-        var stamped = Encode(row, remaining, replaced, version, now);
-        return stamped.Rejection is null
-            ? stamped
-            : Encode(row, remaining.FindAll(other => Tombstones.IsLive(other, now)), replaced, version, now);
-    }
-
-    /// <summary>
-    /// Encodes the row with the new version and the remaining ones, or rejects it if it has too many versions or bytes.
-    /// </summary>
-    private static StampedWrite Encode(
-        RowVersions row,
-        List<RowVersion> remaining,
-        VersionVector replaced,
-        RowVersion version,
-        long now
-    )
-    {
-        var written = RowVersions.Of(row.Seen, remaining).Write(replaced, version.IsDelete ? null : version);
-        if (written.Versions.Length > Math.Max(LeaderlessRows.MaxVersions, row.Versions.Length))
-        {
-            return new StampedWrite(new RowOutcome.TooManyVersions(LeaderlessRows.MaxVersions));
-        }
-
-        var others = RowView.Live(RowVersions.Of(row.Seen, remaining), now).Count;
-        return ReplicaRecord.EncodeWithinLimits(written, row, version.IsDelete) is { } record
-            ? new StampedWrite(null, version, record, others == 0 ? written.Seen : null) { OtherVersions = others }
-            : new StampedWrite(new RowOutcome.TooLarge());
     }
 }

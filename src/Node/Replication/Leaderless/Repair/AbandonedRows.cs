@@ -19,18 +19,21 @@ internal sealed class AbandonedRows(
     LayoutCache layouts
 )
 {
-    private volatile long[]? _handled;
+    private volatile long[]? _handledLossIds;
 
-    /// <summary>The losses that name this node, and that its folder has not handled yet.</summary>
+    /// <summary>
+    /// The accepted losses (records of an abandoned disk, which gossip spreads) that name this node, and that its
+    /// folder has not handled yet.
+    /// </summary>
     public IEnumerable<AcceptedLoss> Pending =>
-        gossip.State.Losses.Where(loss => loss.Node == options.Node && !Handled.Contains(loss.Id));
+        gossip.State.Losses.Where(loss => loss.Node == options.Node && !HandledLossIds.Contains(loss.Id));
 
     /// <summary>Whether any table is blocked on this node.</summary>
     public bool BlocksAny => !gossip.State.Losses.IsEmpty && Pending.Any(IsOfThisDisk);
 
     /// <summary>The ids of the losses that this folder has handled, from its metadata.</summary>
-    private long[] Handled =>
-        _handled ??= MemoryMarshal.Cast<byte, long>(local.Open().FindMetadata(MetadataKeys.Losses)).ToArray();
+    private long[] HandledLossIds =>
+        _handledLossIds ??= MemoryMarshal.Cast<byte, long>(local.Open().FindMetadata(MetadataKeys.Losses)).ToArray();
 
     /// <summary>Whether this node must neither serve nor send its rows of a table.</summary>
     public bool Blocks(long table) =>
@@ -75,12 +78,12 @@ internal sealed class AbandonedRows(
             }
 
             // The ids of losses that the gossip state no longer lists are dropped.
-            long[] handled = [.. Handled.Intersect(gossip.State.Losses.Select(known => known.Id)), loss.Id];
+            long[] handled = [.. HandledLossIds.Intersect(gossip.State.Losses.Select(known => known.Id)), loss.Id];
             await local
                 .Open()
                 .StoreMetadataAsync(MetadataKeys.Losses, MemoryMarshal.AsBytes(handled.AsSpan()).ToArray())
                 .ConfigureAwait(false);
-            _handled = handled;
+            _handledLossIds = handled;
         }
     }
 
@@ -99,7 +102,7 @@ internal sealed class AbandonedRows(
     /// Whether a partition's rows must be set aside. A partition that this disk still owns has kept its majority, and
     /// with it all deletes.
     /// </summary>
-    private bool IsLost(long partition)
+    private bool IsPartitionLost(long partition)
     {
         if (!StorageKeys.IsPlaced(partition))
         {
@@ -129,9 +132,13 @@ internal sealed class AbandonedRows(
                 .ConfigureAwait(false);
         }
 
+        // Writes that are still queued belong into the file too.
         await replica.DrainAsync().ConfigureAwait(false);
 
-        var lost = Partitions.Of(table).Where(partition => IsLost(partition) && replica.HasRows(partition)).ToList();
+        var lost = Partitions
+            .Of(table)
+            .Where(partition => IsPartitionLost(partition) && replica.HasRows(partition))
+            .ToList();
         local.Lost.Save(
             replica,
             table.Created,
@@ -141,12 +148,13 @@ internal sealed class AbandonedRows(
         );
         foreach (var partition in lost)
         {
-            // Record the removal first, which gives the partition a new writer id (origin). A stamp promises that the
-            // disk has all earlier writes of its origin, which stops being true.
+            // Record the removal first, which gives this node a new origin in the partition. Its next stamp would
+            // otherwise claim to have seen the earlier writes of the old origin, which are being removed.
             await replica.RecordRemovalAsync(partition, gossip.State.Generation).ConfigureAwait(false);
             foreach (var page in ReplicaPage.ReadAll(replica, StorageKeyRange.Of(partition)))
             {
                 stop.ThrowIfCancellationRequested();
+                // An empty record removes the row.
                 await replica
                     .ApplyAsync([.. page.Rows.Select(row => new ReplicaWrite(row.StorageKey, static _ => default))])
                     .ConfigureAwait(false);

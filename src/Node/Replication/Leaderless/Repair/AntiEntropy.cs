@@ -1,22 +1,26 @@
 using System.Collections.Concurrent;
-using RaftCluster.Node.Consensus;
 using RaftCluster.StateMachine.Replicas;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
 /// Schedules anti-entropy: comparisons of this node's replica with the other replicas, partition by partition, which
-/// repair their differences. A comparison is due after a start, after the partition's owners change, when hints
-/// overflow, and periodically. The comparisons that finished under the current members also determine this replica's
-/// <see cref="Completeness"/>.
+/// repair their differences (<see cref="ReplicaComparison"/>). A comparison is due after a start, after the partition's
+/// owners change, when <see cref="HintedHandoff"/> has lost track of missed writes, and periodically.
+/// AntiEntropy.Completeness.cs concludes from the finished comparisons which writes this replica is certain to have.
 /// </summary>
 internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger logger)
 {
     /// <summary>How long to wait before sending rows again to a replica that rejected them.</summary>
     private static readonly TimeSpan _retryDelay = TimeSpan.FromSeconds(10);
 
+    /// <summary>The last finished comparison of each partition with each node.</summary>
     private readonly ConcurrentDictionary<(string Node, long Partition), FinishedComparison> _finished = new();
+
+    /// <summary>For each node, the timestamp of the last <see cref="RequestComparison"/>.</summary>
     private readonly ConcurrentDictionary<string, long> _requestedAt = new(StringComparer.Ordinal);
+
+    /// <summary>For each node that was never compared, the timestamp of the first <see cref="AgeOf"/>.</summary>
     private readonly ConcurrentDictionary<string, long> _firstQueriedAt = new(StringComparer.Ordinal);
 
     /// <summary>Makes all comparisons with a node due again.</summary>
@@ -33,33 +37,6 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
         );
 
     /// <summary>
-    /// Whether this replica has compared itself with a majority under the current members, and so has every write that
-    /// was acknowledged before they changed.
-    /// </summary>
-    public bool IsCaughtUp(ReplicaNodes members)
-    {
-        // A voter is itself part of the majority.
-        var othersNeeded = members.Majority - (members.LocalIndex < 0 ? 0 : 1);
-        return services.Tables.FullyReplicated.All(table =>
-            services.Local.Open().Tables.CompletenessOf(table.Created) != Completeness.Incomplete
-            && CountCompared(members, table.Created, WasWithUsableReplica) >= othersNeeded
-        );
-
-        static bool WasWithUsableReplica(FinishedComparison finished) =>
-            finished.Result.Completeness != Completeness.Incomplete;
-    }
-
-    /// <summary>
-    /// Whether a majority of the other voters have everything that this replica had at the timestamp
-    /// <paramref name="since"/>.
-    /// </summary>
-    public bool HasDelivered(ReplicaNodes members, long since) =>
-        services.Tables.FullyReplicated.All(table =>
-            CountCompared(members, table.Created, finished => finished.StartedAt >= since && !finished.Result.IsOneWay)
-            > (members.Nodes.Length - 1) / 2
-        );
-
-    /// <summary>
     /// The placed partitions that both this node and another one own. Moving partitions are left out: their move copies
     /// the rows.
     /// </summary>
@@ -71,7 +48,7 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
             .Where(partition =>
                 // The other node must still have the disk that the layout names.
                 services.ReplicasOf(partition)
-                    is { LocalIndex: >= 0, Next: 0 } replicaSet
+                    is { LocalIndex: >= 0, IsMoving: false } replicaSet
                 && replicaSet.Nodes.IndexOf(node) is >= 0 and var at
                 && replicaSet.Disks[at] == disk
             );
@@ -110,7 +87,7 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
         var startedAt = services.Time.GetTimestamp();
         var setVersion = services.ReplicasOf(partition).Version;
         var disk = services.Local.Open().Origin;
-        var time = services.Clock.Now;
+        var clockAtStart = services.Clock.Now;
         var comparison = new ReplicaComparison(services, node, isRateLimited ? services.CompareRateLimit : null)
         {
             SetVersion = StorageKeys.IsPlaced(partition) ? setVersion : null,
@@ -125,37 +102,20 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
                 disk,
                 result
             );
-            // The other node still had the table, so this node's earlier writes without a majority preceded any drop.
-            services.Isolated.ConfirmTableExisted(StorageKeys.TableOf(partition), time);
+            // The other node still had the table. So the writes that this node acknowledged earlier without a majority
+            // preceded any drop, and need not be saved to a file if one comes.
+            services.Isolated.ConfirmTableExisted(StorageKeys.TableOf(partition), clockAtStart);
             if (result.Fetched + result.Sent > 0)
             {
                 Log.Repaired(logger, node, result.Rows, result.Fetched, result.Sent);
             }
 
+            // A table that all voters store has one partition, with the id of the table. A placed partition has no
+            // completeness, and is ignored.
             await UpdateCompletenessAsync(partition).ConfigureAwait(false);
         }
 
         return result;
-    }
-
-    /// <summary>Updates the completeness of this node's replica of a table from the finished comparisons.</summary>
-    public async Task UpdateCompletenessAsync(long table)
-    {
-        var replica = services.Local.Open();
-        if (replica.Tables.States.TryGetValue(table, out var before) && ComputeCompleteness(table, before) != before)
-        {
-            await replica
-                .ChangeTablesAsync(tables =>
-                    tables.States.TryGetValue(table, out var now)
-                        ? tables.With(table, ComputeCompleteness(table, now))
-                        : tables
-                )
-                .ConfigureAwait(false);
-            if (before == Completeness.Incomplete)
-            {
-                Log.Filled(logger, table);
-            }
-        }
     }
 
     /// <summary>Discards the finished comparisons of a table, because this replica has lost its rows.</summary>
@@ -187,44 +147,6 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
 
         var replicaSet = services.ReplicasOf(partition);
         return !replicaSet.Nodes.Contains(node) || replicaSet is { IsPlaced: true, LocalIndex: < 0 };
-    }
-
-    /// <summary>
-    /// Computes a table's completeness from its current one, and from how many complete replicas this one has been
-    /// compared with.
-    /// </summary>
-    private Completeness ComputeCompleteness(long table, Completeness completeness)
-    {
-        if (services.Abandoned.Blocks(table))
-        {
-            return completeness;
-        }
-
-        var members = services.Gossip.Membership;
-        var completeReplicas = CountCompared(
-            members,
-            table,
-            finished => finished.Result.Completeness == Completeness.Complete
-        );
-        if (members.LocalIndex < 0)
-        {
-            // Learners receive no writes, so they are at best newcomers.
-            var isFilled = completeness != Completeness.Incomplete || completeReplicas >= members.Majority;
-            return isFilled ? Completeness.Newcomer : completeness;
-        }
-
-        return completeness switch
-        {
-            // A newcomer is complete once it has compared itself with enough complete replicas to form a majority
-            // together with them.
-            Completeness.Newcomer when completeReplicas >= members.Majority - 1 => Completeness.Complete,
-            // A write that a majority acknowledged is missing on at most (voters - majority) replicas. So comparing
-            // with more complete replicas than that finds it. With 3 voters that takes both others, and with 5 it takes
-            // 3.
-            Completeness.Incomplete when completeReplicas > members.Nodes.Length - members.Majority =>
-                Completeness.Complete,
-            _ => completeness,
-        };
     }
 
     /// <summary>Whether a partition must be compared with a node, judged by their last finished comparison.</summary>
@@ -269,20 +191,16 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
     }
 
     /// <summary>
-    /// Counts the other voters with which this disk has compared a table under the current members, with a result that
-    /// satisfies <paramref name="counts"/>.
+    /// A finished comparison. It counts only as long as the replica set and this node's disk stay the same.
     /// </summary>
-    private int CountCompared(ReplicaNodes members, long table, Func<FinishedComparison, bool> counts) =>
-        members.Others.Count(node =>
-            _finished.TryGetValue((node, table), out var finished)
-            && finished.SetVersion == members.Configuration
-            && finished.Disk == services.Local.Open().Origin
-            && counts(finished)
-        );
-
-    /// <summary>
-    /// A finished comparison. It counts only as long as this disk has the id that it had at the start.
-    /// </summary>
+    /// <param name="StartedAt">The timestamp of its start.</param>
+    /// <param name="EndedAt">The timestamp of its end.</param>
+    /// <param name="SetVersion">
+    /// The <see cref="ReplicaSet.Version"/> at its start. For a table that all voters store, that is the configuration
+    /// of the members.
+    /// </param>
+    /// <param name="Disk">The id of this node's disk at its start.</param>
+    /// <param name="Result">What it found.</param>
     private sealed record FinishedComparison(
         long StartedAt,
         long EndedAt,

@@ -4,8 +4,9 @@ using RaftCluster.StateMachine.Storage;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// Merges the rows of a replica folder that was set aside back into the cluster, once an operator has renamed it to
-/// <see cref="FolderName"/>. They merge like any replica's rows, so deleted rows whose tombstones are forgotten return.
+/// Merges the rows of a replica folder that was set aside (renamed, because it was damaged or rolled back) back into
+/// the cluster, once an operator has renamed it to <see cref="FolderName"/>. They merge like any replica's rows, so
+/// deleted rows whose tombstones are forgotten return.
 /// </summary>
 internal sealed partial class FolderMerge(LeaderlessServices services, Quorums quorums, ILogger logger)
 {
@@ -43,19 +44,20 @@ internal sealed partial class FolderMerge(LeaderlessServices services, Quorums q
     /// <summary>Writes all records of the folder to the cluster, and returns their number.</summary>
     private async Task<long> MergeAsync(CancellationToken stop)
     {
-        await using var old = LocalReplica.Open(
+        // A failure of this folder must not end the node, so its callback does nothing.
+        await using var aside = LocalReplica.Open(
             services.Options.Data,
             static _ => { },
             FolderName,
             services.Options.Environment
         );
         // A folder from before a recovery may have later tables, whose ids this cluster has reused for others.
-        var fork = services.Guard.LastSharedRevision(old);
+        var lastSharedRevision = services.Guard.LastSharedRevision(aside);
         var records = 0L;
-        foreach (var table in services.Tables.Leaderless.Where(table => table.Created <= fork))
+        foreach (var table in services.Tables.Leaderless.Where(table => table.Created <= lastSharedRevision))
         {
             foreach (
-                var page in Partitions.Of(table).SelectMany(one => ReplicaPage.ReadAll(old, StorageKeyRange.Of(one)))
+                var page in Partitions.Of(table).SelectMany(one => ReplicaPage.ReadAll(aside, StorageKeyRange.Of(one)))
             )
             {
                 // Retry each page until a majority has it, or the table is dropped.

@@ -15,11 +15,11 @@ internal sealed class HintedHandoff(LeaderlessServices services, Action<string> 
     private const int RowsPerBatch = 1000;
     private const int BytesPerBatch = 4 << 20;
 
-    private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan _probeInterval = TimeSpan.FromMilliseconds(100);
 
     private readonly CancellationTokenSource _stopping = new();
     private readonly Lock _gate = new();
-    private readonly Dictionary<string, (Hints Hints, Task Running)> _nodes = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, (Hints Hints, Task Running)> _deliveries = new(StringComparer.Ordinal);
 
     /// <summary>The number of pending hints for each node.</summary>
     public IReadOnlyDictionary<string, int> Waiting
@@ -28,7 +28,7 @@ internal sealed class HintedHandoff(LeaderlessServices services, Action<string> 
         {
             lock (_gate)
             {
-                return _nodes.ToDictionary(one => one.Key, one => one.Value.Hints.Count, StringComparer.Ordinal);
+                return _deliveries.ToDictionary(one => one.Key, one => one.Value.Hints.Count, StringComparer.Ordinal);
             }
         }
     }
@@ -58,7 +58,7 @@ internal sealed class HintedHandoff(LeaderlessServices services, Action<string> 
                 return;
             }
 
-            if (!_nodes.TryGetValue(node, out var delivery))
+            if (!_deliveries.TryGetValue(node, out var delivery))
             {
                 var hints = new Hints();
                 var running = BackgroundTasks.RunAsync(
@@ -68,10 +68,11 @@ internal sealed class HintedHandoff(LeaderlessServices services, Action<string> 
                     _stopping.Token
                 );
                 delivery = (hints, running);
-                _nodes[node] = delivery;
+                _deliveries[node] = delivery;
             }
 
-            if (delivery.Hints.Add(write.StorageKey))
+            var hasFitted = delivery.Hints.Add(write.StorageKey);
+            if (hasFitted)
             {
                 return;
             }
@@ -87,7 +88,7 @@ internal sealed class HintedHandoff(LeaderlessServices services, Action<string> 
         Task running;
         lock (_gate)
         {
-            running = Task.WhenAll(_nodes.Values.Select(one => one.Running));
+            running = Task.WhenAll(_deliveries.Values.Select(one => one.Running));
         }
 
         await running;
@@ -102,7 +103,7 @@ internal sealed class HintedHandoff(LeaderlessServices services, Action<string> 
             for (var isResponding = false; !TryFinish(node, hints); )
             {
                 // While the node does not respond, a single row probes whether it is back.
-                await Task.Delay(isResponding ? TimeSpan.Zero : _pause, services.Time, _stopping.Token)
+                await Task.Delay(isResponding ? TimeSpan.Zero : _probeInterval, services.Time, _stopping.Token)
                     .ConfigureAwait(false);
                 var storageKeys = hints.Take(isResponding ? RowsPerBatch : 1);
                 var delivered = await DeliverAsync(node, storageKeys).ConfigureAwait(false);
@@ -134,7 +135,7 @@ internal sealed class HintedHandoff(LeaderlessServices services, Action<string> 
         var isMember = services.Gossip.Members.Contains(node);
         lock (_gate)
         {
-            return (hints.Count == 0 || !isMember) && _nodes.Remove(node);
+            return (hints.Count == 0 || !isMember) && _deliveries.Remove(node);
         }
     }
 
@@ -145,19 +146,18 @@ internal sealed class HintedHandoff(LeaderlessServices services, Action<string> 
         var replica = services.Local.Open();
         // The write that left a hint may still be queued for this node's disk.
         await replica.DrainAsync().ConfigureAwait(false);
+
+        // The counter of tombstone sweeps, from before the rows are read. By it, the receiver rejects a delayed row
+        // whose tombstone it has removed meanwhile.
         var generation = services.Gossip.State.Generation;
         var writes = new List<ReplicaRequest>();
         var count = 0;
         for (var bytes = 0; count < storageKeys.Count && bytes < BytesPerBatch; count++)
         {
-            // A hint is obsolete if the node no longer owns the row, this node must not send it, or it is gone here.
-            if (
-                services.ReplicasOf(StorageKeys.PartitionOf(storageKeys[count])).Nodes.Contains(node)
-                && !services.Abandoned.Blocks(StorageKeys.TableOf(storageKeys[count]))
-                && replica.Find(storageKeys[count]) is { IsEmpty: false } record
-            )
+            var storageKey = storageKeys[count];
+            if (MaySend(node, storageKey) && replica.Find(storageKey) is { IsEmpty: false } record)
             {
-                writes.Add(ReplicaRequest.Write(storageKeys[count], record, generation));
+                writes.Add(ReplicaRequest.Write(storageKey, record, generation));
                 bytes += record.Length;
             }
         }
@@ -170,4 +170,12 @@ internal sealed class HintedHandoff(LeaderlessServices services, Action<string> 
         services.Metrics.HandoffRepairs.Add(writes.Count);
         return count;
     }
+
+    /// <summary>
+    /// Whether the node still owns a row, and its table has not abandoned this disk (<c>--accept-loss</c>). Otherwise
+    /// the hint is obsolete.
+    /// </summary>
+    private bool MaySend(string node, byte[] storageKey) =>
+        services.ReplicasOf(StorageKeys.PartitionOf(storageKey)).Nodes.Contains(node)
+        && !services.Abandoned.Blocks(StorageKeys.TableOf(storageKey));
 }

@@ -9,7 +9,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 internal sealed class Hints(long maxBytes = 16 << 20)
 {
     /// <summary>The approximate memory of a hint, apart from its key.</summary>
-    private const int Overhead = 56;
+    private const int OverheadBytes = 56;
 
     private readonly Lock _gate = new();
     private readonly HashSet<byte[]> _keys = new(StorageKeyComparer.Instance);
@@ -37,7 +37,7 @@ internal sealed class Hints(long maxBytes = 16 << 20)
         {
             if (_bytes < maxBytes && _keys.Add(storageKey))
             {
-                _bytes += Overhead + storageKey.Length;
+                _bytes += OverheadBytes + storageKey.Length;
                 _order.Enqueue(storageKey);
             }
 
@@ -57,7 +57,7 @@ internal sealed class Hints(long maxBytes = 16 << 20)
             while (taken.Count < maxCount && _order.TryDequeue(out var storageKey))
             {
                 _keys.Remove(storageKey);
-                _bytes -= Overhead + storageKey.Length;
+                _bytes -= OverheadBytes + storageKey.Length;
                 taken.Add(storageKey);
             }
 

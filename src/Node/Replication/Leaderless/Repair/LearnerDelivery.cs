@@ -13,7 +13,8 @@ internal sealed class LearnerDelivery(LeaderlessServices services)
     private static readonly TimeSpan _retryDelay = TimeSpan.FromSeconds(10);
 
     /// <summary>
-    /// For each voter and table, the configuration of members under which the last delivery finished.
+    /// For each voter and table, the configuration of members (its index in the Raft log) under which the last delivery
+    /// finished.
     /// </summary>
     private readonly ConcurrentDictionary<(string Node, long Table), long> _deliveredInConfiguration = new();
 

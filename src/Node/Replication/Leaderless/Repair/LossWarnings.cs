@@ -5,7 +5,10 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// </summary>
 internal static partial class LossWarnings
 {
-    /// <summary>A table continues without a majority of its disks.</summary>
+    /// <summary>
+    /// A table continues without a majority of its disks (<c>--accept-loss</c>). If one returns, its rows are moved to
+    /// a file instead of being merged.
+    /// </summary>
     [LoggerMessage(
         1927,
         LogLevel.Warning,
@@ -32,7 +35,10 @@ internal static partial class LossWarnings
     )]
     public static partial void LateAttempt(ILogger logger, string table, string reason);
 
-    /// <summary>Only the age that a retry reports prevents it from replacing a later write.</summary>
+    /// <summary>
+    /// A retry says how long ago its first attempt started, but not at what time. If the retry is delayed on its way,
+    /// the write seems to have started later than it did, and may replace one that came after it.
+    /// </summary>
     [LoggerMessage(
         1930,
         LogLevel.Warning,

@@ -33,7 +33,9 @@ internal sealed partial class LostRows(LeaderlessOptions options, TimeProvider t
     /// <param name="table">The table's id: the revision that created it.</param>
     /// <param name="ranges">The key ranges to save.</param>
     /// <param name="reason">Why they are saved.</param>
-    /// <param name="since">Rows that were last written before this time are left out.</param>
+    /// <param name="since">
+    /// Rows that were last written before this time, in microseconds since 1970, are left out.
+    /// </param>
     /// <exception cref="IOException">The disk is low, or has failed.</exception>
     public void Save(
         LocalReplica replica,
@@ -43,12 +45,14 @@ internal sealed partial class LostRows(LeaderlessOptions options, TimeProvider t
         long since = 0
     )
     {
-        var now = time.GetUtcNow().ToUnixTimeMilliseconds();
-        var path = Path.Combine(options.Data, $"{Prefix}{table}-{now}.json");
+        var nowMs = time.GetUtcNow().ToUnixTimeMilliseconds();
+        var path = Path.Combine(options.Data, $"{Prefix}{table}-{nowMs}.json");
         try
         {
-            var rows = Read(replica, ranges, 1000 * now).Where(found => found.Row.Revision >= since);
-            var count = Write(rows, path);
+            // In a table without a leader, the revision of a row is the time of its last write.
+            var rows = ReadLiveRows(replica, ranges, TimeSpan.MicrosecondsPerMillisecond * nowMs)
+                .Where(found => found.Row.Revision >= since);
+            var count = WriteFile(rows, path);
             if (count > 0)
             {
                 LogSaved(logger, reason, count, path);
@@ -62,7 +66,7 @@ internal sealed partial class LostRows(LeaderlessOptions options, TimeProvider t
     }
 
     /// <summary>Writes rows to a file and syncs it, and returns their number. An empty file is deleted.</summary>
-    private long Write(IEnumerable<(byte[] Key, RowView Row)> rows, string path)
+    private long WriteFile(IEnumerable<(byte[] Key, RowView Row)> rows, string path)
     {
         var count = 0L;
         using (var file = new FileStream(path, FileMode.Create, FileAccess.Write))
@@ -75,7 +79,7 @@ internal sealed partial class LostRows(LeaderlessOptions options, TimeProvider t
                     throw new IOException("the disk is low");
                 }
 
-                Write(json, key, row);
+                WriteRow(json, key, row);
                 file.WriteByte((byte)'\n');
                 count++;
             }
@@ -97,7 +101,7 @@ internal sealed partial class LostRows(LeaderlessOptions options, TimeProvider t
     public static bool HasRecords(LocalReplica replica, long table) =>
         RangesOf(table).SelectMany(range => ReplicaPage.ReadAll(replica, range)).Any(page => page.Rows.Count > 0);
 
-    private static void Write(Utf8JsonWriter json, byte[] key, RowView row)
+    private static void WriteRow(Utf8JsonWriter json, byte[] key, RowView row)
     {
         json.WriteStartObject();
         json.WriteString("key", key);
@@ -118,6 +122,8 @@ internal sealed partial class LostRows(LeaderlessOptions options, TimeProvider t
     public static IEnumerable<StorageKeyRange> RangesOf(long table)
     {
         yield return StorageKeyRange.Of(table);
+        // The partitions of a placed table have consecutive ids, so one range covers all of them. A table with a higher
+        // id can't be placed.
         if (table < StorageKeys.PlacedTableIdLimit)
         {
             yield return new StorageKeyRange(
@@ -128,17 +134,17 @@ internal sealed partial class LostRows(LeaderlessOptions options, TimeProvider t
     }
 
     /// <summary>Returns each version in the ranges that is neither deleted nor expired, with its row's key.</summary>
-    private static IEnumerable<(byte[] Key, RowView Row)> Read(
+    private static IEnumerable<(byte[] Key, RowView Row)> ReadLiveRows(
         LocalReplica replica,
         IEnumerable<StorageKeyRange> ranges,
-        long now
+        long nowMicroseconds
     ) =>
         from range in ranges
         from page in ReplicaPage.ReadAll(replica, range)
         from stored in page.Rows
         let versions = ReplicaRecord.TryRead(stored.Record)
         where versions is not null
-        from row in RowView.Live(versions!, now)
+        from row in RowView.Live(versions!, nowMicroseconds)
         select (stored.StorageKey[StorageKeys.PrefixLength..], row);
 
     [LoggerMessage(

@@ -8,6 +8,10 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// that created it, and any table that the folder had at startup was committed earlier. So if an up-to-date log has not
 /// reached that revision, the table is lost.
 /// </summary>
+/// <remarks>
+/// For example, the folder has a table from revision 110, and the recovered cluster is at revision 100. If it stayed, a
+/// table that is created at revision 110 would show its rows.
+/// </remarks>
 internal sealed class LostTables(LeaderlessServices services, IStateMachine store)
 {
     private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(5);

@@ -4,34 +4,6 @@ using RaftCluster.StateMachine.Storage.Replicas;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 
-/// <summary>The result of comparing this node's replica with another.</summary>
-/// <param name="Rows">How many rows were compared, including tombstones.</param>
-/// <param name="Fetched">How many were missing or older on this node.</param>
-/// <param name="Sent">How many were missing or older on the other node.</param>
-/// <param name="IsFinished">Whether it reached the end. The other node may have stopped responding.</param>
-/// <param name="Completeness">The lowest completeness that the other replica reported meanwhile.</param>
-internal readonly record struct ComparisonResult(
-    long Rows,
-    long Fetched,
-    long Sent,
-    bool IsFinished,
-    Completeness Completeness
-)
-{
-    /// <summary>
-    /// Whether the other replica rejected the rows that it was sent, as it does when its disk is low. This node has
-    /// still fetched all of the other's rows.
-    /// </summary>
-    public bool IsOneWay { get; init; }
-
-    /// <summary>Adds another result's counts to this one's.</summary>
-    public ComparisonResult With(ComparisonResult other) =>
-        new(Rows + other.Rows, Fetched + other.Fetched, Sent + other.Sent, IsFinished && other.IsFinished, Completeness)
-        {
-            IsOneWay = IsOneWay || other.IsOneWay,
-        };
-}
-
 /// <summary>
 /// One anti-entropy run: compares this node's replica of a partition with another node's, and repairs both. It sends
 /// one hash for each page of rows. If that differs, the other node returns the hash of each row, and the rows that
@@ -76,25 +48,18 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
 
         for (var remaining = StorageKeyRange.Of(partition); !remaining.IsEmpty; )
         {
-            var haveOwnersChanged =
-                SetVersion is { } setVersion && services.ReplicasOf(partition).Version != setVersion;
-            if (haveOwnersChanged || services.Abandoned.Blocks(StorageKeys.TableOf(partition)))
+            if (MustStop(partition))
             {
                 return _total;
             }
 
-            // Take the sweep generation before reading the page, and send it with the rows. If a row is deleted and its
-            // tombstone removed while the page is in transit, the receiver rejects the row by that old generation.
+            // Take the generation (the counter of tombstone sweeps) before reading the page, and send it with the rows.
+            // If a row is deleted and its tombstone removed while the page is in transit, the receiver rejects the row
+            // by that old generation.
             var generation = services.Gossip.State.Generation;
             if (!FetchesUnknownRows)
             {
-                // Skip ahead to this replica's next row. The other's rows before it don't matter.
-                remaining = remaining with
-                {
-                    From = replica.Read(remaining.From, remaining.To, 1, 0) is [var next]
-                        ? next.StorageKey
-                        : remaining.To,
-                };
+                remaining = SkipToNextLocalRow(replica, remaining);
                 if (remaining.IsEmpty)
                 {
                     break;
@@ -107,21 +72,17 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
                 return _total;
             }
 
-            var (covered, differing, lacking) = page.Diff(response);
+            // If the other node has more rows in this range than fit its response, that covers only a part of the page.
+            var (covered, differing, localOnly) = page.Diff(response);
             differing.RemoveAll(storageKey => !FetchesUnknownRows && replica.Find(storageKey).IsEmpty);
             LowerCompleteness(response.Completeness);
-            var exchanged = await ExchangeAsync(replica, differing, lacking, generation, stop).ConfigureAwait(false);
+            var exchanged = await ExchangeAsync(replica, differing, localOnly, generation, stop).ConfigureAwait(false);
             if (exchanged is not { } bytes)
             {
                 return _total;
             }
 
-            _total = _total with
-            {
-                Rows =
-                    _total.Rows
-                    + covered.Rows.Select(row => row.StorageKey).Union(differing, StorageKeyComparer.Instance).Count(),
-            };
+            CountRows(covered, differing);
             remaining = remaining.After(covered.Range);
             await (rateLimit?.PaceAsync(page.Bytes + bytes, stop) ?? Task.CompletedTask).ConfigureAwait(false);
         }
@@ -133,6 +94,30 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
     }
 
     /// <summary>
+    /// Whether the partition's owners have changed, or its table has continued without this node's disk
+    /// (<c>--accept-loss</c>), whose rows must then not spread.
+    /// </summary>
+    private bool MustStop(long partition)
+    {
+        var haveOwnersChanged = SetVersion is { } setVersion && services.ReplicasOf(partition).Version != setVersion;
+        return haveOwnersChanged || services.Abandoned.Blocks(StorageKeys.TableOf(partition));
+    }
+
+    /// <summary>Narrows a range to start at this replica's next row; it becomes empty if there is none.</summary>
+    private static StorageKeyRange SkipToNextLocalRow(LocalReplica replica, StorageKeyRange range) =>
+        range with
+        {
+            From = replica.Read(range.From, range.To, 1, 0) is [var next] ? next.StorageKey : range.To,
+        };
+
+    /// <summary>Counts the compared rows: the local ones, and those that only the other replica has.</summary>
+    private void CountRows(ReplicaPage covered, List<byte[]> differing)
+    {
+        var keys = covered.Rows.Select(row => row.StorageKey).Union(differing, StorageKeyComparer.Instance);
+        _total = _total with { Rows = _total.Rows + keys.Count() };
+    }
+
+    /// <summary>
     /// Fetches the rows that differ, and merges them into this replica. Then it sends the other replica the rows that
     /// it lacks, and the merged records that are newer than its own.
     /// </summary>
@@ -140,13 +125,14 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
     private async Task<long?> ExchangeAsync(
         LocalReplica replica,
         List<byte[]> differing,
-        List<StoredReplicaRow> lacking,
+        List<StoredReplicaRow> localOnly,
         long generation,
         CancellationToken stop
     )
     {
-        var before = differing.ConvertAll(storageKey => replica.Find(storageKey));
-        var reads = differing.Select((storageKey, at) => ReplicaRequest.Read(storageKey, before[at]));
+        // Fetch. Each read names the hash of the local record, so a record that is equal by now is not sent.
+        var local = differing.ConvertAll(storageKey => replica.Find(storageKey));
+        var reads = differing.Select((storageKey, at) => ReplicaRequest.Read(storageKey, local[at]));
         var remote = await RequestAsync(reads, stop).ConfigureAwait(false);
         if (remote is null)
         {
@@ -160,18 +146,21 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
             )
             .ToList();
         var merged = await replica.WriteAsync(merges.ConvertAll(merge => merge.Write)).ConfigureAwait(false);
-        var writes = lacking.ConvertAll(row => ReplicaRequest.Write(row.StorageKey, row.Record, generation));
+
+        // Send the rows that only this replica has, and those whose merged record differs from the remote one.
+        var writes = localOnly.ConvertAll(row => ReplicaRequest.Write(row.StorageKey, row.Record, generation));
         var fetched = 0;
         for (var at = 0; at < merged.Length; at++)
         {
             LowerCompleteness(remote[at].Completeness);
-            fetched += merged[at].Span.SequenceEqual(before[at].Span) ? 0 : 1;
+            fetched += merged[at].Span.SequenceEqual(local[at].Span) ? 0 : 1;
             if (remote[at].Kind != ReplicaResponseKind.Same && !merged[at].Span.SequenceEqual(remote[at].Record.Span))
             {
                 writes.Add(ReplicaRequest.Write(differing[at], merged[at], generation));
             }
         }
 
+        // Null if the other replica rejects them. The comparison then continues in one direction.
         var sent = (await RequestAsync(writes, stop).ConfigureAwait(false))?.Length;
         services.Metrics.ComparisonRepairs.Add(fetched + (sent ?? 0));
         _total = _total with
@@ -194,6 +183,10 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
             ? responses
             : null;
 
+    /// <summary>
+    /// Keeps the lowest completeness that the other replica reports: it may lose rows, or be filled, during the
+    /// comparison.
+    /// </summary>
     private void LowerCompleteness(Completeness completeness) =>
         _total = completeness < _total.Completeness ? _total with { Completeness = completeness } : _total;
 }

@@ -19,15 +19,16 @@ internal static class RowHashes
     /// <param name="isComplete">Whether they cover the complete range that was requested.</param>
     public static byte[] Write(IReadOnlyList<StoredReplicaRow> rows, bool isComplete)
     {
-        var bytes = new byte[1 + rows.Sum(row => 2 + row.StorageKey.Length + 8)];
+        var bytes = new byte[sizeof(byte) + rows.Sum(row => sizeof(ushort) + row.StorageKey.Length + sizeof(ulong))];
         bytes[0] = isComplete ? (byte)1 : (byte)0;
         var rest = bytes.AsSpan(1);
         foreach (var (storageKey, record) in rows)
         {
             BinaryPrimitives.WriteUInt16LittleEndian(rest, (ushort)storageKey.Length);
-            storageKey.CopyTo(rest[2..]);
-            BinaryPrimitives.WriteUInt64LittleEndian(rest[(2 + storageKey.Length)..], ReplicaRecord.HashOf(record));
-            rest = rest[(2 + storageKey.Length + 8)..];
+            storageKey.CopyTo(rest[sizeof(ushort)..]);
+            rest = rest[(sizeof(ushort) + storageKey.Length)..];
+            BinaryPrimitives.WriteUInt64LittleEndian(rest, ReplicaRecord.HashOf(record));
+            rest = rest[sizeof(ulong)..];
         }
 
         return bytes;

@@ -6,7 +6,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// Prepares this node's replica for a change of its vote, at the leader's request. Before it gains a vote, it must
 /// fetch the rows from a majority. Before it loses one, it must deliver its rows to a majority.
 /// </summary>
-internal sealed class VoteTransition(LeaderlessServices services, AntiEntropy entropy)
+internal sealed class VoteTransition(LeaderlessServices services, AntiEntropy antiEntropy)
 {
     /// <summary>
     /// The leader is assumed to have abandoned the change if it has not repeated its request for this long.
@@ -34,23 +34,27 @@ internal sealed class VoteTransition(LeaderlessServices services, AntiEntropy en
             {
                 // Two steps, in this order. First publish the change, so that every write from now on sees it. Only
                 // then take the time from which comparisons count, so that they include all writes that did not see it.
-                // In between, Since is long.MaxValue, so no comparison counts.
+                // A write that sees it and stays only on this disk calls Reset. In between, ComparedSince is
+                // long.MaxValue, so no comparison counts.
                 _pending = new PendingChange(members.Configuration, long.MaxValue, services.Time.GetTimestamp());
-                _pending = _pending with { Since = services.Time.GetTimestamp() };
+                _pending = _pending with { ComparedSince = services.Time.GetTimestamp() };
                 foreach (var node in members.Others)
                 {
-                    entropy.RequestComparison(node);
+                    antiEntropy.RequestComparison(node);
                 }
             }
 
             _pending = _pending! with { RequestedAt = services.Time.GetTimestamp() };
-            return members.LocalIndex < 0 ? entropy.IsCaughtUp(members) : entropy.HasDelivered(members, _pending.Since);
+            var gainsVote = members.LocalIndex < 0;
+            return gainsVote
+                ? antiEntropy.IsCaughtUp(members)
+                : antiEntropy.HasDelivered(members, _pending.ComparedSince);
         }
     }
 
     /// <summary>
-    /// Restarts the preparation. Called when a write is only on this disk, so that the node must deliver its rows
-    /// again.
+    /// Restarts the preparation. Called for a write that is only on this disk: the comparisons so far may have missed
+    /// it, so the node must deliver its rows again.
     /// </summary>
     public void Reset()
     {
@@ -64,5 +68,5 @@ internal sealed class VoteTransition(LeaderlessServices services, AntiEntropy en
     /// A requested change: the configuration of members that it applies to, the timestamp from which comparisons count,
     /// and that of the leader's last request.
     /// </summary>
-    private sealed record PendingChange(long Configuration, long Since, long RequestedAt);
+    private sealed record PendingChange(long Configuration, long ComparedSince, long RequestedAt);
 }

@@ -14,7 +14,7 @@ internal sealed class VoterGate(LeaderlessServices services, ReplicaServer serve
     /// <summary>How long one request waits for the replicas.</summary>
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(2);
 
-    private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(50);
+    private static readonly TimeSpan _pollInterval = TimeSpan.FromMilliseconds(50);
 
     /// <inheritdoc cref="IReplicaHandler.PrepareVoteChangeAsync"/>
     public async ValueTask<string?> PrepareAsync(string node, bool isAlive, CancellationToken cancellation)
@@ -26,19 +26,26 @@ internal sealed class VoterGate(LeaderlessServices services, ReplicaServer serve
 
         var members = services.Gossip.Membership;
         var staying = members.Nodes.Remove(node);
-        var newest = services.Tables.FullyReplicated.Max(table => table.Created);
+
+        // The requests name the newest table, so that a node which does not know all tables yet is not ready.
+        var newestTable = services.Tables.FullyReplicated.Max(table => table.Created);
         using var timeout = new CancellationTokenSource(_timeLimit, services.Time);
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation, timeout.Token);
         // A live node must itself have fetched or delivered its rows. A dead one can't be waited for.
-        var ready = isAlive
-            ? PollUntilAsync(node, ReplicaRequest.ForTable(ReplicaRequestKind.PrepareVoteChange, newest), limit.Token)
+        var nodeReady = isAlive
+            ? PollUntilAsync(
+                node,
+                ReplicaRequest.ForTable(ReplicaRequestKind.PrepareVoteChange, newestTable),
+                limit.Token
+            )
             : Task.FromResult(true);
 
         // The majorities before and after one change of the voters overlap, but those across two changes need not. So
         // before the next change, a majority of the remaining voters must have all that was acknowledged before the
-        // last one.
+        // last one. For example, a write is on A and B of {A, B, C}. After D and then E are added, {C, D, E} would be a
+        // majority without it.
         var caughtUp = 0;
-        var query = ReplicaRequest.ForTable(ReplicaRequestKind.IsCaughtUp, newest);
+        var query = ReplicaRequest.ForTable(ReplicaRequestKind.IsCaughtUp, newestTable);
         var responses = staying.Select(other => PollUntilAsync(other, query, limit.Token)).ToList();
         await foreach (var response in Task.WhenEach(responses))
         {
@@ -53,7 +60,8 @@ internal sealed class VoterGate(LeaderlessServices services, ReplicaServer serve
             }
         }
 
-        var isReady = await ready.ConfigureAwait(false);
+        var isNodeReady = await nodeReady.ConfigureAwait(false);
+        // Ends the remaining polls, which then return false.
         await limit.CancelAsync().ConfigureAwait(false);
         if (caughtUp <= staying.Length / 2)
         {
@@ -68,18 +76,16 @@ internal sealed class VoterGate(LeaderlessServices services, ReplicaServer serve
             LossWarnings.SilentVoter(services.Logger, node);
         }
 
-        if (isReady)
-        {
-            return null;
-        }
-
-        if (members.Nodes.Contains(node))
-        {
-            return $"{node} has yet to deliver its rows of the tables without a leader: {Advice}";
-        }
-
-        return $"{node} has yet to be filled with the rows of the tables without a leader: {Advice}";
+        return isNodeReady ? null : DescribeUnreadyNode(members, node);
     }
+
+    /// <summary>
+    /// A voter that loses its vote must deliver its rows, and a learner that gains one must fetch them.
+    /// </summary>
+    private static string DescribeUnreadyNode(ReplicaNodes members, string node) =>
+        members.Nodes.Contains(node)
+            ? $"{node} has yet to deliver its rows of the tables without a leader: {Advice}"
+            : $"{node} has yet to be filled with the rows of the tables without a leader: {Advice}";
 
     /// <inheritdoc cref="IReplicaHandler.PrepareRemovalAsync"/>
     public async ValueTask<string?> PrepareRemovalAsync(string node, CancellationToken cancellation)
@@ -91,6 +97,7 @@ internal sealed class VoterGate(LeaderlessServices services, ReplicaServer serve
 
         using var timeout = new CancellationTokenSource(_timeLimit, services.Time);
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation, timeout.Token);
+        // A former voter may have the only copy of a write until it has delivered its rows (see LearnerDelivery).
         var ping = ReplicaRequest.ForTable(ReplicaRequestKind.Ping, table.Created);
         return await PollUntilAsync(node, ping, limit.Token, response => !PingReply.Of(response).HasUndeliveredRows)
             .ConfigureAwait(false)
@@ -121,7 +128,7 @@ internal sealed class VoterGate(LeaderlessServices services, ReplicaServer serve
                     return true;
                 }
 
-                await Task.Delay(_pause, services.Time, limit).ConfigureAwait(false);
+                await Task.Delay(_pollInterval, services.Time, limit).ConfigureAwait(false);
             }
         }
         catch (Exception ended) when (ended is OperationCanceledException or ObjectDisposedException)

@@ -31,21 +31,27 @@ internal sealed class AttemptLog(TimeProvider time)
 {
     /// <summary>
     /// Reads are remembered in two dictionaries of at most this many entries, which take about 2 MiB. When the newer is
-    /// full, the older is discarded. These "generations" are unrelated to those of tombstone sweeps.
+    /// full, the older is discarded.
     /// </summary>
     private const int MaxReads = 32_768;
     private const int MaxRetries = 4096;
 
     private readonly Lock _gate = new();
 
-    /// <summary>For each announced write, the age of its newest attempt.</summary>
+    /// <summary>
+    /// For each announced write, the age of its newest attempt: the milliseconds from the first attempt to that one. So
+    /// a later attempt has a greater age.
+    /// </summary>
     private readonly OrderedDictionary<ulong, long> _retries = [];
 
     /// <summary>
     /// For each write, the state of the row when an attempt first read it: a number that each write of the row changes.
+    /// By it, a retry tells whether the row was written since.
     /// </summary>
     private Dictionary<ulong, long> _reads = [];
     private Dictionary<ulong, long> _olderReads = [];
+
+    /// <summary>The timestamp at which <see cref="_reads"/> was started.</summary>
     private long _readsSince = time.GetTimestamp();
 
     /// <summary>
@@ -69,9 +75,10 @@ internal sealed class AttemptLog(TimeProvider time)
 
             if (_reads.Count == MaxReads)
             {
-                StartGeneration();
+                RotateReads();
             }
 
+            // Keep the state that the first read saw, even if that read is in the older dictionary.
             _ = _reads.TryAdd(attempt.WriteId, _olderReads.GetValueOrDefault(attempt.WriteId, state));
             return true;
         }
@@ -82,7 +89,7 @@ internal sealed class AttemptLog(TimeProvider time)
     {
         lock (_gate)
         {
-            return _retries.TryGetValue(attempt.WriteId, out var newest) && newest > attempt.AgeMs;
+            return _retries.TryGetValue(attempt.WriteId, out var newestAgeMs) && newestAgeMs > attempt.AgeMs;
         }
     }
 
@@ -95,13 +102,13 @@ internal sealed class AttemptLog(TimeProvider time)
     {
         var retry =
             WriteAttempt.Read(request) ?? throw new InvalidDataException("the announcement of a retry has no id");
-        var age = BitConverter.ToInt64(request[^sizeof(long)..]);
+        var msSinceFirstAttempt = BitConverter.ToInt64(request[^sizeof(long)..]);
         lock (_gate)
         {
             Add(retry);
             _hasUnsavedRetries = true;
             // The first attempt is older than what this log covers.
-            if (time.GetElapsedTime(_horizon).TotalMilliseconds < age)
+            if (time.GetElapsedTime(_horizon).TotalMilliseconds < msSinceFirstAttempt)
             {
                 return Respond(AttemptTrace.Unknown, 0);
             }
@@ -125,7 +132,8 @@ internal sealed class AttemptLog(TimeProvider time)
     }
 
     /// <summary>
-    /// Encodes the retries for storing in the folder's metadata; null if nothing has changed since the last call.
+    /// Encodes the retries for the folder's metadata, so that their earlier attempts are still rejected after a
+    /// restart; null if nothing has changed since the last call.
     /// </summary>
     public byte[]? TakeUnsaved()
     {
@@ -164,8 +172,8 @@ internal sealed class AttemptLog(TimeProvider time)
         }
     }
 
-    /// <summary>Discards the older generation of reads, and moves the horizon past it.</summary>
-    private void StartGeneration()
+    /// <summary>Discards the older dictionary of reads, and moves the horizon past it.</summary>
+    private void RotateReads()
     {
         if (_olderReads.Count > 0)
         {

@@ -11,7 +11,10 @@ namespace RaftCluster.Node.Replication.Leaderless;
 internal sealed class ConflictIndex(long maxBytes = 16 << 20)
 {
     /// <summary>The approximate memory of an entry, apart from its key.</summary>
-    private const int Overhead = 72;
+    private const int OverheadBytes = 72;
+
+    private const int RowsPerScanPage = 1000;
+    private const int BytesPerScanPage = 4 << 20;
 
     private readonly Lock _gate = new();
     private readonly SortedSet<byte[]> _keys = new(StorageKeyComparer.Instance);
@@ -20,11 +23,13 @@ internal sealed class ConflictIndex(long maxBytes = 16 << 20)
     private readonly HashSet<long> _scanned = [];
 
     /// <summary>For each table, how often a row has acquired several versions.</summary>
-    private readonly Dictionary<long, long> _found = [];
+    private readonly Dictionary<long, long> _conflictsByTable = [];
 
     /// <summary>The partitions with rows that did not fit into the index.</summary>
     private readonly HashSet<long> _overflowed = [];
     private long _bytes;
+
+    /// <summary>How often <see cref="_overflowed"/> was cleared.</summary>
     private long _overflowResets;
     private volatile int _count;
 
@@ -36,7 +41,7 @@ internal sealed class ConflictIndex(long maxBytes = 16 << 20)
     {
         lock (_gate)
         {
-            return _found.GetValueOrDefault(table);
+            return _conflictsByTable.GetValueOrDefault(table);
         }
     }
 
@@ -53,6 +58,7 @@ internal sealed class ConflictIndex(long maxBytes = 16 << 20)
     public void Update(byte[] storageKey, ReadOnlyMemory<byte> record)
     {
         var hasConflict = ReplicaRecord.CountOf(record.Span) > 1;
+        // The usual write has nothing to add or remove, and needs no lock.
         if (!hasConflict && _count == 0)
         {
             return;
@@ -64,7 +70,7 @@ internal sealed class ConflictIndex(long maxBytes = 16 << 20)
             if (isChanged)
             {
                 var table = StorageKeys.TableOf(storageKey);
-                _found[table] = _found.GetValueOrDefault(table) + (hasConflict ? 1 : 0);
+                _conflictsByTable[table] = _conflictsByTable.GetValueOrDefault(table) + (hasConflict ? 1 : 0);
             }
         }
     }
@@ -75,7 +81,9 @@ internal sealed class ConflictIndex(long maxBytes = 16 << 20)
         var from = StorageKeys.Of(partition, []);
         var to = StorageKeys.Of(partition + 1, []);
         var overflowResets = Volatile.Read(ref _overflowResets);
-        while (!IsScanned(partition) && replica.Read(from, to, 1000, 4 << 20) is { Count: > 0 } page)
+        while (
+            !IsScanned(partition) && replica.Read(from, to, RowsPerScanPage, BytesPerScanPage) is { Count: > 0 } page
+        )
         {
             stop.ThrowIfCancellationRequested();
             foreach (var row in page.Where(static row => ReplicaRecord.CountOf(row.Record) > 1))
@@ -83,11 +91,13 @@ internal sealed class ConflictIndex(long maxBytes = 16 << 20)
                 Add(row.StorageKey);
                 if (ReplicaRecord.CountOf(replica.Find(row.StorageKey).Span) <= 1)
                 {
-                    // It was written since the page was read.
+                    // A write has resolved the conflict since the page was read. Its own update may have come before
+                    // the Add above, so remove the row here.
                     Update(row.StorageKey, default);
                 }
             }
 
+            // Continue at the smallest key after the last one.
             from = [.. page[^1].StorageKey, 0];
         }
 
@@ -136,7 +146,7 @@ internal sealed class ConflictIndex(long maxBytes = 16 << 20)
         {
             _keys.RemoveWhere(storageKey => StorageKeys.TableOf(storageKey) == table);
             _count = _keys.Count;
-            _bytes = _keys.Sum(storageKey => (long)Overhead + storageKey.Length);
+            _bytes = _keys.Sum(storageKey => (long)OverheadBytes + storageKey.Length);
             _scanned.RemoveWhere(partition => StorageKeys.TableOf(partition) == table);
             _overflowed.RemoveWhere(partition => StorageKeys.TableOf(partition) == table);
         }
@@ -161,7 +171,7 @@ internal sealed class ConflictIndex(long maxBytes = 16 << 20)
 
             _keys.Add(storageKey);
             _count = _keys.Count;
-            _bytes = _bytes + Overhead + storageKey.Length;
+            _bytes = _bytes + OverheadBytes + storageKey.Length;
             return true;
         }
     }
@@ -175,7 +185,7 @@ internal sealed class ConflictIndex(long maxBytes = 16 << 20)
         }
 
         _count = _keys.Count;
-        _bytes = _bytes - Overhead - storageKey.Length;
+        _bytes = _bytes - OverheadBytes - storageKey.Length;
         if (_bytes < maxBytes / 2 && _overflowed.Count > 0)
         {
             // There is capacity again, so the overflowed partitions are scanned once more.

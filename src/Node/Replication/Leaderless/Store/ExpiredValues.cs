@@ -24,6 +24,7 @@ internal static class ExpiredValues
             var (storageKey, record) = dead[at];
             if (TombstoneOf(ReplicaRecord.Read(record), rule) is { } tombstone)
             {
+                // A row that was written since it was read stays as it is.
                 writes.Add(
                     new ReplicaWrite(storageKey, stored => stored.Span.SequenceEqual(record) ? tombstone : stored)
                 );
@@ -45,6 +46,7 @@ internal static class ExpiredValues
             return null;
         }
 
+        // A table in which the newest write wins stores one version, and no version vector.
         return rule == ConflictRule.Newest
             ? ReplicaRecord.Encode(Tombstones.WithoutValue(row.Newest!))
             : ReplicaRecord.Encode(RowVersions.Of(row.Seen, row.Versions.Select(Tombstones.WithoutValue)));

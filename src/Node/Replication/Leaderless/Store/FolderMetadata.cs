@@ -5,7 +5,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// restore starts a new one), and the gossip state at that time.
 /// </summary>
 /// <param name="History">The id of the history.</param>
-/// <param name="GossipState">The gossip state.</param>
+/// <param name="GossipState">The gossip state: the members, and the progress of tombstone sweeps.</param>
 /// <param name="IsHistoryReliable">
 /// Whether <paramref name="History"/> is reliable, because 0.4.0 or later wrote it. After a recovery, 0.3.0 may keep
 /// naming the former history indefinitely, with the configurations of the new one. So its folder may have run in any
@@ -21,8 +21,8 @@ internal sealed record FolderMetadata(ulong History, GossipState GossipState, bo
             return null;
         }
 
-        // Versions before 0.4.0 write a shorter gossip state, without the losses. That tells which version wrote the
-        // metadata.
+        // The stored bytes are the history id and the gossip state. Versions before 0.4.0 write a shorter state than
+        // this version encodes from the same values, which tells who wrote it.
         var encoded = stored.AsSpan(sizeof(ulong));
         var gossipState = GossipState.Read(encoded, self);
         return new FolderMetadata(

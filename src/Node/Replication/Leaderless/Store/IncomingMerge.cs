@@ -24,7 +24,8 @@ internal sealed class IncomingMerge(ReplicaRequest request, LeaderlessServices s
         var merged = ReplicaRecord.Merge(stored, request.Record);
         if (services.Gossip.IsOutdated(request.Generation))
         {
-            // The record was read so long ago that a tombstone which covers it may be forgotten.
+            // The request names the generation (the counter of tombstone sweeps) in which its record was read. That is
+            // so long ago that a tombstone which covers the record may be forgotten, and the row would return.
             Response = ReplicaResponse.Reject(ReplicaRejection.Outdated);
             return stored;
         }
@@ -56,6 +57,7 @@ internal sealed class IncomingMerge(ReplicaRequest request, LeaderlessServices s
             return false;
         }
 
+        // Only a row with a live version is rejected. One that can't be read counts as live.
         var row = ReplicaRecord.TryRead(merged);
         return row is null || row.Versions.Any(version => Tombstones.IsLive(version, services.Clock.Now));
     }

@@ -10,8 +10,11 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// </summary>
 internal sealed partial class IsolatedWrites(LocalReplicaManager local, ILogger logger)
 {
-    /// <summary>For each such table, the time of its earliest write that reached no majority.</summary>
-    private readonly Lazy<ConcurrentDictionary<long, long>> _since = new(() => Load(local.Open()));
+    /// <summary>
+    /// For each such table, the time of its earliest write that reached no majority, in microseconds since 1970 like
+    /// all times here.
+    /// </summary>
+    private readonly Lazy<ConcurrentDictionary<long, long>> _earliestWrite = new(() => Load(local.Open()));
     private volatile bool _isChanged;
 
     /// <summary>Records a write that reached too few replicas.</summary>
@@ -19,9 +22,9 @@ internal sealed partial class IsolatedWrites(LocalReplicaManager local, ILogger 
     /// <param name="time">A time that is no later than the write's stamp.</param>
     public void Track(long table, long time)
     {
-        if (!_since.Value.TryGetValue(table, out var since) || time < since)
+        if (!_earliestWrite.Value.TryGetValue(table, out var since) || time < since)
         {
-            _since.Value.AddOrUpdate(table, time, (_, known) => Math.Min(known, time));
+            _earliestWrite.Value.AddOrUpdate(table, time, (_, known) => Math.Min(known, time));
             _isChanged = true;
         }
     }
@@ -32,7 +35,11 @@ internal sealed partial class IsolatedWrites(LocalReplicaManager local, ILogger 
     /// </summary>
     public void ConfirmTableExisted(long table, long time)
     {
-        if (_since.Value.TryGetValue(table, out var since) && since < time && _since.Value.TryRemove(table, out _))
+        if (
+            _earliestWrite.Value.TryGetValue(table, out var since)
+            && since < time
+            && _earliestWrite.Value.TryRemove(table, out _)
+        )
         {
             _isChanged = true;
         }
@@ -41,7 +48,7 @@ internal sealed partial class IsolatedWrites(LocalReplicaManager local, ILogger 
     /// <summary>Saves the isolated writes of a dropped table to a file.</summary>
     public void SaveDropped(long table)
     {
-        if (!_since.Value.TryRemove(table, out var since))
+        if (!_earliestWrite.Value.TryRemove(table, out var since))
         {
             return;
         }
@@ -61,7 +68,9 @@ internal sealed partial class IsolatedWrites(LocalReplicaManager local, ILogger 
         }
     }
 
-    /// <summary>Stores the tracked tables in the folder, if they have changed.</summary>
+    /// <summary>
+    /// Stores the tracked tables in the folder, if they have changed: <c>(table:i64, time:i64) × n</c>.
+    /// </summary>
     public Task PersistAsync()
     {
         if (!_isChanged)
@@ -70,7 +79,7 @@ internal sealed partial class IsolatedWrites(LocalReplicaManager local, ILogger 
         }
 
         _isChanged = false;
-        long[] pairs = [.. _since.Value.SelectMany(table => new[] { table.Key, table.Value })];
+        long[] pairs = [.. _earliestWrite.Value.SelectMany(table => new[] { table.Key, table.Value })];
         return local.Open().StoreMetadataAsync(MetadataKeys.Isolated, MemoryMarshal.AsBytes(pairs.AsSpan()).ToArray());
     }
 

@@ -5,14 +5,20 @@ namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
 /// The metadata that detects a rollback of the folder, and the list of dropped tables. Each opening of the folder is a
-/// run. Other nodes remember this replica's <see cref="FolderMark"/>, and send it back to be checked.
+/// run. A mark says how far the replica has written: its disk, its run, and a position in its log. Other nodes remember
+/// the mark, and send it back to be checked.
+/// <para>A position alone would not do. For example, run 1 writes up to 500, and the folder is then rolled back to 400.
+/// Run 2 opens at 400, and soon passes 500 with other writes. The mark (run 1, 500) still reveals the loss, because in
+/// this folder run 1 ended at 400.</para>
 /// </content>
 internal sealed partial class LocalReplica
 {
     private const int MaxRuns = 32;
     private const int MaxDrops = 64;
+    private const int RandomBitsOfRunId = 20;
 
-    // The names below are part of the stored format. docs/internals/formats/copies.md lists what each holds.
+    // The names below are part of the stored format, in which a metadata entry is called a note.
+    // docs/internals/formats/copies.md lists what each holds.
     private static readonly byte[] _runsKey = "runs"u8.ToArray();
     private static readonly byte[] _firstRunKey = "born"u8.ToArray();
     private static readonly byte[] _marksKey = "marks"u8.ToArray();
@@ -42,7 +48,10 @@ internal sealed partial class LocalReplica
     /// </summary>
     public bool HasNeverMetPeer { get; private set; }
 
-    /// <summary>The ids of the most recent tables whose requests it has rejected because they were dropped.</summary>
+    /// <summary>
+    /// The ids of the most recent tables whose requests it has rejected because they were dropped. They are stored,
+    /// because after a crash the Raft log may not show a drop until there is a leader.
+    /// </summary>
     public long[] DroppedTables => MemoryMarshal.Cast<byte, long>(_store.FindMetadata(_droppedKey)).ToArray();
 
     /// <summary>
@@ -57,13 +66,22 @@ internal sealed partial class LocalReplica
             return mark.Position > 0 && mark.Run > Volatile.Read(ref _firstRunId);
         }
 
-        // Find where the mark's run ended in this folder's log: where the next run was opened, or at the last write for
-        // the current run. A mark beyond that names writes that the folder lacks. For an unknown run, FindIndex gives
-        // -1, so the mark is compared with the start of the oldest known run. A run that is merely too old to be listed
-        // ended before that, and one that a rollback has erased wrote after it.
-        var next = Array.FindIndex(_runs, run => run.Id == mark.Run) + 1;
-        var endOfRun = next < _runs.Length ? _runs[next].OpenedAt : Volatile.Read(ref _lastRowWrite);
-        return mark.Position > endOfRun;
+        return mark.Position > EndOfRun(mark.Run);
+    }
+
+    /// <summary>
+    /// The position at which a run ended in this folder's log: where the next run was opened, or the last write for the
+    /// current run.
+    /// </summary>
+    /// <remarks>
+    /// For an unknown run, it is the start of the oldest known one. A run that is merely too old to be listed wrote
+    /// only before that, and one that a rollback has erased wrote after it.
+    /// </remarks>
+    private long EndOfRun(ulong runId)
+    {
+        // For an unknown run, FindIndex gives -1, so the next one is the oldest.
+        var next = Array.FindIndex(_runs, run => run.Id == runId) + 1;
+        return next < _runs.Length ? _runs[next].OpenedAt : Volatile.Read(ref _lastRowWrite);
     }
 
     /// <summary>Replaces <see cref="StoredPeerMarks"/>, on the disk.</summary>
@@ -105,6 +123,8 @@ internal sealed partial class LocalReplica
                     isRenewed = IsBehindMark(mark);
                     if (isRenewed)
                     {
+                        // At least the id of every run so far, even if the clock went back. Otherwise a mark of the old
+                        // disk would count as another rollback.
                         Renew(Math.Max(NewRunId(), Math.Max(mark.Run, _runs[^1].Id)));
                     }
                 }
@@ -113,13 +133,14 @@ internal sealed partial class LocalReplica
         return isRenewed;
     }
 
-    private byte[] NewId() => BitConverter.GetBytes(_environment.NextId());
+    private byte[] NewOrigin() => BitConverter.GetBytes(_environment.NextId());
 
-    /// <summary>The time in milliseconds, followed by 20 random bits.</summary>
-    private ulong NewRunId() =>
-        (ulong)(
-            (_environment.Clock.GetUtcNow().ToUnixTimeMilliseconds() << 20) | _environment.Random.NextInt64(1 << 20)
-        );
+    /// <summary>The time in milliseconds, followed by random bits, so that later runs have higher ids.</summary>
+    private ulong NewRunId()
+    {
+        var nowMs = _environment.Clock.GetUtcNow().ToUnixTimeMilliseconds();
+        return (ulong)((nowMs << RandomBitsOfRunId) | _environment.Random.NextInt64(1 << RandomBitsOfRunId));
+    }
 
     private void StoreDropped(long[] tables) =>
         StoreMetadata(_droppedKey, MemoryMarshal.AsBytes(tables.AsSpan()).ToArray());
@@ -130,7 +151,7 @@ internal sealed partial class LocalReplica
     /// </summary>
     private void Renew(ulong firstRunId)
     {
-        var origin = NewId();
+        var origin = NewOrigin();
         var tables = _tables.States.Keys.Aggregate(_tables, (all, table) => all.With(table, Completeness.Incomplete));
         var entry = new ReplicaEntry();
         entry.Add(ReplicaChangeKind.Note, _originKey, origin);
@@ -138,22 +159,32 @@ internal sealed partial class LocalReplica
         entry.Add(ReplicaChangeKind.Note, _tablesKey, tables.Encode());
         foreach (var table in tables.States.Keys)
         {
-            var partitions = LayoutOf(table) is null
-                ? [table]
-                : Enumerable.Range(0, StorageKeys.MaxPartitions).Select(number => StorageKeys.Partition(table, number));
-            foreach (var name in partitions.Select(StorageKeys.MetadataKeyOf))
-            {
-                if (_store.FindMetadata(name) is { } metadata)
-                {
-                    entry.Add(ReplicaChangeKind.Note, name, [.. NewId(), .. metadata.AsSpan(sizeof(ulong))]);
-                }
-            }
+            RenewPartitionOrigins(table, entry);
         }
 
-        Store(entry);
+        AppendAndApply(entry);
         _tables = tables;
         Volatile.Write(ref _firstRunId, firstRunId);
         Origin = BitConverter.ToUInt64(origin);
+    }
+
+    /// <summary>
+    /// Adds a new origin to the entry for each partition of a table that has its own (see
+    /// <see cref="RecordRemovalAsync"/>).
+    /// </summary>
+    private void RenewPartitionOrigins(long table, ReplicaEntry entry)
+    {
+        var partitions = LayoutOf(table) is null
+            ? [table]
+            : Enumerable.Range(0, StorageKeys.MaxPartitions).Select(number => StorageKeys.Partition(table, number));
+        foreach (var name in partitions.Select(StorageKeys.MetadataKeyOf))
+        {
+            if (_store.FindMetadata(name) is { } metadata)
+            {
+                // The origin comes first. What follows it stays.
+                entry.Add(ReplicaChangeKind.Note, name, [.. NewOrigin(), .. metadata.AsSpan(sizeof(ulong))]);
+            }
+        }
     }
 
     /// <summary>
@@ -169,7 +200,7 @@ internal sealed partial class LocalReplica
         entry.Add(ReplicaChangeKind.Note, _runsKey, MemoryMarshal.AsBytes(_runs.AsSpan()));
         if (_store.FindMetadata(_originKey) is not { } origin)
         {
-            origin = NewId();
+            origin = NewOrigin();
             entry.Add(ReplicaChangeKind.Note, _originKey, origin);
             entry.Add(ReplicaChangeKind.Note, _neverMetPeerKey, [1]);
         }
@@ -180,7 +211,7 @@ internal sealed partial class LocalReplica
             entry.Add(ReplicaChangeKind.Note, _firstRunKey, firstRunId);
         }
 
-        Store(entry);
+        AppendAndApply(entry);
         _firstRunId = BitConverter.ToUInt64(firstRunId);
         Origin = BitConverter.ToUInt64(origin);
         HasNeverMetPeer = _store.FindMetadata(_neverMetPeerKey) is [1];

@@ -4,10 +4,13 @@ using RaftCluster.StateMachine.Storage.Replicas;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 
-/// <content>The layouts and per-partition metadata of placed tables.</content>
+/// <content>
+/// What the replica keeps for placed tables: their layouts (which disks own which partitions), and each partition's
+/// origin and write counter.
+/// </content>
 internal sealed partial class LocalReplica
 {
-    private readonly ConcurrentDictionary<long, long> _writes = new();
+    private readonly ConcurrentDictionary<long, long> _writeCounts = new();
     private readonly KeyGaps _gaps;
 
     /// <summary>Whether the replica has any record of a partition.</summary>
@@ -18,14 +21,14 @@ internal sealed partial class LocalReplica
     }
 
     /// <summary>A counter that rises when a row of a placed partition is written or removed.</summary>
-    public long WritesIn(long partition) => _writes.GetValueOrDefault(partition);
+    public long WritesIn(long partition) => _writeCounts.GetValueOrDefault(partition);
 
     /// <summary>Forgets <see cref="WritesIn"/> of dropped tables.</summary>
     public void PruneWrites(Func<long, bool> isGone)
     {
-        foreach (var (partition, _) in _writes.Where(counted => isGone(StorageKeys.TableOf(counted.Key))))
+        foreach (var (partition, _) in _writeCounts.Where(counted => isGone(StorageKeys.TableOf(counted.Key))))
         {
-            _writes.TryRemove(partition, out _);
+            _writeCounts.TryRemove(partition, out _);
             _gaps.Clear();
         }
     }
@@ -38,8 +41,8 @@ internal sealed partial class LocalReplica
         EnqueueAsync([], () => StoreMetadata(LayoutKey(table), layout()));
 
     /// <summary>
-    /// The writer id (origin) with which the replica stamps versions in a partition. It has kept all of that
-    /// partition's rows since it generated this id.
+    /// The origin with which the replica stamps versions in a partition. A stamp says that its origin has all its
+    /// earlier writes of the row, so a partition gets an origin of its own once rows of it were removed here.
     /// </summary>
     public ulong OriginOf(long partition)
     {
@@ -54,7 +57,10 @@ internal sealed partial class LocalReplica
             : Origin;
     }
 
-    /// <summary>The sweep generation in which it last removed hinted rows of a partition; -1 for never.</summary>
+    /// <summary>
+    /// The generation (the counter of tombstone sweeps) in which it last removed hinted rows of a partition; -1 for
+    /// never.
+    /// </summary>
     public long LastRemovalGeneration(long partition) =>
         _store.FindMetadata(StorageKeys.MetadataKeyOf(partition)) is { } metadata
             ? BitConverter.ToInt64(metadata, sizeof(ulong))
@@ -68,7 +74,10 @@ internal sealed partial class LocalReplica
         EnqueueAsync(
             [],
             () =>
-                StoreMetadata(StorageKeys.MetadataKeyOf(partition), [.. NewId(), .. BitConverter.GetBytes(generation)])
+                StoreMetadata(
+                    StorageKeys.MetadataKeyOf(partition),
+                    [.. NewOrigin(), .. BitConverter.GetBytes(generation)]
+                )
         );
 
     /// <summary>Reads the records of several partitions in the order of their keys.</summary>
@@ -87,7 +96,7 @@ internal sealed partial class LocalReplica
         var partition = StorageKeys.PartitionOf(storageKey);
         if (StorageKeys.IsPlaced(partition))
         {
-            _writes[partition] = WritesIn(partition) + 1;
+            _writeCounts[partition] = WritesIn(partition) + 1;
         }
     }
 }

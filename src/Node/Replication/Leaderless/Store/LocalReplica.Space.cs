@@ -10,24 +10,27 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <param name="Drops">How many tables were dropped.</param>
 internal readonly record struct Garbage(long Replaced, long Shrunk, long Removed, long Drops);
 
-/// <content>Truncating the log, and counting garbage in the store.</content>
+/// <content>
+/// Truncating the log, and counting the garbage in the store, by which <see cref="SpaceReclaimer"/> decides when to
+/// rewrite its files.
+/// </content>
 internal sealed partial class LocalReplica
 {
     /// <summary>How large the log may grow before the store is flushed and the log is truncated.</summary>
     private const long MaxLogBytes = 32 << 20;
 
     private readonly Lock _truncateGate = new();
-    private long _replaced;
-    private long _shrunk;
-    private long _removed;
+    private long _replacedBytes;
+    private long _shrunkBytes;
+    private long _removedKeys;
     private long _drops;
 
     /// <summary>The garbage that its writes have left.</summary>
     public Garbage Garbage =>
         new(
-            Volatile.Read(ref _replaced),
-            Volatile.Read(ref _shrunk),
-            Volatile.Read(ref _removed),
+            Volatile.Read(ref _replacedBytes),
+            Volatile.Read(ref _shrunkBytes),
+            Volatile.Read(ref _removedKeys),
             Volatile.Read(ref _drops)
         );
 
@@ -67,9 +70,9 @@ internal sealed partial class LocalReplica
     {
         if (!stored.IsEmpty)
         {
-            _replaced += storageKey.Length + stored.Length;
-            _shrunk += next.IsEmpty ? storageKey.Length + stored.Length : Math.Max(0, stored.Length - next.Length);
-            _removed += next.IsEmpty ? 1 : 0;
+            _replacedBytes += storageKey.Length + stored.Length;
+            _shrunkBytes += next.IsEmpty ? storageKey.Length + stored.Length : Math.Max(0, stored.Length - next.Length);
+            _removedKeys += next.IsEmpty ? 1 : 0;
         }
     }
 }

@@ -4,7 +4,10 @@ using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 
-/// <content>The writer thread, which turns the queued changes into log entries and applies them.</content>
+/// <content>
+/// The writer thread, which turns the queued changes into log entries and applies them. A batch is the changes of one
+/// caller. LocalReplica.cs queues them.
+/// </content>
 internal sealed partial class LocalReplica
 {
     /// <summary>A log entry ends with the record that brings it to this many bytes.</summary>
@@ -108,39 +111,47 @@ internal sealed partial class LocalReplica
         while (batches.Count > 0)
         {
             var changed = new Dictionary<byte[], ReadOnlyMemory<byte>>(batches.Count, StorageKeyComparer.Instance);
-            var end = 0;
-            // Combine batches into one entry, up to the size limit or the next exclusive action, which runs by itself.
-            for (
-                var bytes = 0L;
-                end < batches.Count && bytes < MaxEntryBytes && batches[end].ExclusiveAction is null;
-                end++
-            )
-            {
-                bytes += ComputeChanges(batches[end], changed);
-            }
-
+            var batchCount = ComputeNextEntry(batches, changed);
             if (changed.Count > 0)
             {
-                Store(changed);
+                StoreRecords(changed);
             }
-            else if (end == 0)
+            else if (batchCount == 0)
             {
-                // The first batch is an exclusive action.
-                end = 1;
+                // The first batch is an exclusive action, such as a change of metadata, which writes its own entry.
+                batchCount = 1;
                 batches[0].ExclusiveAction!();
             }
 
-            for (var at = 0; at < end; at++)
+            for (var at = 0; at < batchCount; at++)
             {
                 batches[at].OnCompleted(true);
             }
 
-            batches.RemoveRange(0, end);
+            batches.RemoveRange(0, batchCount);
         }
     }
 
+    /// <summary>
+    /// Runs the changes of the first batches, up to the size limit of an entry or the next exclusive action, and
+    /// collects the new records in <paramref name="changed"/>.
+    /// </summary>
+    /// <returns>How many batches it has run.</returns>
+    private int ComputeNextEntry(List<ReplicaWrites> batches, Dictionary<byte[], ReadOnlyMemory<byte>> changed)
+    {
+        var count = 0;
+        var bytes = 0L;
+        while (count < batches.Count && bytes < MaxEntryBytes && batches[count].ExclusiveAction is null)
+        {
+            bytes += ComputeChanges(batches[count], changed);
+            count++;
+        }
+
+        return count;
+    }
+
     /// <summary>Stores a new set of tables, and deletes the rows of those that it lacks.</summary>
-    private void Store(StoredTables tables)
+    private void StoreTables(StoredTables tables)
     {
         if (tables == _tables)
         {
@@ -154,7 +165,7 @@ internal sealed partial class LocalReplica
             entry.Add(ReplicaChangeKind.DropTable, StorageKeys.Of(gone, []));
         }
 
-        Store(entry);
+        AppendAndApply(entry);
         foreach (var gone in _tables.States.Keys.Where(table => !tables.Has(table)))
         {
             Conflicts.Drop(gone);
@@ -170,7 +181,7 @@ internal sealed partial class LocalReplica
     private long ComputeChanges(ReplicaWrites batch, Dictionary<byte[], ReadOnlyMemory<byte>> changed)
     {
         var bytes = 0L;
-        var stored = 0L;
+        var storedBytes = 0L;
         for (var at = 0; at < batch.Writes.Count; at++)
         {
             var (storageKey, change) = batch.Writes[at];
@@ -180,6 +191,7 @@ internal sealed partial class LocalReplica
                 continue;
             }
 
+            // An earlier change of the same row in this entry is not in the store yet.
             if (!changed.TryGetValue(storageKey, out var current))
             {
                 current = _store.Find(storageKey);
@@ -194,12 +206,12 @@ internal sealed partial class LocalReplica
                 CountGarbage(storageKey, current, next);
             }
 
-            if (bytes - stored >= MaxEntryBytes)
+            if (bytes - storedBytes >= MaxEntryBytes)
             {
                 // Small changes may merge into large records, so one batch may need several entries.
-                Store(changed);
+                StoreRecords(changed);
                 changed.Clear();
-                stored = bytes;
+                storedBytes = bytes;
             }
         }
 
@@ -209,7 +221,7 @@ internal sealed partial class LocalReplica
     /// <summary>
     /// Stores changed records as one log entry, and updates the indexes. An empty record removes its row.
     /// </summary>
-    private void Store(Dictionary<byte[], ReadOnlyMemory<byte>> changed)
+    private void StoreRecords(Dictionary<byte[], ReadOnlyMemory<byte>> changed)
     {
         var entry = new ReplicaEntry();
         foreach (var (storageKey, record) in changed)
@@ -217,7 +229,7 @@ internal sealed partial class LocalReplica
             entry.Add(record.IsEmpty ? ReplicaChangeKind.Remove : ReplicaChangeKind.Put, storageKey, record.Span);
         }
 
-        Store(entry);
+        AppendAndApply(entry);
         Volatile.Write(ref _lastRowWrite, _log.LastIndex);
         foreach (var (storageKey, record) in changed)
         {
@@ -227,7 +239,7 @@ internal sealed partial class LocalReplica
     }
 
     /// <summary>Appends an entry to the log, blocks until it is synced, and applies it to the store.</summary>
-    private void Store(ReplicaEntry entry)
+    private void AppendAndApply(ReplicaEntry entry)
     {
         var bytes = entry.End();
         var index = _log.LastIndex + 1;

@@ -11,12 +11,15 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// takes all queued changes, writes them as one log entry, syncs once, applies the entry and completes the callers. So
 /// readers see only what is on disk. Rows are addressed by storage key: a partition's id followed by the row's key.
 /// </summary>
+/// <remarks>
+/// This file has the reads, and the methods that queue changes. The other parts of the class: Opening opens and closes
+/// the files, Writing is the writer thread, Marks detects a rollback, Partitions has what placed tables need, and Space
+/// truncates the log and counts garbage.
+/// </remarks>
 internal sealed partial class LocalReplica : IAsyncDisposable
 {
     /// <summary>The name of its folder in the data folder.</summary>
     public const string FolderName = FolderSizes.LeaderlessName;
-
-    private const int SegmentBytes = 8 << 20;
 
     /// <summary>Above this many queued bytes, writers wait for the disk before they add more.</summary>
     private const long MaxWaitingBytes = 16 << 20;
@@ -25,7 +28,7 @@ internal sealed partial class LocalReplica : IAsyncDisposable
     private static readonly byte[] _originKey = "origin"u8.ToArray();
     private static readonly byte[] _tablesKey = "tables"u8.ToArray();
     private static readonly byte[] _gossipKey = "facts"u8.ToArray();
-    private static readonly Task<ReadOnlyMemory<byte>[]> _nothing = Task.FromResult<ReadOnlyMemory<byte>[]>([]);
+    private static readonly Task<ReadOnlyMemory<byte>[]> _noResults = Task.FromResult<ReadOnlyMemory<byte>[]>([]);
 
     private readonly IRaftLog _log;
     private readonly ReplicaStore _store;
@@ -34,12 +37,16 @@ internal sealed partial class LocalReplica : IAsyncDisposable
     private readonly Action<StorageException> _onFailure;
     private readonly ReplicaEnvironment _environment;
     private readonly TaskCompletionSource _stopped = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly object _gate = new();
-    private readonly Queue<ReplicaWrites> _waiting = new();
     private Task _truncating = Task.CompletedTask;
     private volatile StoredTables _tables = StoredTables.None;
+
+    // The queue of the writer thread, and its lock.
+    private readonly object _gate = new();
+    private readonly Queue<ReplicaWrites> _waiting = new();
     private long _waitingBytes;
     private bool _stopping;
+
+    /// <summary>In a simulation, which has no writer thread: whether an iteration of the writer is scheduled.</summary>
     private bool _isScheduled;
 
     private LocalReplica(
@@ -56,83 +63,10 @@ internal sealed partial class LocalReplica : IAsyncDisposable
         _environment = environment;
     }
 
-    /// <summary>Opens the replica in a data folder, or creates one there.</summary>
-    /// <param name="dataFolder">The data folder.</param>
-    /// <param name="failed">Called when the store has failed, so that the process must end.</param>
-    /// <param name="name">The name of its folder.</param>
-    /// <param name="environment">The environment; null for the real one.</param>
-    /// <exception cref="StorageException">The store or its log can't be used.</exception>
-    public static LocalReplica Open(
-        string dataFolder,
-        Action<StorageException> failed,
-        string name = FolderName,
-        ReplicaEnvironment? environment = null
-    )
-    {
-        environment ??= ReplicaEnvironment.Real;
-        var folder = Path.Combine(dataFolder, name);
-        var isOpen = false;
-        var log =
-            environment.OpenLog?.Invoke(Path.Combine(folder, "log"))
-            ?? SegmentedLog.Open(
-                Path.Combine(folder, "log"),
-                new SegmentedLogOptions { SegmentBytes = SegmentBytes, MemoryBytes = 1 << 20 },
-                (code, why) =>
-                {
-                    var fault = new StorageException(
-                        folder,
-                        code == ExitCode.Corrupt ? StorageFault.Corrupt : StorageFault.Disk,
-                        why
-                    );
-                    // During the opening, the caller handles a failure. Later, it ends the process.
-                    if (!Volatile.Read(ref isOpen))
-                    {
-                        throw fault;
-                    }
-
-                    failed(fault);
-                }
-            );
-        ReplicaStore? store = null;
-        try
-        {
-            var cache = MemoryPlan.OfProcess.ReplicaCache;
-            store = environment.OpenStore(
-                Path.Combine(folder, "rows"),
-                new RowStoreOptions
-                {
-                    BlockCacheBytes = cache,
-                    WriteBufferBytes = 16 << 20,
-                    BackgroundJobs = 1,
-                }
-            );
-            Replay(folder, log, store);
-            var replica = new LocalReplica(log, store, failed, environment);
-            replica.StartRun();
-#if CHAOS
-            replica.Origin = StateMachine.Mutant.Is(StateMachine.Mutant.OriginOutlivesStore)
-                ? ReplicaRecord.HashOf(System.Text.Encoding.UTF8.GetBytes(dataFolder))
-                : replica.Origin;
-#endif
-            Volatile.Write(ref isOpen, true);
-            if (environment.ScheduleWrites is null)
-            {
-                new Thread(replica.Run) { IsBackground = true, Name = "leaderless" }.Start();
-            }
-
-            return replica;
-        }
-        catch
-        {
-            store?.Dispose();
-            log.DisposeAsync().AsTask().GetAwaiter().GetResult();
-            throw;
-        }
-    }
-
     /// <summary>
-    /// This replica's random id: it identifies the disk, and is the writer id in the stamps of versions. The replica
-    /// has kept all rows since it got this id.
+    /// This replica's random id: it identifies the disk, and is the writer id in the stamps of versions. A stamp says
+    /// that its writer has all its earlier writes of the row, so the replica gets a new id whenever it may have lost
+    /// rows.
     /// </summary>
     public ulong Origin { get; private set; }
 
@@ -147,7 +81,10 @@ internal sealed partial class LocalReplica : IAsyncDisposable
     /// </summary>
     public bool IsBacklogged => Volatile.Read(ref _waitingBytes) > MaxWaitingBytes;
 
-    /// <summary>The stored history id and gossip state (see <see cref="FolderMetadata"/>); null for none.</summary>
+    /// <summary>
+    /// The id of the cluster's history, and the gossip state, as last stored (see <see cref="FolderMetadata"/>); null
+    /// for none.
+    /// </summary>
     public byte[]? StoredGossip => _store.FindMetadata(_gossipKey);
 
     /// <summary>The record of a row; empty if there is none.</summary>
@@ -184,20 +121,20 @@ internal sealed partial class LocalReplica : IAsyncDisposable
     /// </summary>
     /// <exception cref="ObjectDisposedException">The node is stopping.</exception>
     public Task ApplyAsync(IReadOnlyList<ReplicaWrite> writes) =>
-        writes.Count == 0 ? _nothing : EnqueueAsync(writes, keepsResults: false);
+        writes.Count == 0 ? _noResults : EnqueueAsync(writes, keepsResults: false);
 
     /// <summary>Changes rows.</summary>
     /// <returns>Their new records, once those are on the disk.</returns>
     /// <exception cref="ObjectDisposedException">The node is stopping.</exception>
     public Task<ReadOnlyMemory<byte>[]> WriteAsync(IReadOnlyList<ReplicaWrite> writes) =>
-        writes.Count == 0 ? _nothing : EnqueueAsync(writes);
+        writes.Count == 0 ? _noResults : EnqueueAsync(writes);
 
     /// <summary>Completes when all changes that are queued now are on disk.</summary>
     public Task DrainAsync() => EnqueueAsync([]);
 
     /// <summary>Changes which tables it stores, on disk. Removing a table deletes all its rows.</summary>
     public Task ChangeTablesAsync(Func<StoredTables, StoredTables> change) =>
-        EnqueueAsync([], () => Store(change(_tables)));
+        EnqueueAsync([], () => StoreTables(change(_tables)));
 
     /// <summary>Replaces <see cref="StoredGossip"/>, on the disk.</summary>
     public Task StoreMetadataAsync(Func<byte[]> gossip) => EnqueueAsync([], () => StoreMetadata(_gossipKey, gossip()));
@@ -266,47 +203,10 @@ internal sealed partial class LocalReplica : IAsyncDisposable
         batch.OnCompleted(false);
     }
 
-    /// <summary>Finishes the queued changes, and closes the files.</summary>
-    public async ValueTask DisposeAsync()
-    {
-        lock (_gate)
-        {
-            _stopping = true;
-            WakeWriter();
-        }
-
-        await _stopped.Task;
-        await _truncating;
-        await _log.DisposeAsync();
-        _store.Dispose();
-    }
-
-    /// <summary>Applies the log entries that the store lacks after a crash or a stop.</summary>
-    private static void Replay(string folder, IRaftLog log, ReplicaStore store)
-    {
-        const int max = 8 << 20;
-        if (store.Applied > log.LastIndex || store.Applied + 1 < log.FirstIndex)
-        {
-            throw new StorageException(
-                folder,
-                StorageFault.Corrupt,
-                $"its rows stand at entry {store.Applied}, and its log has {log.FirstIndex} to {log.LastIndex}"
-            );
-        }
-
-        while (store.Applied < log.LastIndex)
-        {
-            foreach (var entry in log.Read(store.Applied + 1, log.LastIndex, max))
-            {
-                store.Apply(entry.Index, entry.Payload.Span);
-            }
-        }
-    }
-
     private void StoreMetadata(byte[] name, byte[] value)
     {
         var entry = new ReplicaEntry();
         entry.Add(ReplicaChangeKind.Note, name, value);
-        Store(entry);
+        AppendAndApply(entry);
     }
 }

@@ -14,15 +14,18 @@ internal static class ReplicaDump
 {
     private const int RowsPerBatch = 1000;
     private const int BytesPerBatch = 4 << 20;
+    private const int FileBufferBytes = 128 << 10;
+    private const int KeyLengthBytes = sizeof(ushort);
+    private const int RecordLengthBytes = sizeof(uint);
 
     /// <summary>Writes a row.</summary>
     public static void Write(IBufferWriter<byte> target, StoredReplicaRow row)
     {
-        BinaryPrimitives.WriteUInt16LittleEndian(target.GetSpan(2), (ushort)row.StorageKey.Length);
-        target.Advance(2);
+        BinaryPrimitives.WriteUInt16LittleEndian(target.GetSpan(KeyLengthBytes), (ushort)row.StorageKey.Length);
+        target.Advance(KeyLengthBytes);
         target.Write(row.StorageKey);
-        BinaryPrimitives.WriteInt32LittleEndian(target.GetSpan(4), row.Record.Length);
-        target.Advance(4);
+        BinaryPrimitives.WriteInt32LittleEndian(target.GetSpan(RecordLengthBytes), row.Record.Length);
+        target.Advance(RecordLengthBytes);
         target.Write(row.Record);
     }
 
@@ -30,13 +33,19 @@ internal static class ReplicaDump
     /// <exception cref="EndOfStreamException">The file ends within a row.</exception>
     public static IEnumerable<StoredReplicaRow> Read(string path)
     {
-        using var source = new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.Read, 128 << 10);
-        var head = new byte[4];
-        while (source.ReadAtLeast(head.AsSpan(0, 2), 2, throwOnEndOfStream: false) == 2)
+        using var source = new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.Read, FileBufferBytes);
+        var head = new byte[RecordLengthBytes];
+        while (
+            source.ReadAtLeast(head.AsSpan(0, KeyLengthBytes), KeyLengthBytes, throwOnEndOfStream: false)
+            == KeyLengthBytes
+        )
         {
-            var storageKey = Read(source, BinaryPrimitives.ReadUInt16LittleEndian(head));
+            var storageKey = ReadBytes(source, BinaryPrimitives.ReadUInt16LittleEndian(head));
             source.ReadExactly(head);
-            yield return new StoredReplicaRow(storageKey, Read(source, BinaryPrimitives.ReadInt32LittleEndian(head)));
+            yield return new StoredReplicaRow(
+                storageKey,
+                ReadBytes(source, BinaryPrimitives.ReadInt32LittleEndian(head))
+            );
         }
     }
 
@@ -44,21 +53,27 @@ internal static class ReplicaDump
     /// <returns>Null if the bytes are truncated or malformed.</returns>
     public static StoredReplicaRow? ReadNext(ref ReadOnlySpan<byte> bytes)
     {
-        // The offset at which the key ends. A valid key has at least a partition's id.
-        var end = bytes.Length < 2 ? 0 : 2 + BinaryPrimitives.ReadUInt16LittleEndian(bytes);
-        if (end < 2 + StorageKeys.PrefixLength || bytes.Length < end + 4)
+        // A valid key has at least a partition's id.
+        var keyEnd =
+            bytes.Length < KeyLengthBytes ? 0 : KeyLengthBytes + BinaryPrimitives.ReadUInt16LittleEndian(bytes);
+        var recordStart = keyEnd + RecordLengthBytes;
+        if (keyEnd < KeyLengthBytes + StorageKeys.PrefixLength || bytes.Length < recordStart)
         {
             return null;
         }
 
-        var length = BinaryPrimitives.ReadUInt32LittleEndian(bytes[end..]);
-        if (length > bytes.Length - end - 4)
+        var recordLength = BinaryPrimitives.ReadUInt32LittleEndian(bytes[keyEnd..]);
+        if (recordLength > bytes.Length - recordStart)
         {
             return null;
         }
 
-        var row = new StoredReplicaRow(bytes[2..end].ToArray(), bytes.Slice(end + 4, (int)length).ToArray());
-        bytes = bytes[(end + 4 + (int)length)..];
+        var recordEnd = recordStart + (int)recordLength;
+        var row = new StoredReplicaRow(
+            bytes[KeyLengthBytes..keyEnd].ToArray(),
+            bytes[recordStart..recordEnd].ToArray()
+        );
+        bytes = bytes[recordEnd..];
         return row;
     }
 
@@ -92,7 +107,7 @@ internal static class ReplicaDump
             ? Partitions.StorageKeyOf(table, storageKey.AsSpan(StorageKeys.PrefixLength))
             : storageKey;
 
-    private static byte[] Read(Stream source, int length)
+    private static byte[] ReadBytes(Stream source, int length)
     {
         var bytes = new byte[length];
         source.ReadExactly(bytes);

@@ -42,43 +42,60 @@ internal sealed record ReplicaLineage(ulong History, ImmutableArray<Ancestor> An
             return long.MaxValue;
         }
 
+        // The index of the ancestor that the folder names; -1 for none.
         var at = IndexOf(metadata.History);
         if (at < 0)
         {
             at = IndexOf(Unrecorded);
         }
 
-        // The simple cases: the folder's history id is reliable, or it names no ancestor and the folder has never run
-        // here. The folder then shares everything up to that ancestor's fork, or nothing if it is of no ancestor.
-        if (metadata.IsHistoryReliable || (at < 0 && !hasRunHere))
+        if (metadata.IsHistoryReliable)
         {
             return at < 0 ? 0 : Ancestors[at].Revision;
         }
 
-        // Version 0.3.0 kept the former history's id after a recovery, so the folder may have run in later histories
-        // than it names. Its stored configuration of members tells how far it got. A fork whose first configuration has
-        // a higher log index is one that the folder never saw. The oldest of those, which is the last in the list, ends
-        // what it shares with the cluster.
-        var candidates = at < 0 ? Ancestors : Ancestors[..(at + 1)];
-        var laterForks = candidates
-            .Where(ancestor => ancestor.Index > metadata.GossipState.Members.Configuration)
-            .ToList();
-        if (laterForks.Count > 0)
+        // A folder that names no ancestor, and has never run on this node, is of another cluster.
+        if (at < 0 && !hasRunHere)
         {
-            return laterForks[^1].Revision;
+            return 0;
         }
 
-        // The folder's configuration is not older than any fork, so it seems to have run in the current history. But
-        // the part of the former log that the recovery lost may have had a configuration with such an index too. So
-        // trust that only if the folder has run on this node, and otherwise use the latest fork.
+        var possibleHistories = at < 0 ? Ancestors : Ancestors[..(at + 1)];
+        return InferFork(possibleHistories, metadata.GossipState.Members.Configuration, hasRunHere);
+    }
+
+    /// <summary>
+    /// Infers the fork of a folder that version 0.3.0 wrote. That version kept the former history's id after a
+    /// recovery, so the folder may have run in later histories than it names. Its stored configuration of members tells
+    /// how far it got.
+    /// </summary>
+    /// <remarks>
+    /// For example, two recoveries wrote their first configurations at the log indexes 200 and 500, and the folder's is
+    /// at 300. So it has run after the first recovery but never saw the second, whose fork applies.
+    /// </remarks>
+    /// <param name="possibleHistories">The ancestors in which the folder may have run, newest first.</param>
+    /// <param name="configuration">The log index of the folder's configuration.</param>
+    /// <param name="hasRunHere">Whether that version may have run the folder on this node.</param>
+    private long InferFork(ImmutableArray<Ancestor> possibleHistories, long configuration, bool hasRunHere)
+    {
+        var unseenForks = possibleHistories.Where(ancestor => ancestor.Index > configuration).ToList();
+        if (unseenForks.Count > 0)
+        {
+            var oldest = unseenForks[^1];
+            return oldest.Revision;
+        }
+
+        // The folder seems to have run in the current history. But the part of the former log that the recovery lost
+        // may have had a configuration with such an index too. So trust that only if the folder has run on this node,
+        // and otherwise use the latest fork.
         return hasRunHere ? long.MaxValue : Ancestors[0].Revision;
     }
 
     /// <summary>Builds the lineage of a history that continues from a parent history.</summary>
     /// <param name="history">The new history.</param>
     /// <param name="parent">The parent history.</param>
-    /// <param name="index">The index of the new history's first configuration.</param>
-    /// <param name="parentEpoch">The parent's epoch.</param>
+    /// <param name="index">The log index of the new history's first configuration.</param>
+    /// <param name="parentEpoch">The parent's epoch, which is 1 if it was never recovered itself.</param>
     /// <param name="earlier">The lineage that the folder knows already.</param>
     public static ReplicaLineage Of(ulong history, ulong parent, long index, int parentEpoch, ReplicaLineage? earlier)
     {

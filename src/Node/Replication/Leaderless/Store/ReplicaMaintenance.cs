@@ -34,7 +34,7 @@ internal sealed class ReplicaMaintenance(
     private readonly Dictionary<string, Task> _jobs = new(StringComparer.Ordinal);
     private Task _running = Task.CompletedTask;
     private long _sweptAt;
-    private volatile bool _hasGreeted;
+    private volatile bool _hasGreetedWitnesses;
 
     /// <summary>Starts the loop.</summary>
     public void Start() =>
@@ -68,71 +68,89 @@ internal sealed class ReplicaMaintenance(
             if (!await services.Guard.AdoptAsync().ConfigureAwait(false))
             {
                 // The folder is from before a recovery. The other members know which of its tables still belong to the
-                // cluster.
+                // cluster, and say so in any frame. The greeting exchanges one with them.
                 StartJobIfIdle("greeting", services.Witnesses.GreetAsync);
                 continue;
             }
 
             await SyncTablesAsync().ConfigureAwait(false);
             NotifyWitnesses();
-            // Handle tables that a recovery has lost, and rows of a disk that a table has abandoned.
-            if (lostTables.IsDue)
-            {
-                StartJobIfIdle("lost tables", lostTables.RunAsync);
-            }
+            StartLossHandling();
+            StartComparisons();
+            StartUpkeep();
+        }
+    }
 
-            if (services.Abandoned.Pending.Any())
+    /// <summary>
+    /// Starts to move rows to files: those of tables that a recovery has lost, and of tables that have continued
+    /// without this disk (<c>--accept-loss</c>).
+    /// </summary>
+    private void StartLossHandling()
+    {
+        if (lostTables.IsDue)
+        {
+            StartJobIfIdle("lost tables", lostTables.RunAsync);
+        }
+
+        if (services.Abandoned.Pending.Any())
+        {
+            StartJobIfIdle("abandoned rows", token => services.Abandoned.HandlePendingAsync(antiEntropy.Forget, token));
+        }
+    }
+
+    /// <summary>
+    /// Starts the due comparisons with each other member. A learner also sends its rows to the voters.
+    /// </summary>
+    private void StartComparisons()
+    {
+        var members = services.Gossip.Membership;
+        var isVoter = members.LocalIndex >= 0;
+        antiEntropy.Prune();
+        foreach (var node in services.Gossip.Members.Where(node => node != services.Options.Node))
+        {
+            // Voters compare the tables that all voters store, and so does a learner that is about to get its vote.
+            var includeVoterTables = (isVoter || transition.IsPending(members)) && members.Nodes.Contains(node);
+            if (includeVoterTables || services.Tables.Placed.Count > 0)
             {
                 StartJobIfIdle(
-                    "abandoned rows",
-                    token => services.Abandoned.HandlePendingAsync(antiEntropy.Forget, token)
+                    $"compare {node}",
+                    token => antiEntropy.CompareDueAsync(node, includeVoterTables, token)
                 );
             }
+        }
 
-            // Compare with each other member. Voters compare the tables that all voters store, and so does a learner
-            // that is about to get its vote.
-            var members = services.Gossip.Membership;
-            antiEntropy.Prune();
-            foreach (var node in services.Gossip.Members.Where(node => node != services.Options.Node))
+        if (!isVoter)
+        {
+            foreach (var voter in members.Nodes)
             {
-                var includeVoterTables =
-                    (members.LocalIndex >= 0 || transition.IsPending(members)) && members.Nodes.Contains(node);
-                if (includeVoterTables || services.Tables.Placed.Count > 0)
-                {
-                    StartJobIfIdle(
-                        $"compare {node}",
-                        token => antiEntropy.CompareDueAsync(node, includeVoterTables, token)
-                    );
-                }
+                StartJobIfIdle($"deliver {voter}", token => delivery.RunDueAsync(voter, token));
             }
+        }
+    }
 
-            // A learner sends its rows to the voters.
-            foreach (var node in members.LocalIndex < 0 ? members.Nodes : [])
-            {
-                StartJobIfIdle($"deliver {node}", token => delivery.RunDueAsync(node, token));
-            }
+    /// <summary>Starts the remaining jobs, each when it is due.</summary>
+    private void StartUpkeep()
+    {
+        StartJobIfIdle("index", IndexConflictsAsync);
+        StartJobIfIdle("hinted rows", hintedRows.RunAsync);
+        if (services.Layouts.Rows.IsLeader)
+        {
+            StartJobIfIdle("moves", mover.RunAsync);
+        }
 
-            StartJobIfIdle("index", IndexAsync);
-            StartJobIfIdle("hinted rows", hintedRows.RunAsync);
-            if (services.Layouts.Rows.IsLeader)
-            {
-                StartJobIfIdle("moves", mover.RunAsync);
-            }
+        if (IsSweepDue())
+        {
+            StartJobIfIdle("sweep", SweepAsync);
+        }
 
-            if (IsSweepDue())
-            {
-                StartJobIfIdle("sweep", SweepAsync);
-            }
+        if (services.Tables.Leaderless.Count > 0 && folderMerge.IsDue)
+        {
+            StartJobIfIdle("merge", folderMerge.RunAsync);
+        }
 
-            if (services.Tables.Leaderless.Count > 0 && folderMerge.IsDue)
-            {
-                StartJobIfIdle("merge", folderMerge.RunAsync);
-            }
-
-            if (reclaimer.IsDue)
-            {
-                StartJobIfIdle("space reclaim", token => Task.Run(() => reclaimer.Reclaim(token), token));
-            }
+        if (reclaimer.IsDue)
+        {
+            StartJobIfIdle("space reclaim", token => Task.Run(() => reclaimer.Reclaim(token), token));
         }
     }
 
@@ -189,14 +207,14 @@ internal sealed class ReplicaMaintenance(
         }
 
         var isFirstPass = !_jobs.ContainsKey("first greeting");
-        if (!_hasGreeted)
+        if (!_hasGreetedWitnesses)
         {
             StartJobIfIdle(
                 "first greeting",
                 async stop =>
                 {
                     await services.Witnesses.GreetAsync(stop).ConfigureAwait(false);
-                    _hasGreeted = true;
+                    _hasGreetedWitnesses = true;
                 }
             );
         }
@@ -209,7 +227,7 @@ internal sealed class ReplicaMaintenance(
     }
 
     /// <summary>Fills the index of rows with several versions, for the tables that keep concurrent versions.</summary>
-    private async Task IndexAsync(CancellationToken stop)
+    private async Task IndexConflictsAsync(CancellationToken stop)
     {
         foreach (
             var table in services.Tables.Leaderless.Where(table => table.Definition.Conflicts.KeepsConcurrentVersions())

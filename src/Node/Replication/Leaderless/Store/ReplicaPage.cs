@@ -5,35 +5,6 @@ using RaftCluster.StateMachine.Storage.Replicas;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// A range of storage keys (a partition's id followed by a row's key), from inclusive to exclusive, with the direction
-/// of a scan.
-/// </summary>
-internal readonly record struct StorageKeyRange(byte[] From, byte[] To, bool Descending = false)
-{
-    /// <summary>Whether it contains no key.</summary>
-    public bool IsEmpty => From.AsSpan().SequenceCompareTo(To) >= 0;
-
-    /// <summary>All keys of a partition.</summary>
-    public static StorageKeyRange Of(long partition) =>
-        new(StorageKeys.Of(partition, []), StorageKeys.Of(partition + 1, []));
-
-    /// <summary>Whether it contains a key.</summary>
-    public bool Contains(byte[] storageKey) =>
-        storageKey.AsSpan().SequenceCompareTo(From) >= 0 && storageKey.AsSpan().SequenceCompareTo(To) < 0;
-
-    /// <summary>
-    /// The part that a scan has covered once it has read the key <c>last</c>. The end of a range is exclusive, so an
-    /// ascending scan ends at that key followed by a zero byte, which is the next possible key.
-    /// </summary>
-    public StorageKeyRange UpTo(byte[] last) =>
-        Descending ? this with { From = last } : this with { To = [.. last, 0] };
-
-    /// <summary>The part that remains after <paramref name="first"/> was scanned.</summary>
-    public StorageKeyRange After(StorageKeyRange first) =>
-        Descending ? this with { To = first.From } : this with { From = first.To };
-}
-
-/// <summary>
 /// All records that a replica has in a key range, few enough to fit in memory. Scans read replicas in such pages, and
 /// two replicas compare a page by its hash.
 /// </summary>
@@ -85,6 +56,8 @@ internal sealed record ReplicaPage(StorageKeyRange Range, IReadOnlyList<StoredRe
     /// </summary>
     public static ReplicaResponse RespondToCompare(LocalReplica replica, in ReplicaRequest request)
     {
+        // The request is one of ToCompareRequest: its record is the end of the range, and its argument the hash of the
+        // page.
         var range = new StorageKeyRange(
             request.StorageKey,
             request.Record.ToArray(),
@@ -108,8 +81,8 @@ internal sealed record ReplicaPage(StorageKeyRange Range, IReadOnlyList<StoredRe
 
     /// <summary>Evaluates another replica's response to <see cref="ToCompareRequest"/>.</summary>
     /// <returns>
-    /// The part of this page that the response covers; the keys whose records differ or exist only there; and the rows
-    /// that the other replica lacks.
+    /// The part of this page that the response covers; the keys whose records differ or exist only on the other
+    /// replica; and the rows that the other replica lacks.
     /// </returns>
     public (ReplicaPage Covered, List<byte[]> Differing, List<StoredReplicaRow> Lacking) Diff(ReplicaResponse response)
     {
@@ -119,10 +92,12 @@ internal sealed record ReplicaPage(StorageKeyRange Range, IReadOnlyList<StoredRe
         }
 
         var remote = RowHashes.Read(response.Record, out var isComplete);
+        // If the other replica has more rows in the range than fit a page, its response ends at the last one listed.
         var range = isComplete ? Range : Range.UpTo(remote[^1].StorageKey);
         var covered = new ReplicaPage(range, [.. Rows.Where(row => range.Contains(row.StorageKey))]);
         var local = covered.Rows.ToDictionary(row => row.StorageKey, StorageKeyComparer.Instance);
         var differing = new List<byte[]>();
+        // Each remote key is taken out of the local rows, so those that remain exist only here.
         foreach (var (storageKey, hash) in remote)
         {
             if (!local.Remove(storageKey, out var row) || ReplicaRecord.HashOf(row.Record) != hash)

@@ -11,8 +11,12 @@ internal sealed class SpaceReclaimer
     /// <summary>Less garbage than this is not worth reading all rows.</summary>
     private const long MinGarbageBytes = 64 << 10;
 
-    private static readonly TimeSpan _pause = TimeSpan.FromSeconds(10);
-    private static readonly TimeSpan _pauseWhenLow = TimeSpan.FromSeconds(2);
+    // A rewrite must free a quarter of the store; on a low disk, a thirty-second.
+    private const int GainDivisor = 4;
+    private const int GainDivisorWhenLow = 32;
+
+    private static readonly TimeSpan _interval = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan _intervalWhenLow = TimeSpan.FromSeconds(2);
 
     private readonly LeaderlessServices _services;
 
@@ -20,7 +24,10 @@ internal sealed class SpaceReclaimer
     private Garbage _garbageAtLastReclaim = new(0, 0, 0, Drops: -1);
     private long _checkedAt;
 
-    /// <summary>Registers the replica with the disk budget.</summary>
+    /// <summary>
+    /// Registers the replica with the disk budget, which asks how much working space the store needs, and tells it how
+    /// much is free.
+    /// </summary>
     public SpaceReclaimer(LeaderlessServices services)
     {
         _services = services;
@@ -36,9 +43,9 @@ internal sealed class SpaceReclaimer
         );
     }
 
-    /// <summary>Whether it is time for <see cref="Reclaim(CancellationToken)"/>.</summary>
+    /// <summary>Whether it is time for <see cref="Reclaim"/>.</summary>
     public bool IsDue =>
-        _services.Time.GetElapsedTime(_checkedAt) >= (_services.Options.IsDiskLow() ? _pauseWhenLow : _pause);
+        _services.Time.GetElapsedTime(_checkedAt) >= (_services.Options.IsDiskLow() ? _intervalWhenLow : _interval);
 
     /// <summary>
     /// Reclaims space if enough was removed since the last time. It may take as long as rewriting all rows.
@@ -46,7 +53,7 @@ internal sealed class SpaceReclaimer
     public void Reclaim(CancellationToken stop) =>
         _ = _services.Options.Budget.TryReclaim(() =>
         {
-            var isFinished = Reclaim(_services.Local.Open(), _services.Options, stop);
+            var isFinished = ReclaimIfWorthIt(_services.Local.Open(), _services.Options, stop);
             _checkedAt = _services.Time.GetTimestamp();
             return isFinished;
         });
@@ -55,19 +62,13 @@ internal sealed class SpaceReclaimer
     /// Rewrites files if enough garbage has accumulated, or only flushes if many keys were removed. Returns false if it
     /// lacked the free space to finish.
     /// </summary>
-    private bool Reclaim(LocalReplica replica, LeaderlessOptions options, CancellationToken stop)
+    private bool ReclaimIfWorthIt(LocalReplica replica, LeaderlessOptions options, CancellationToken stop)
     {
         var garbage = replica.Garbage;
         var isLow = options.IsDiskLow();
-        // RocksDB eventually discards overwritten records by itself. Only a low disk can't wait for that.
-        var gain = isLow
-            ? garbage.Replaced - _garbageAtLastReclaim.Replaced
-            : garbage.Shrunk - _garbageAtLastReclaim.Shrunk;
-        // A rewrite pays off after a drop, or if it frees a quarter of the store; on a low disk, a thirty-second.
-        var isWorthIt =
-            garbage.Drops != _garbageAtLastReclaim.Drops
-            || (gain >= MinGarbageBytes && gain >= replica.FileStore.RawBytes / (isLow ? 32 : 4));
-        if (!isWorthIt && garbage.Removed - _garbageAtLastReclaim.Removed < ReplicaStore.DenseRemovals)
+        var shouldRewrite = IsWorthRewriting(replica, garbage, isLow);
+        var removedKeys = garbage.Removed - _garbageAtLastReclaim.Removed;
+        if (!shouldRewrite && removedKeys < ReplicaStore.DenseRemovals)
         {
             return true;
         }
@@ -78,10 +79,30 @@ internal sealed class SpaceReclaimer
         }
 
         replica.FlushAndTruncateLog();
-        var isFinished = !isWorthIt || replica.FileStore.ReclaimSpace(options.FreeBytes, isLow, stop);
+        var isFinished = !shouldRewrite || replica.FileStore.ReclaimSpace(options.FreeBytes, isLow, stop);
+
+        // A flush alone deals only with the removed keys. The other garbage still counts toward the next rewrite.
         _garbageAtLastReclaim =
-            isWorthIt && isFinished ? garbage : _garbageAtLastReclaim with { Removed = garbage.Removed };
+            shouldRewrite && isFinished ? garbage : _garbageAtLastReclaim with { Removed = garbage.Removed };
         return isFinished;
+    }
+
+    /// <summary>
+    /// Whether a table was dropped since the last rewrite, or a rewrite would free enough of the store.
+    /// </summary>
+    private bool IsWorthRewriting(LocalReplica replica, Garbage garbage, bool isLow)
+    {
+        if (garbage.Drops != _garbageAtLastReclaim.Drops)
+        {
+            return true;
+        }
+
+        // RocksDB eventually discards overwritten records by itself. Only a low disk can't wait for that.
+        var gainBytes = isLow
+            ? garbage.Replaced - _garbageAtLastReclaim.Replaced
+            : garbage.Shrunk - _garbageAtLastReclaim.Shrunk;
+        var divisor = isLow ? GainDivisorWhenLow : GainDivisor;
+        return gainBytes >= MinGarbageBytes && gainBytes >= replica.FileStore.RawBytes / divisor;
     }
 
     /// <summary>Queries the replica's store; 0 if it is not open.</summary>

@@ -8,7 +8,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <summary>
 /// Lists the tables for which this node may have acknowledged writes, in a file outside the replica's folder. Without
 /// it, a replica that has lost a table could not be told from one that has just learned of the table. The file has one
-/// line for each table, and one for each history of the cluster in which the node has run. Thread-safe.
+/// line for each table, and one for each history of the cluster in which the node has run (a recovery or a restore
+/// starts a new history). Thread-safe.
 /// </summary>
 internal sealed class StartedTables(string dataFolder)
 {
@@ -17,45 +18,43 @@ internal sealed class StartedTables(string dataFolder)
     private HashSet<string>? _lines;
 
     /// <summary>Whether a table is listed. Its id is the revision that created it.</summary>
-    public bool Has(long table) => WithLines(tables => tables.Contains(Name(table)));
+    public bool Has(long table) => WithLines(lines => lines.Contains(LineOfTable(table)));
 
     /// <summary>Adds tables; they are on the disk when this returns.</summary>
-    public void Add(IEnumerable<long> more) => Change(tables => tables.UnionWith(more.Select(Name)));
+    public void Add(IEnumerable<long> tables) => Change(lines => lines.UnionWith(tables.Select(LineOfTable)));
 
     /// <summary>Whether <see cref="AddHistory"/> was called for a history.</summary>
-    public bool HasHistory(ulong history) => WithLines(lines => lines.Contains(NameOfHistory(history)));
+    public bool HasHistory(ulong history) => WithLines(lines => lines.Contains(LineOfHistory(history)));
 
     /// <summary>
     /// Records that version 0.4.0 or later has stored this history's id in a folder here, so that the id is reliable
     /// (see <see cref="FolderMetadata.IsHistoryReliable"/>). Older versions leave the line unchanged.
     /// </summary>
-    public void AddHistory(ulong history) => Change(lines => lines.Add(NameOfHistory(history)));
+    public void AddHistory(ulong history) => Change(lines => lines.Add(LineOfHistory(history)));
 
     /// <summary>Removes some tables.</summary>
     public void Remove(Func<long, bool> isLost) =>
-        Change(tables =>
-            tables.RemoveWhere(name =>
-                long.TryParse(name, CultureInfo.InvariantCulture, out var table) && isLost(table)
-            )
+        Change(lines =>
+            lines.RemoveWhere(line => long.TryParse(line, CultureInfo.InvariantCulture, out var table) && isLost(table))
         );
 
     /// <summary>Changes the lines, and rewrites the file if any was added or removed.</summary>
     private void Change(Action<HashSet<string>> change) =>
-        WithLines(tables =>
+        WithLines(lines =>
         {
-            var before = tables.Count;
-            change(tables);
-            if (tables.Count != before)
+            var before = lines.Count;
+            change(lines);
+            if (lines.Count != before)
             {
-                DurableFile.Replace(_path, Encoding.ASCII.GetBytes(string.Join('\n', tables) + '\n'));
+                DurableFile.Replace(_path, Encoding.ASCII.GetBytes(string.Join('\n', lines) + '\n'));
             }
 
             return true;
         });
 
-    private static string Name(long table) => table.ToString(CultureInfo.InvariantCulture);
+    private static string LineOfTable(long table) => table.ToString(CultureInfo.InvariantCulture);
 
-    private static string NameOfHistory(ulong history) =>
+    private static string LineOfHistory(ulong history) =>
         string.Create(CultureInfo.InvariantCulture, $"history {history:x16}");
 
     /// <summary>Runs an action on the lines under the lock. The file is read on first use.</summary>

@@ -30,7 +30,7 @@ internal enum Completeness : byte
 /// </summary>
 internal sealed record StoredTables(ImmutableSortedDictionary<long, Completeness> States)
 {
-    private const int Length = 8 + 1;
+    private const int BytesPerTable = sizeof(long) + sizeof(byte);
 
     /// <summary>No tables.</summary>
     public static StoredTables None { get; } = new(ImmutableSortedDictionary<long, Completeness>.Empty);
@@ -63,13 +63,13 @@ internal sealed record StoredTables(ImmutableSortedDictionary<long, Completeness
     /// <summary>Writes them: <c>(table:i64, completeness:u8) × n</c>.</summary>
     public byte[] Encode()
     {
-        var bytes = new byte[Length * States.Count];
+        var bytes = new byte[BytesPerTable * States.Count];
         var rest = bytes.AsSpan();
         foreach (var (table, completeness) in States)
         {
             BinaryPrimitives.WriteInt64LittleEndian(rest, table);
-            rest[8] = (byte)completeness;
-            rest = rest[Length..];
+            rest[sizeof(long)] = (byte)completeness;
+            rest = rest[BytesPerTable..];
         }
 
         return bytes;
@@ -79,9 +79,9 @@ internal sealed record StoredTables(ImmutableSortedDictionary<long, Completeness
     public static StoredTables Read(ReadOnlySpan<byte> bytes)
     {
         var tables = None;
-        for (; bytes.Length >= Length; bytes = bytes[Length..])
+        for (; bytes.Length >= BytesPerTable; bytes = bytes[BytesPerTable..])
         {
-            tables = tables.With(BinaryPrimitives.ReadInt64LittleEndian(bytes), (Completeness)bytes[8]);
+            tables = tables.With(BinaryPrimitives.ReadInt64LittleEndian(bytes), (Completeness)bytes[sizeof(long)]);
         }
 
         return tables;

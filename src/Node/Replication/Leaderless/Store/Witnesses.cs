@@ -5,8 +5,9 @@ namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
 /// Detects a rollback of this node's folder with the help of a few other members, the witnesses. Each remembers how far
-/// this replica has written (its <see cref="FolderMark"/>), and sends that back in every frame. The node contacts them
-/// after its start (the greeting), and keeps them informed of its writes.
+/// this replica has written (its <see cref="FolderMark"/>), and sends that back in every frame (a batch of requests or
+/// responses), where <see cref="FolderGuard"/> checks it. The node contacts them after its start (the greeting), and
+/// keeps them informed of its writes.
 /// </summary>
 internal sealed class Witnesses(
     string self,
@@ -22,6 +23,8 @@ internal sealed class Witnesses(
     private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(1);
 
     private readonly TaskCompletionSource _greeted = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    /// <summary>For each witness that has responded since the start, the last mark that it was sent.</summary>
     private readonly ConcurrentDictionary<string, FolderMark> _sentMarks = new(StringComparer.Ordinal);
     private volatile bool _haveAllResponded;
 
@@ -33,7 +36,7 @@ internal sealed class Witnesses(
     {
         get
         {
-            if (!_haveAllResponded && All.All(_sentMarks.ContainsKey))
+            if (!_haveAllResponded && WitnessNodes.All(_sentMarks.ContainsKey))
             {
                 _haveAllResponded = true;
             }
@@ -44,16 +47,18 @@ internal sealed class Witnesses(
 
     /// <summary>The witnesses that may not know this replica's current mark.</summary>
     public IEnumerable<string> OutdatedWitnesses =>
-        All.Where(node => _sentMarks.GetValueOrDefault(node) != local.Open().Mark);
+        WitnessNodes.Where(node => _sentMarks.GetValueOrDefault(node) != local.Open().Mark);
 
     /// <summary>The witnesses: the first other members, voters first.</summary>
-    private IEnumerable<string> All => gossip.Members.Where(node => node != self).Take(MaxWitnesses);
+    private IEnumerable<string> WitnessNodes => gossip.Members.Where(node => node != self).Take(MaxWitnesses);
 
     /// <summary>
     /// Delays a request until a folder from before the start was checked by a witness, or none is reachable.
     /// </summary>
     public async ValueTask WaitForGreetingAsync(CancellationToken cancellation)
     {
+        // Unconfirmed: no other replica's frame has arrived since the start. Former history: the folder is from before
+        // a recovery, and only another member can say which of its tables remain.
         if (!_greeted.Task.IsCompleted && (gossip.IsUnconfirmed || gossip.FormerHistory is not null))
         {
             await _greeted
@@ -74,7 +79,8 @@ internal sealed class Witnesses(
     public async Task GreetAsync(CancellationToken stop)
     {
         await foreach (
-            var exchange in Task.WhenEach(All.Select(node => ExchangeMarksAsync(node, stop))).ConfigureAwait(false)
+            var exchange in Task.WhenEach(WitnessNodes.Select(node => ExchangeMarksAsync(node, stop)))
+                .ConfigureAwait(false)
         )
         {
             if (await exchange.ConfigureAwait(false))

@@ -1,0 +1,89 @@
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Replication.Leaderless;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Api;
+
+// Changes a row's TTL without writing its value. It is the only request for such a row that can need a leader: once, to
+// raise the cluster's state version.
+internal static partial class ReplicaRowRequests
+{
+    /// <summary>
+    /// Changes when a row expires: <paramref name="ttlMs"/> from now, never for 0, or after the table's default TTL for
+    /// null.
+    /// </summary>
+    public static async ValueTask MoveExpiryAsync(
+        RequestContext request,
+        Table table,
+        byte[] key,
+        long? ttlMs,
+        RetryInfo? retry,
+        RowOptions options
+    )
+    {
+        using var deadline = request.StartDeadline();
+        var ttl = ttlMs ?? table.Definition.Leaderless!.TtlMs;
+        var problem =
+            RequestAccess.CheckKeys(request, TouchedKeys.Row(table.Name, key, writes: true))
+            // An explicit 0 means "never". A 0 from the table means that it has no default.
+            ?? (ttlMs is null && ttl == 0 ? ReplicaRejections.NoTtl(table) : null)
+            ?? ReplicaRejections.OfContext(request);
+        var earlyResponse = problem is not null
+            ? new Result.Rejected(problem)
+            : await RaiseStateVersionAsync(request, deadline);
+        if (earlyResponse is not null)
+        {
+            await request.RespondAsync(earlyResponse);
+            return;
+        }
+
+        var outcome = await request.Node.Leaderless!.Rows.MoveExpiryAsync(
+            table,
+            key,
+            ttl,
+            WithAttempt(request, table, key, retry, options),
+            retry,
+            deadline.Token
+        );
+        await request.RespondAsync(ResultOf(table, outcome, retry));
+    }
+
+    /// <summary>
+    /// Older nodes can't read a changed expiry. So this proposes a no-op entry in the newer format, which the leader
+    /// accepts only if no such node is a member.
+    /// </summary>
+    /// <returns>
+    /// The response, if the request is rejected or the leader has served it; null if the caller should continue.
+    /// </returns>
+    private static async ValueTask<Result?> RaiseStateVersionAsync(RequestContext request, Deadline deadline)
+    {
+        if (request.Node.Consensus.StateVersion >= EntryFormats.OfMovedExpiry)
+        {
+            return null;
+        }
+
+        var noOp = Transaction.Of(new Operation.Range(SystemTables.Tables, default, default, Limit: 1, KeysOnly: true));
+        var entry = EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfMovedExpiry, noOp);
+        return await ProposalPath.RunAsync<Result?>(request, entry, removesMany: false, deadline, ConcludeRaise);
+    }
+
+    // Without a proposal there is a response already: the request was rejected, or the leader has served it.
+    private static Result? ConcludeRaise(RequestContext request, Proposal? proposal, Result? result) =>
+        proposal switch
+        {
+            null => result,
+            Proposal.Done => null,
+            Proposal.TooNew => new Result.Rejected(Rejections.OfProposal(proposal, isRetryable: true)!),
+            _ => new Result.Rejected(
+                new Problem(
+                    ProblemCode.NoLeader,
+                    $"the first move of an expiry needs a leader, which raises the state version to "
+                        + $"{EntryFormats.OfMovedExpiry}; nothing was done"
+                )
+                {
+                    Retryable = true,
+                }
+            ),
+        };
+}

@@ -1,0 +1,63 @@
+using RaftCluster.Node.Replication.Sites;
+
+namespace RaftCluster.Node.Api;
+
+// Finds the outcome of an earlier attempt after the row's home has changed. Example: the first attempt is applied at
+// site A, but its response is lost, and then B becomes the home. B does not know the idempotency key, and would apply
+// the retry a second time. So the retry goes to A first.
+internal sealed partial class HomeWrite
+{
+    /// <summary>Queries each former home, and responds if one has the outcome or can't be asked.</summary>
+    /// <param name="since">The local revision at which the first attempt was sent.</param>
+    /// <param name="deadline">The request's deadline.</param>
+    /// <returns>Whether a response was sent. If not, no former home has applied the write.</returns>
+    private async ValueTask<bool> TryFormerHomesAsync(long since, Deadline deadline)
+    {
+        foreach (var name in HomeIdempotencyKeys.FormerHomes(request.Node, _route, since))
+        {
+            var sent = $"an earlier try of the write was sent to the site {name}";
+            if (FindSite(name) is not { } site)
+            {
+                await request.RejectAsync(OutcomeUnknown($"{sent}, which is linked no longer", isRetryable: false));
+                return true;
+            }
+
+            // The query is the write itself: a site that knows its key replays the outcome. Local entity tags mean
+            // nothing there and could match by chance, so they are replaced.
+            var when = HasEntityTags ? _impossibleCondition : request.Options.When;
+            var reply = await channel.SendAsync(site, when, deadline);
+            if (reply.Outcome is HomeOutcome.Unsent or HomeOutcome.Unanswered or HomeOutcome.Unavailable)
+            {
+                await request.RejectAsync(OutcomeUnknown($"{sent}, {reply.Why}", isRetryable: true));
+                return true;
+            }
+
+            if (HasDecided(site, reply))
+            {
+                await ConcludeAsync(site, reply, before: null, deadline);
+                return true;
+            }
+        }
+
+        return false;
+    }
+
+    /// <summary>Whether a former home's reply is final, so that the write must not go to the current home.</summary>
+    private static bool HasDecided(SiteRow site, HomeReply reply) =>
+        reply.Outcome switch
+        {
+            HomeOutcome.KeyReused => true,
+            // The site did not write the row, so the current home may.
+            HomeOutcome.NotHome => false,
+            // A site of an older version stores its rejection of the impossible condition under the key, and replays
+            // it to the next query. That says nothing about the write.
+            HomeOutcome.Unmet when site.Format < PageFormats.Second => false,
+            _ => reply.IsReplayed || reply.WrittenRevision > 0,
+        };
+
+    private SiteRow? FindSite(string name)
+    {
+        using var rows = request.Node.Store.Read();
+        return SiteRow.Read(rows, name);
+    }
+}

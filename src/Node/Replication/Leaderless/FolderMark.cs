@@ -1,0 +1,33 @@
+using RaftCluster.Node.Consensus.Transport;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>
+/// A high-water mark: how far a replica has written. Other nodes remember it, so a folder that is behind a mark which
+/// it once reported knows that it was rolled back.
+/// </summary>
+/// <remarks>
+/// For example, n1 reports position 500 to n2, and is then restarted from a disk snapshot whose log ends at 400. The
+/// next frame from n2 carries the mark with 500, so n1 learns that it has lost writes.
+/// </remarks>
+/// <param name="Disk">The id of the replica's disk.</param>
+/// <param name="Run">
+/// The id of the run. Each opening of the folder starts a run, and later runs have higher ids.
+/// </param>
+/// <param name="Position">The last entry of its log that changed rows in that run; 0 for none.</param>
+internal readonly record struct FolderMark(ulong Disk, ulong Run, long Position)
+{
+    /// <summary>The length of a written mark.</summary>
+    public const int Length = 3 * sizeof(long);
+
+    /// <summary>Reads what <see cref="Write"/> wrote.</summary>
+    public static FolderMark Read(ref FrameReader reader) => new(reader.UInt64(), reader.UInt64(), reader.Int64());
+
+    /// <summary>Writes the mark in <see cref="Length"/> bytes.</summary>
+    public void Write(BinaryWriter writer)
+    {
+        writer.Write(Disk);
+        writer.Write(Run);
+        writer.Write(Position);
+    }
+}

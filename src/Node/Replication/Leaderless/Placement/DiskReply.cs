@@ -1,0 +1,36 @@
+using System.Text;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>What a member reports about its disk: <c>id:u64, weight:i32, low:u8, zone</c>.</summary>
+/// <param name="Id">The id of its replica.</param>
+/// <param name="Weight">Its relative share of the partitions, as it was started.</param>
+/// <param name="IsLow">Whether the disk is below its reserve.</param>
+/// <param name="Zone">The group of members with which it may fail together, as it was started.</param>
+internal sealed record DiskReply(ulong Id, int Weight, bool IsLow, string Zone)
+{
+    private const int WeightOffset = sizeof(ulong);
+    private const int IsLowOffset = WeightOffset + sizeof(int);
+    private const int ZoneOffset = IsLowOffset + sizeof(byte);
+
+    /// <summary>Reads a response.</summary>
+    public static DiskReply Of(ReplicaResponse response) =>
+        new(
+            BitConverter.ToUInt64(response.Record.Span),
+            BitConverter.ToInt32(response.Record.Span[WeightOffset..]),
+            response.Record.Span[IsLowOffset] == 1,
+            Encoding.UTF8.GetString(response.Record.Span[ZoneOffset..])
+        );
+
+    /// <summary>Writes the response.</summary>
+    public ReplicaResponse ToResponse() =>
+        ReplicaResponse.WithRecord(
+            (byte[])
+                [
+                    .. BitConverter.GetBytes(Id),
+                    .. BitConverter.GetBytes(Weight),
+                    IsLow ? (byte)1 : (byte)0,
+                    .. Encoding.UTF8.GetBytes(Zone),
+                ]
+        );
+}

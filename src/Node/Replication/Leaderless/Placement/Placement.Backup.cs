@@ -1,0 +1,78 @@
+using RaftCluster.Node.Core.Tables;
+using RaftCluster.StateMachine.Replicas;
+using RaftCluster.StateMachine.Storage.Replicas;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <content>
+/// <c>raftctl backup load</c>. A restore may leave the rows of placed tables out. Such a table rejects requests until
+/// they are loaded from the same backup, whose time its layout names (<see cref="TableLayout.AwaitedBackup"/>).
+/// </content>
+internal sealed partial class Placement
+{
+    /// <summary>
+    /// Checks that rows are from the backup that the restored tables wait for. Returns the reason if they are not, and
+    /// otherwise null.
+    /// </summary>
+    /// <param name="rows">
+    /// Some of the backup's rows. Its first row has the table 0, and holds the backup's time.
+    /// </param>
+    public string? RejectBackup(IReadOnlyList<StoredReplicaRow> rows)
+    {
+        var awaitedTicks = services
+            .Tables.Placed.Select(table => services.Layouts.Of(table.Created)?.AwaitedBackup ?? 0)
+            .FirstOrDefault(ticks => ticks != 0);
+        var isOtherBackup =
+            awaitedTicks != 0
+            && rows.Any(row =>
+                StorageKeys.TableOf(row.StorageKey) == 0
+                && !row.Record.SequenceEqual(BitConverter.GetBytes(awaitedTicks))
+            );
+        return isOtherBackup
+            ? "this is not the last file that the restore was given: that one was made at "
+                + $"{new DateTime(awaitedTicks, DateTimeKind.Utc):s}Z"
+            : null;
+    }
+
+    /// <summary>
+    /// Merges rows of a backup into the tables that wait for them, and skips those of other tables. A row without a key
+    /// ends the wait of its table.
+    /// </summary>
+    /// <returns>How many rows were stored by a majority of their owners; null if any was not.</returns>
+    public async Task<int?> LoadAsync(IReadOnlyList<StoredReplicaRow> rows, CancellationToken stop)
+    {
+        var tables = services
+            .Tables.Placed.Where(table => services.Layouts.Of(table.Created) is { IsLoading: true })
+            .ToDictionary(table => table.Created);
+        var awaitedRows = rows.Where(row => tables.ContainsKey(StorageKeys.TableOf(row.StorageKey))).ToList();
+        var dataRows = awaitedRows.Where(row => !IsEndMarker(row));
+        var results = await Task.WhenAll(dataRows.Select(row => LoadRowAsync(TableOf(row), row, stop)))
+            .ConfigureAwait(false);
+        var isDone = Array.TrueForAll(results, one => one.IsReached);
+        foreach (var table in awaitedRows.Where(IsEndMarker).Select(TableOf))
+        {
+            // A table must not start to serve requests while rows are missing.
+            if (isDone)
+            {
+                isDone = await ChangeLayoutAsync(table, (known, _) => known with { AwaitedBackup = 0 }, stop)
+                    .ConfigureAwait(false);
+            }
+        }
+
+        return isDone ? results.Length : null;
+
+        Table TableOf(StoredReplicaRow row) => tables[StorageKeys.TableOf(row.StorageKey)];
+    }
+
+    /// <summary>Whether a row has only a table's id and no key, which marks the end of that table's rows.</summary>
+    private static bool IsEndMarker(StoredReplicaRow row) => row.StorageKey.Length == StorageKeys.PrefixLength;
+
+    /// <summary>Writes a row to its owners. A backup stores keys without a partition, so this adds it.</summary>
+    private async Task<QuorumWriteResult> LoadRowAsync(Table table, StoredReplicaRow row, CancellationToken stop)
+    {
+        var storageKey = Partitions.StorageKeyOf(table, row.StorageKey.AsSpan(StorageKeys.PrefixLength));
+        var write = ReplicaRequest.Write(storageKey, row.Record, services.Gossip.State.Generation);
+        var replica = await services.Local.OpenAsync(table.Created).ConfigureAwait(false);
+        return await quorums.WriteAsync(replica, write, default, read: null, stop).ConfigureAwait(false);
+    }
+}

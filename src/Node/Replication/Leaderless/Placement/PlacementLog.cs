@@ -1,0 +1,35 @@
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Consistency;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>The part of consensus that partition placement needs.</summary>
+internal interface IPlacementLog
+{
+    /// <summary>Whether this node is the leader.</summary>
+    bool IsLeader { get; }
+
+    /// <summary>The cluster's state version: the newest format of log entries that every member can apply.</summary>
+    int StateVersion { get; }
+
+    /// <summary>Proposes a transaction on this node.</summary>
+    ValueTask<Proposal> ProposeAsync(ReadOnlyMemory<byte> transaction, CancellationToken cancellation);
+}
+
+/// <summary>Implements <see cref="IPlacementLog"/> with a node's consensus.</summary>
+internal sealed class PlacementLog(IConsensus consensus) : IPlacementLog
+{
+    /// <inheritdoc/>
+    public bool IsLeader => consensus.Leadership.Role == Role.Leader;
+
+    /// <inheritdoc/>
+    public int StateVersion => consensus.StateVersion;
+
+    /// <inheritdoc/>
+    public ValueTask<Proposal> ProposeAsync(ReadOnlyMemory<byte> transaction, CancellationToken cancellation) =>
+        consensus.ProposeAsync(transaction, Durability.Quorum, cancellation);
+
+    /// <inheritdoc cref="LeaderlessOptions.CatchUp"/>
+    public async Task<bool> CatchUpAsync(CancellationToken cancellation) =>
+        await ReadBarrier.WaitAsync(consensus, cancellation).ConfigureAwait(false) is not null;
+}

@@ -1,0 +1,88 @@
+using RaftCluster.StateMachine.Replicas;
+using RaftCluster.StateMachine.Versions;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>
+/// Builds a row's new record in a table that keeps concurrent versions: it decides which of the existing versions stay
+/// next to a new one. Besides those that the writer has read, it drops those that have expired or have the same value.
+/// Clients never see these, so they would pile up with each heartbeat write.
+/// </summary>
+internal static class ConcurrentVersions
+{
+    /// <summary>Adds the version of a write to a row, or rejects the write if the row would exceed a limit.</summary>
+    public static StampedWrite Add(in VersionedWrite write, RowVersions row, RowVersion version)
+    {
+        // A delete without a context replaces every version that its read phase found.
+        var replaced = write.Replaced ?? (version.IsDelete ? row.Seen : VersionVector.Empty);
+        var now = write.Clock.Now;
+        var remaining = new List<RowVersion>();
+        foreach (var other in row.Versions.Where(other => !other.IsDelete && !replaced.Has(other.Stamp)))
+        {
+            if (write.Request.Value is { } value && RowView.Of(other).Value.Span.SequenceEqual(value.Span))
+            {
+                // The new version replaces this one, whose value must still last as long as its TTL promised.
+                version = WithLaterExpiry(version, other);
+            }
+            else if (!IsCertainlyExpired(write, other, version.Stamp.Origin))
+            {
+                remaining.Add(other);
+            }
+        }
+
+        // If the row exceeds a limit, try again without the versions that have expired by this node's clock.
+        var stamped = Encode(row, remaining, replaced, version, now);
+        return stamped.Rejection is null
+            ? stamped
+            : Encode(row, remaining.FindAll(other => Tombstones.IsLive(other, now)), replaced, version, now);
+    }
+
+    private static long ExpiryOf(RowVersion version) => RowView.Of(version).Expires ?? long.MaxValue;
+
+    /// <summary>Returns <paramref name="version"/>, with the other's expiry if that is later.</summary>
+    private static RowVersion WithLaterExpiry(RowVersion version, RowVersion other)
+    {
+        if (ExpiryOf(other) <= ExpiryOf(version))
+        {
+            return version;
+        }
+
+        var content = ReplicaValue.Read(version.Content).WithExpiry(RowView.Of(other).Expires, version.Stamp.Time);
+        return version with { Content = content.Encode() };
+    }
+
+    /// <summary>
+    /// Whether a version has expired even if this node's clock is fast. Otherwise such a clock would discard a value
+    /// that no client has read.
+    /// </summary>
+    private static bool IsCertainlyExpired(in VersionedWrite write, RowVersion version, ulong localOrigin)
+    {
+        var stampedHereAt = version.Stamp.Origin == localOrigin ? version.Stamp.Time : ReplicaClock.NotStampedHere;
+        return write.Clock.IsCertainlyExpired(ExpiryOf(version), stampedHereAt, write.HasMajority);
+    }
+
+    /// <summary>
+    /// Encodes the row with the new version and the remaining ones, or rejects it if it has too many versions or bytes.
+    /// </summary>
+    private static StampedWrite Encode(
+        RowVersions row,
+        List<RowVersion> remaining,
+        VersionVector replaced,
+        RowVersion version,
+        long now
+    )
+    {
+        var written = RowVersions.Of(row.Seen, remaining).Write(replaced, version.IsDelete ? null : version);
+
+        // Merges can take a row beyond the limit. It may then still be written, if it does not grow.
+        if (written.Versions.Length > Math.Max(LeaderlessRows.MaxVersions, row.Versions.Length))
+        {
+            return new StampedWrite(new RowOutcome.TooManyVersions(LeaderlessRows.MaxVersions));
+        }
+
+        var others = RowView.Live(RowVersions.Of(row.Seen, remaining), now).Count;
+        return ReplicaRecord.EncodeWithinLimits(written, row, version.IsDelete) is { } record
+            ? new StampedWrite(null, version, record, others == 0 ? written.Seen : null) { OtherVersions = others }
+            : new StampedWrite(new RowOutcome.TooLarge());
+    }
+}

@@ -1,0 +1,14 @@
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>The result of writing a record to a quorum.</summary>
+/// <param name="Quorum">The quorum that was required.</param>
+/// <param name="Acknowledged">How many owners have stored it.</param>
+/// <param name="IsReached">Whether those owners are the full quorum.</param>
+/// <param name="StandIns">How many stand-ins have stored it.</param>
+internal readonly record struct QuorumWriteResult(Quorum Quorum, int Acknowledged, bool IsReached, int StandIns = 0)
+{
+    /// <summary>
+    /// Whether the write can be acknowledged: it has its quorum, or it is sloppy and at least one disk has it.
+    /// </summary>
+    public bool IsMet => IsReached || (Quorum.IsSloppy && Acknowledged + StandIns > 0);
+}

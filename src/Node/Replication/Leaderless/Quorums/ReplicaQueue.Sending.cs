@@ -1,0 +1,177 @@
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consensus.Transport;
+using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Replicas;
+using RaftCluster.StateMachine.Storage;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <content>Sending a frame, and handling its responses, its delay or its failure.</content>
+internal sealed partial class ReplicaQueue
+{
+    private const int ShortTimeoutSeconds = 1;
+    private const int LongTimeoutSeconds = 2;
+    private const int BytesPerMiB = 1 << 20;
+
+    /// <summary>Comparisons get more time, because their responses may be long, and no client waits for them.</summary>
+    private const int ComparisonTimeoutFactor = 3;
+
+    /// <summary>Starts sending a frame in the background; does nothing for null.</summary>
+    private void Send(List<Pending>? batch)
+    {
+        if (batch is not null)
+        {
+            BackgroundTasks.Forget("replica requests", OnFailure.EndNode, SendAsync(batch));
+        }
+    }
+
+    /// <summary>Sends a frame, with one retry, and passes each response to its waiter.</summary>
+    private async Task SendAsync(List<Pending> batch)
+    {
+        // A healthy node gets a short attempt and a long one. A node that is down gets only the long one.
+        var wasDown = IsDown;
+        var responses = await TrySendAsync(batch, wasDown ? LongTimeoutSeconds : ShortTimeoutSeconds)
+            .ConfigureAwait(false);
+        if (responses is null && !wasDown)
+        {
+            // The connection may have been stale, or this machine was paused. Every request is safe to retry.
+            ReportDelay();
+            responses = await TrySendAsync(batch, LongTimeoutSeconds).ConfigureAwait(false);
+        }
+
+        // The next frame goes out before this one's callers are woken.
+        Send(Finish(batch, responses));
+        MemoryReturn.AfterRecord(responses?.Sum(static response => (long)response.Record.Length) ?? 0);
+        NotifyWaiters(batch, responses);
+    }
+
+    /// <summary>Passes each response to its waiter. <paramref name="responses"/> is null if the frame failed.</summary>
+    private void NotifyWaiters(List<Pending> batch, ReplicaResponse[]? responses)
+    {
+        for (var at = 0; at < batch.Count; at++)
+        {
+            var response = responses?[at];
+            if (response?.IsRejected(ReplicaRejection.TableDropped) == true)
+            {
+                _tables.RecordDropped(StorageKeys.TableOf(batch[at].Request.StorageKey));
+            }
+
+            // A request whose response did not fit into the frame was queued again, so its waiter keeps waiting.
+            var isQueuedAgain = response?.IsRejected(ReplicaRejection.FrameFull) == true;
+            if (!isQueuedAgain)
+            {
+                batch[at].Waiter.OnResponse(batch[at].ReplicaIndex, response);
+            }
+        }
+    }
+
+    /// <summary>The timeout of a frame: a base, plus one second for each MiB.</summary>
+    private TimeSpan TimeoutOf(int baseSeconds, int frameLength)
+    {
+        var factor = _channel == PeerChannel.CopyComparisons ? ComparisonTimeoutFactor : 1;
+        return TimeSpan.FromSeconds((baseSeconds * factor) + (frameLength / BytesPerMiB));
+    }
+
+    /// <summary>Sends a frame once, and returns the responses; null if that fails.</summary>
+    private async ValueTask<ReplicaResponse[]?> TrySendAsync(List<Pending> batch, int timeoutSeconds)
+    {
+        ReplicaResponse[]? responses = null;
+        try
+        {
+            if (_nodes.LinkTo(_node) is { } link)
+            {
+                // For each placed table, the frame also asks whether the owners of its partitions have changed.
+                var requests = batch.ConvertAll(static pending => pending.Request);
+                _layouts.AddLayoutRequests(requests);
+                var frame = ReplicaFrames.EncodeRequests(_guard.EncodeFor(_node), requests);
+                var timeout = TimeoutOf(timeoutSeconds, frame.Length);
+                (var gossipState, responses) = await link.CallReplicaAsync(
+                        _channel,
+                        frame,
+                        body => ReplicaFrames.DecodeResponses(body, requests.Count),
+                        timeout,
+                        CancellationToken.None
+                    )
+                    .ConfigureAwait(false);
+                // Before any response is used, check the other node's folder, and learn of newer members and owners.
+                _guard.RememberMark(await _guard.ReceiveAsync(gossipState).ConfigureAwait(false));
+                _layouts.ReceiveLayouts(requests, responses, batch.Count);
+            }
+        }
+        catch (Exception failure)
+            when (failure is PeerUnavailableException or ObjectDisposedException or InvalidDataException)
+        {
+            responses = null;
+        }
+
+        Volatile.Write(ref _failedAt, responses is null ? _time.GetTimestamp() : 0);
+        return responses;
+    }
+
+    /// <summary>
+    /// Ends the frame in flight, and returns the next one if it is due. Requests that must fail with this frame are
+    /// added to <paramref name="batch"/>.
+    /// </summary>
+    private List<Pending>? Finish(List<Pending> batch, ReplicaResponse[]? responses)
+    {
+        lock (_gate)
+        {
+            Invariant.Holds(ReferenceEquals(_inFlight, batch), "one frame is under way to a replica on a channel");
+            _inFlight = null;
+            _isLate = false;
+            if (responses is null)
+            {
+                MoveExcessTo(batch);
+            }
+            else
+            {
+                RequeueUnserved(batch, responses);
+            }
+
+            return DequeueFrame();
+        }
+    }
+
+    /// <summary>Queues again the requests whose responses did not fit into the frame. Called under the lock.</summary>
+    private void RequeueUnserved(List<Pending> batch, ReplicaResponse[] responses)
+    {
+        for (var at = 0; at < batch.Count; at++)
+        {
+            if (responses[at].IsRejected(ReplicaRejection.FrameFull))
+            {
+                Enqueue(batch[at]);
+                _isDue = true;
+            }
+        }
+    }
+
+    /// <summary>
+    /// After a failure, keeps one frame's worth of requests for another attempt, because the node may be back. The
+    /// older ones would pile up, so they fail too. Called under the lock.
+    /// </summary>
+    private void MoveExcessTo(List<Pending> failed)
+    {
+        while (_waiting.Count > 1 && (_waiting.Count > MaxRequestsPerFrame || _waitingBytes > MaxFrameBytes))
+        {
+            failed.Add(_waiting.Dequeue());
+            AddWaiting(-failed[^1].Request.Length);
+        }
+    }
+
+    /// <summary>Tells all waiters that the frame in flight is late, so that they can turn to other replicas.</summary>
+    private void ReportDelay()
+    {
+        Pending[] delayed;
+        lock (_gate)
+        {
+            _isLate = _inFlight is not null;
+            delayed = _inFlight is null ? [] : [.. _inFlight, .. _waiting];
+        }
+
+        var isDown = IsDown;
+        foreach (var pending in delayed)
+        {
+            pending.Waiter.OnDelay(pending.ReplicaIndex, isDown);
+        }
+    }
+}

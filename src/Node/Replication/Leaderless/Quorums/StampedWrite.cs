@@ -1,0 +1,24 @@
+using RaftCluster.StateMachine.Versions;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>What a <see cref="VersionedWrite"/> builds: the new version and record, or a rejection.</summary>
+/// <param name="Rejection">Why the write is rejected; null if it is not.</param>
+/// <param name="Version">The version that it adds.</param>
+/// <param name="Record">The row's new record.</param>
+/// <param name="SoleVersionContext">
+/// The context with which a later write replaces this version; null if the row has other live versions too.
+/// </param>
+internal readonly record struct StampedWrite(
+    RowOutcome? Rejection,
+    RowVersion? Version = null,
+    ReadOnlyMemory<byte> Record = default,
+    VersionVector? SoleVersionContext = null
+)
+{
+    /// <summary>How many concurrent versions of other writers remain in the row.</summary>
+    public int OtherVersions { get; init; }
+
+    /// <summary>For each step of the write, the resulting sum; empty for a step that adds to no sum.</summary>
+    public IReadOnlyList<ReadOnlyMemory<byte>>? Sums { get; init; }
+}

@@ -1,0 +1,75 @@
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Tables;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <content>
+/// <c>--accept-loss</c> for a table that all voters store. ReplicaAdmin.cs has the comparison on which it builds.
+/// </content>
+internal sealed partial class ReplicaAdmin
+{
+    /// <summary>
+    /// Makes the responding replicas equal, and declares them complete: an operator accepts that the writes on lost
+    /// disks are gone.
+    /// </summary>
+    public async Task<(string Node, ComparisonResult Result)[]> AcceptLossAsync(Table table, CancellationToken stop)
+    {
+        // The lost disks may return with rows that no replica knows. So for a while, a delete leaves a tombstone even
+        // if it finds no row.
+        services.Gossip.ExpectReturningRows();
+        var results = await CompareAsync(table, stop).ConfigureAwait(false);
+        await AbandonSilentDisksAsync(table, results, stop).ConfigureAwait(false);
+        ReplicaRequest[] accept = [ReplicaRequest.ForTable(ReplicaRequestKind.AcceptLoss, table.Created)];
+        foreach (var (at, (node, result)) in results.Index())
+        {
+            // Only a replica that now has all rows may be declared complete.
+            var isDone = false;
+            if (result is { IsFinished: true, IsOneWay: false })
+            {
+                isDone = await server.RequestAsync(node, accept, stop).ConfigureAwait(false) is not null;
+            }
+
+            results[at].Result = result with { IsFinished = isDone };
+        }
+
+        await server.RequestAsync(services.Options.Node, accept, stop).ConfigureAwait(false);
+        return results;
+    }
+
+    /// <summary>
+    /// Abandons the disks that do not respond, so that they set their rows aside if they return
+    /// (<see cref="AbandonedRows"/>). That is not needed if the others are certain to have every write that a majority
+    /// acknowledged.
+    /// </summary>
+    private async Task AbandonSilentDisksAsync(
+        Table table,
+        (string Node, ComparisonResult Result)[] results,
+        CancellationToken stop
+    )
+    {
+        var members = services.Gossip.Membership;
+        var usableOthers = results.Count(one =>
+            one.Result is { IsFinished: true, Completeness: not Completeness.Incomplete }
+        );
+        var isLocalUsable = members.LocalIndex >= 0 && !services.Local.IsIncomplete(table.Created);
+        var usable = usableOthers + (isLocalUsable ? 1 : 0);
+
+        // This many replicas overlap every majority: 2 of 3, or 3 of 5.
+        if (usable > members.Nodes.Length - members.Majority)
+        {
+            return;
+        }
+
+        // A comparison can also fail with a node that is alive, so probe each once more.
+        ReplicaRequest[] probe = [ReplicaRequest.ForTable(ReplicaRequestKind.Read, table.Created)];
+        foreach (var (node, _) in results.Where(one => !one.Result.IsFinished))
+        {
+            if (await server.RequestAsync(node, probe, stop, PeerChannel.CopyReads).ConfigureAwait(false) is null)
+            {
+                services.Gossip.ExpectReturningRows(AcceptedLoss.Of(services.Options.Environment, table.Created, node));
+            }
+        }
+
+        LossWarnings.Accepted(services.Logger, table.Name);
+    }
+}

@@ -1,0 +1,144 @@
+using RaftCluster.Node.Consensus;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <content>
+/// The requests of a sweep to the other members. TombstoneSweep.cs has the passes, and explains generations.
+/// </content>
+internal sealed partial class TombstoneSweep
+{
+    /// <summary>
+    /// Whether the members that do not own a partition have had no hinted rows of it (rows kept for its owners) since
+    /// the last pass. They get no tombstones, so such a row could bring a deleted one back. Having none now is not
+    /// enough: one that was delivered since may still be in flight.
+    /// </summary>
+    private async Task<bool> HadNoHintedRowsAsync(SweptPartition swept, CancellationToken stop)
+    {
+#if CHAOS
+        if (StateMachine.Mutant.Is(StateMachine.PlacementMutants.SweepIgnoresHintedRows))
+        {
+            return true;
+        }
+#endif
+        ReplicaRequest[] requests =
+        [
+            ReplicaRequest.ForTable(ReplicaRequestKind.Ping, swept.Partition),
+            ReplicaRequest.ForTable(ReplicaRequestKind.HintedRows, swept.Partition),
+        ];
+        var others = swept.ReplicaSet.IsPlaced
+            ? swept.Members.Nodes.Concat(swept.Members.Learners).Except(swept.ReplicaSet.Nodes)
+            : [];
+        var responses = await Task.WhenAll(others.Select(node => server.RequestAsync(node, requests, stop)))
+            .ConfigureAwait(false);
+        return Array.TrueForAll(
+            responses,
+            reply => reply is not null && HintedRowDelivery.GenerationOf(reply[1]) < _lastPassGeneration
+        );
+    }
+
+    /// <summary>
+    /// Exchanges the gossip state, which has the generations, with every member. A ping must name a table, and any will
+    /// do.
+    /// </summary>
+    /// <returns>
+    /// The time of the slowest clock, in microseconds since 1970, so that one fast clock expires no row; null if a
+    /// member did not respond.
+    /// </returns>
+    private async Task<long?> PingAllAsync(ReplicaNodes members, long table, CancellationToken stop)
+    {
+        var responses = await SendToMembersAsync(
+                members,
+                [ReplicaRequest.ForTable(ReplicaRequestKind.Ping, table)],
+                stop
+            )
+            .ConfigureAwait(false);
+        return responses?.Min(member => PingReply.Of(member[0]).Time);
+    }
+
+    /// <summary>The time of the slowest clock among the responding voters; null if they are no majority.</summary>
+    private async Task<long?> PingMajorityAsync(ReplicaNodes members, long table, CancellationToken stop)
+    {
+        ReplicaRequest[] ping = [ReplicaRequest.ForTable(ReplicaRequestKind.Ping, table)];
+        var responses = await Task.WhenAll(members.Nodes.Select(node => server.RequestAsync(node, ping, stop)))
+            .ConfigureAwait(false);
+        var times = responses.OfType<ReplicaResponse[]>().Select(response => PingReply.Of(response[0]).Time).ToList();
+        return times.Count >= members.Majority ? times.Min() : null;
+    }
+
+    /// <summary>
+    /// Sends requests to all replicas that get a partition's tombstones; null if one fails, or the replicas have
+    /// changed meanwhile. Those are the owners of a placed partition, and otherwise all members. Without
+    /// <paramref name="keepsRecords"/>, a response only shows whether it had a record.
+    /// </summary>
+    private async Task<List<ReplicaResponse[]>?> SendToReplicasAsync(
+        SweptPartition swept,
+        List<ReplicaRequest> requests,
+        CancellationToken stop,
+        bool keepsRecords = true
+    )
+    {
+        var (members, partition, replicaSet, _) = swept;
+        if (!replicaSet.IsPlaced)
+        {
+            return await SendToMembersAsync(members, requests, stop, keepsRecords).ConfigureAwait(false);
+        }
+
+        // Backward, because this node is the first owner. After a failure, it then still has the tombstones that remain
+        // elsewhere, and sweeps them again.
+        var responses = new List<ReplicaResponse[]>();
+        for (var at = replicaSet.Nodes.Length - 1; at >= 0; at--)
+        {
+            var reply = await server
+                .RequestAsync(replicaSet.Nodes[at], requests, stop, keepsRecords: keepsRecords)
+                .ConfigureAwait(false);
+            if (reply is null || !Array.TrueForAll(reply, response => replicaSet.IsFromExpectedDisk(at, response)))
+            {
+                return null;
+            }
+
+            responses.Add(reply);
+        }
+
+        return
+            services.ReplicasOf(partition).Version == replicaSet.Version
+            && services.Gossip.Membership.Configuration == members.Configuration
+            ? responses
+            : null;
+    }
+
+    /// <summary>
+    /// Sends requests to every member. This node comes last, so after a failure it still has the tombstones that remain
+    /// elsewhere.
+    /// </summary>
+    private async Task<List<ReplicaResponse[]>?> SendToMembersAsync(
+        ReplicaNodes members,
+        List<ReplicaRequest> requests,
+        CancellationToken stop,
+        bool keepsRecords = true
+    )
+    {
+        var responses = new List<ReplicaResponse[]>();
+        var others = members.Learners.Concat(members.Nodes).Where(node => node != services.Options.Node);
+        foreach (var node in others.Append(services.Options.Node))
+        {
+            if (
+                await server.RequestAsync(node, requests, stop, keepsRecords: keepsRecords).ConfigureAwait(false)
+                is not { } responded
+            )
+            {
+#if CHAOS
+                if (StateMachine.Mutant.Is(StateMachine.Mutant.ForgetWhileAway))
+                {
+                    continue;
+                }
+
+#endif
+                return null;
+            }
+
+            responses.Add(responded);
+        }
+
+        return services.Gossip.Membership.Configuration == members.Configuration ? responses : null;
+    }
+}

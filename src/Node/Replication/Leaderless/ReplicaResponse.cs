@@ -1,0 +1,73 @@
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <summary>The kinds of responses of a replica.</summary>
+internal enum ReplicaResponseKind : byte
+{
+    /// <summary>The request is rejected. The record holds the reason, as a <see cref="ReplicaRejection"/>.</summary>
+    Rejected = 0,
+
+    /// <summary>
+    /// The replica's record has the hash that the request carried, so it is not sent. For a query, it means yes.
+    /// </summary>
+    Same = 1,
+
+    /// <summary>The payload follows. For a read, it is empty if the replica lacks the row.</summary>
+    Record = 2,
+
+    /// <summary>The write is on the replica's disk.</summary>
+    Stored = 3,
+}
+
+/// <summary>Why a replica rejects a request.</summary>
+internal enum ReplicaRejection : byte
+{
+    /// <summary>The replica is not ready: it has yet to finish comparisons, or to set abandoned rows aside.</summary>
+    NotYet = 1,
+
+    /// <summary>The table was dropped.</summary>
+    TableDropped = 2,
+
+    /// <summary>The replica's disk is below its reserve.</summary>
+    DiskLow = 3,
+
+    /// <summary>The record may be older than a tombstone that is forgotten.</summary>
+    Outdated = 4,
+
+    /// <summary>The response frame is full, so the request must be sent again.</summary>
+    FrameFull = 5,
+
+    /// <summary>The read belongs to an attempt of a write that its client has since retried.</summary>
+    Superseded = 6,
+}
+
+/// <summary>A replica's response to a <see cref="ReplicaRequest"/>.</summary>
+/// <param name="Kind">The kind of response.</param>
+/// <param name="Record">The payload.</param>
+internal readonly record struct ReplicaResponse(ReplicaResponseKind Kind, ReadOnlyMemory<byte> Record)
+{
+    /// <summary>Whether the replica performed the request.</summary>
+    public bool IsAccepted => Kind != ReplicaResponseKind.Rejected;
+
+    /// <summary>How far reads can trust the replica's rows of the table, as of just before it read them.</summary>
+    public Completeness Completeness { get; init; }
+
+    /// <summary>For a placed table, the id of the responding disk; otherwise 0.</summary>
+    public ulong Disk { get; init; }
+
+    /// <summary>The response that the replica has the same as the sender.</summary>
+    public static ReplicaResponse Same { get; } = new(ReplicaResponseKind.Same, default);
+
+    /// <summary>Whether this is a rejection for the given reason.</summary>
+    public bool IsRejected(ReplicaRejection reason) =>
+        Kind == ReplicaResponseKind.Rejected && Record.Span is [var code] && code == (byte)reason;
+
+    /// <summary>Creates a rejection.</summary>
+    public static ReplicaResponse Reject(ReplicaRejection reason) =>
+        new(ReplicaResponseKind.Rejected, new[] { (byte)reason });
+
+    /// <summary>Creates a response with a record.</summary>
+    public static ReplicaResponse WithRecord(ReadOnlyMemory<byte> record) => new(ReplicaResponseKind.Record, record);
+
+    /// <summary>The response that a write is on disk.</summary>
+    public static ReplicaResponse Stored { get; } = new(ReplicaResponseKind.Stored, default);
+}

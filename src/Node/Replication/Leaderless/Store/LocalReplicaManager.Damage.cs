@@ -1,0 +1,112 @@
+using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.StateMachine.Storage;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <content>
+/// Handles a folder that is damaged or was rolled back. The node leaves a marker file in it, and ends. Its next start
+/// sets the folder aside (renames it), and creates an empty one, which the other replicas refill.
+/// </content>
+internal sealed partial class LocalReplicaManager
+{
+    /// <summary>
+    /// The marker file that says the folder's rows were found damaged while in use. Without it, the next start might
+    /// open them without an error.
+    /// </summary>
+    private const string DamagedName = "damaged";
+
+    /// <summary>
+    /// The marker file that says the folder was rolled back, so that the next start sets it aside. Unlike a damaged
+    /// folder, that happens even if the node knows no other voters, as one that is still joining does not.
+    /// </summary>
+    private const string RolledBackName = "set-back";
+
+    /// <summary>Ends the node, so that its next start sets the folder aside and the others refill a new one.</summary>
+    /// <param name="why">What is wrong with the folder.</param>
+    public void FailAsRolledBack(string why)
+    {
+        var folder = Path.Combine(options.Data, LocalReplica.FolderName);
+        lock (_opening)
+        {
+            DurableFile.Replace(Path.Combine(folder, RolledBackName), "set back\n"u8);
+        }
+
+        options.Stop(
+            StorageFaults.ExitCodeOf(StorageFault.Corrupt),
+            $"{folder} {why}. Start the node again: it then sets the folder aside, and the others fill a new one"
+        );
+        throw new InvalidDataException($"{folder} {why}");
+    }
+
+    /// <summary>Renames a folder, so that the node never opens it again.</summary>
+    /// <returns>Its new path.</returns>
+    public string SetAside(string folder)
+    {
+        var name = $"{LocalReplica.FolderName}.damaged-{time.GetUtcNow().ToUnixTimeMilliseconds()}";
+        Directory.Move(folder, Path.Combine(options.Data, name));
+        return Path.Combine(options.Data, name);
+    }
+
+    /// <summary>
+    /// Opens the folder. A damaged one is set aside if other nodes have the rows, and the replica starts empty.
+    /// </summary>
+    private LocalReplica OpenFolder()
+    {
+        var folder = Path.Combine(options.Data, LocalReplica.FolderName);
+        if (File.Exists(Path.Combine(folder, RolledBackName)))
+        {
+            return SetAsideAndRecreate(
+                folder,
+                "it was rolled back. If it has rows that no other node has, rename it to "
+                    + $"{FolderMerge.FolderName}, which also brings back its rows that were deleted since"
+            );
+        }
+
+        try
+        {
+            if (File.Exists(Path.Combine(folder, DamagedName)))
+            {
+                // Handled below, like damage that the opening finds.
+                throw new StorageException(
+                    folder,
+                    StorageFault.Corrupt,
+                    "its rows turned out damaged while they were in use"
+                );
+            }
+
+            return LocalReplica.Open(options.Data, Fail, environment: options.Environment);
+        }
+        catch (StorageException damaged) when (damaged.Fault == StorageFault.Corrupt && nodes.Current.Nodes.Length > 1)
+        {
+            return SetAsideAndRecreate(folder, damaged.Message);
+        }
+    }
+
+    private LocalReplica SetAsideAndRecreate(string folder, string reason)
+    {
+        var aside = SetAside(folder);
+        LogSetAside(logger, reason, aside);
+        return LocalReplica.Open(options.Data, Fail, environment: options.Environment);
+    }
+
+    /// <summary>
+    /// Ends the process after a storage failure. It first marks a corrupt folder, so that the next start sets it aside.
+    /// </summary>
+    private void Fail(StorageException failed)
+    {
+        if (failed.Fault == StorageFault.Corrupt)
+        {
+            DurableFile.Replace(Path.Combine(options.Data, LocalReplica.FolderName, DamagedName), "damaged\n"u8);
+        }
+
+        FailStop.Now(StorageFaults.ExitCodeOf(failed.Fault), failed.Message);
+    }
+
+    [LoggerMessage(
+        1911,
+        LogLevel.Warning,
+        "this node's replica of the tables without a leader is reset, to be filled by the others: "
+            + "{Reason}; the old folder is now {Aside}"
+    )]
+    private static partial void LogSetAside(ILogger logger, string reason, string aside);
+}

@@ -1,0 +1,110 @@
+using RaftCluster.StateMachine.Storage;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <content>
+/// Drops the tables that a recovery has lost. A recovery starts a new history of the cluster, which reuses the
+/// revisions after the fork, the last one that both histories share. A table's id is the revision that created it, so
+/// the ids are reused too. <see cref="FolderGuard"/> finds the fork.
+/// </content>
+internal sealed partial class LocalReplicaManager
+{
+    /// <summary>
+    /// Whether a version before 0.4.0 may have run the open folder on this node since the last recovery. Such a version
+    /// kept the former history's id in the folder, so that id proves nothing about its tables.
+    /// </summary>
+    public bool HasRunUnderOlderVersion { get; private set; }
+
+    /// <summary>
+    /// Whether this node has served a folder's tables before, as opposed to the folder having been copied here. A crash
+    /// may have left an empty table unrecorded, so such a table does not count against it.
+    /// </summary>
+    public bool HasServed(LocalReplica replica) =>
+        replica.Tables.States.Keys.Any(_servedTables.Has)
+        && replica.Tables.States.Keys.All(table => _servedTables.Has(table) || !LostRows.HasRecords(replica, table));
+
+    /// <summary>
+    /// Records that the folder has stored the id of this history, and that this node has served its tables in it.
+    /// </summary>
+    public void RecordHistory(ulong history)
+    {
+        _servedTables.Add(Open().Tables.States.Keys);
+        _servedTables.AddHistory(history);
+    }
+
+    /// <summary>Stores the lineage (the histories from which the cluster was recovered) next to the folder.</summary>
+    public void SaveLineage(ReplicaLineage lineage)
+    {
+        try
+        {
+            lineage.Save(options.Data);
+        }
+        catch (Exception failed) when (failed is IOException or UnauthorizedAccessException)
+        {
+            Fail(new StorageException(options.Data, StorageFault.Disk, failed.Message, failed));
+        }
+    }
+
+    /// <summary>
+    /// Drops the tables that a former history created after the fork, because new tables will reuse their ids. This
+    /// may be the last replica of their rows, so those are saved to files first.
+    /// </summary>
+    /// <param name="fork">The last revision that the folder shares with the cluster.</param>
+    /// <param name="isForkCertain">
+    /// Whether the fork is known exactly. If it is not, a dropped table may really be the cluster's table of the same
+    /// id, whose replica then counts for no read until it is refilled.
+    /// </param>
+    public async Task DropAfterAsync(long fork, bool isForkCertain)
+    {
+        var replica = Open();
+        var afterFork = replica.Tables.States.Keys.Where(table => table > fork).ToList();
+
+        // The cluster may have its own table with the id of one that is dropped here. This node may have acknowledged
+        // writes to that table, in a folder that the present one has replaced. So the id stays on the list of served
+        // tables, which makes its replica start as incomplete. The exception is a certain fork in a cluster without
+        // other voters, where no node could refill the replica.
+        var mayHaveLostWrites = !isForkCertain || nodes.Current.Others.Any();
+        List<long> stillServed = mayHaveLostWrites
+            ? [.. definitions.FullyReplicated.Select(table => table.Created)]
+            : [];
+        _servedTables.Add(afterFork.Intersect(stillServed));
+        foreach (var table in afterFork)
+        {
+            SaveRowsToFile(replica, table);
+            await replica.ChangeTablesAsync(stored => stored.Without(table)).ConfigureAwait(false);
+        }
+
+        _servedTables.Remove(table => table > fork && !stillServed.Contains(table));
+        RecordLostTables();
+    }
+
+    /// <summary>Drops a table that the cluster is known never to have had, and saves its rows.</summary>
+    public async Task DropLostAsync(long table)
+    {
+        var replica = Open();
+        SaveRowsToFile(replica, table);
+        await replica.ChangeTablesAsync(stored => stored.Without(table)).ConfigureAwait(false);
+        _servedTables.Remove(one => one == table);
+    }
+
+    /// <summary>
+    /// Saves a table's rows to a file. If that fails, the node ends, and sets the complete folder aside at its next
+    /// start.
+    /// </summary>
+    private void SaveRowsToFile(LocalReplica replica, long table)
+    {
+        try
+        {
+            Lost.Save(
+                replica,
+                table,
+                LostRows.RangesOf(table),
+                $"this cluster does not have the table without a leader that a former one made at revision {table}"
+            );
+        }
+        catch (IOException failed)
+        {
+            FailAsRolledBack($"has tables of a former cluster, whose rows can't be saved: {failed.Message}");
+        }
+    }
+}

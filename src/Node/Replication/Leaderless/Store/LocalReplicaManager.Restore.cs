@@ -1,0 +1,67 @@
+using System.Collections.Immutable;
+using RaftCluster.Node.Core.Backups;
+using RaftCluster.Node.Platform.Configuration;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <content>Imports the rows that a restore has left in the data folder, when the replica is first opened.</content>
+internal sealed partial class LocalReplicaManager
+{
+    /// <summary>
+    /// The marker file, in a restored data folder, that says the rows of placed tables were left out. It holds the time
+    /// of the backup that has them (<see cref="TableLayout.AwaitedBackup"/>).
+    /// </summary>
+    public const string RowsLaterName = LocalReplica.FolderName + ".later";
+
+    /// <summary>Imports the rows of a backup, if the data folder was restored from one.</summary>
+    private void ImportRestored(LocalReplica replica)
+    {
+        var restored = Path.Combine(options.Data, ReplicasFile.Restored);
+        if (!File.Exists(restored))
+        {
+            return;
+        }
+
+        AddAllDefinedTables(replica);
+        ReplicaDump.Import(restored, replica, definitions.Placed);
+        BecomeOnlyOwner(replica);
+
+        // Last, so that a crash repeats the import.
+        File.Delete(restored);
+        DurableFile.SyncFolder(options.Data);
+    }
+
+    /// <summary>
+    /// The definitions decide which tables exist: the file lacks empty tables, and may have ones from after the
+    /// restored revision.
+    /// </summary>
+    private void AddAllDefinedTables(LocalReplica replica) =>
+        replica
+            .ChangeTablesAsync(stored =>
+                definitions.Leaderless.Aggregate(
+                    stored,
+                    (tables, table) => tables.With(table.Created, Completeness.Complete)
+                )
+            )
+            .GetAwaiter()
+            .GetResult();
+
+    /// <summary>
+    /// Stores layouts in which this disk owns every partition of the placed tables. They are of the new epoch, so the
+    /// leader finds them newer than those in the log, and commits them.
+    /// </summary>
+    private void BecomeOnlyOwner(LocalReplica replica)
+    {
+        var marker = Path.Combine(options.Data, RowsLaterName);
+        var awaitedBackup = File.Exists(marker) ? BitConverter.ToInt64(File.ReadAllBytes(marker)) : 0;
+        foreach (var table in definitions.Placed)
+        {
+            ImmutableArray<Disk> owners = [new Disk(options.Node, replica.Origin)];
+            var layout = TableLayout.First(options.Epoch, Enumerable.Repeat(owners, Partitions.CountOf(table)));
+            replica
+                .StoreLayoutAsync(table.Created, (layout with { AwaitedBackup = awaitedBackup }).Encode)
+                .GetAwaiter()
+                .GetResult();
+        }
+    }
+}

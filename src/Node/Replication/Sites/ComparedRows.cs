@@ -1,0 +1,15 @@
+namespace RaftCluster.Node.Replication.Sites;
+
+/// <summary>What a site found when it compared another site's rows with its own.</summary>
+/// <param name="Round">
+/// The comparison's number, which is the same at both sites; 0 for the result that the initial copy stores.
+/// </param>
+/// <param name="Ended">When it ended, in microseconds since 1970; 0 while it runs.</param>
+/// <param name="Rows">The rows and tombstones that the other site has.</param>
+/// <param name="Repaired">Those that were missing or outdated here, and are now repaired.</param>
+/// <param name="Left">Those that still differ.</param>
+internal sealed record ComparedRows(long Round, long Ended = 0, long Rows = 0, long Repaired = 0, long Left = 0)
+{
+    /// <summary>The tables that one site shares with the other, and that were not compared; null for none.</summary>
+    public SkippedTables? Skipped { get; init; }
+}

@@ -1,0 +1,15 @@
+using RaftCluster.Node.Core.Tables;
+
+namespace RaftCluster.Node.Replication.Sites;
+
+/// <summary>A table on whose definition two sites agree.</summary>
+/// <param name="Local">The table in this cluster.</param>
+/// <param name="RemoteDefinition">Its definition at the other site.</param>
+/// <param name="Advertised">Everything that the other site advertised about it.</param>
+internal sealed record LinkedTable(Table Local, TableDefinition RemoteDefinition, ToldTable Advertised)
+{
+    /// <summary>
+    /// The entry in the other site's <see cref="SiteRow.Copied"/> that says that the table's initial copy is complete.
+    /// </summary>
+    public CopiedTable CopyRecord => new(Local.Name, Local.Definition.Sharing.Base, RemoteDefinition.Sharing.Base);
+}

@@ -1,0 +1,95 @@
+using System.Text.Json;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Replication.Sites;
+
+/// <summary>This cluster's identity as a site, stored in the row <c>$own</c> of <c>$sites</c>.</summary>
+/// <param name="Name">Its name.</param>
+/// <param name="Id">The origin that its writes are stamped with, unless it uses a spare origin.</param>
+/// <param name="Lineage">
+/// Its first id, which distinguishes a restored site from another cluster of the same name.
+/// </param>
+/// <param name="Cluster">
+/// The id of the cluster that generated <paramref name="Id"/>. A restored cluster has another one, and generates a new
+/// site id.
+/// </param>
+/// <param name="Format">The newest page format that it accepts.</param>
+internal sealed record OwnSite(
+    string Name,
+    ulong Id,
+    ulong Lineage = 0,
+    ulong Cluster = 0,
+    byte Format = PageFormats.First
+)
+{
+    /// <summary>The version of the merge rules that this site applies: 2 or 3, or null for version 1.</summary>
+    /// <remarks>
+    /// From version 2 on, each version of a row carries its deadline, and from 3 on also a client's lease.
+    /// </remarks>
+    public int? Rules { get; init; }
+
+    /// <summary>
+    /// The id that temporarily stamps its writes after a restart (see <see cref="SpareOrigin"/>); null while
+    /// <see cref="Id"/> does.
+    /// </summary>
+    public ulong? Origin { get; init; }
+
+    /// <summary>
+    /// When it last detected that it was rolled back, in microseconds since 1970. Null for never, or once an operator
+    /// has dismissed the warning with <c>raftctl site name</c>.
+    /// </summary>
+    public long? SetBackTime { get; init; }
+
+    /// <summary>The key of its row. It is no valid site name.</summary>
+    public static ReadOnlySpan<byte> Key => "$own"u8;
+
+    /// <summary>Reads it; null while this cluster has no name.</summary>
+    public static OwnSite? Read(IRowReader rows) =>
+        rows.Get(SystemTables.Sites, Key, rows.Position.Revision) is { } row
+            ? JsonSerializer.Deserialize(row.Value.Span, SiteJson.Default.OwnSite)
+            : null;
+
+    /// <summary>
+    /// The identity that a cluster should have under a name. A new or renamed site gets a new id and lineage. A
+    /// restored one, whose cluster id differs from the stored one, gets a new id and keeps its lineage. Any other keeps
+    /// its identity.
+    /// </summary>
+    public static OwnSite For(string name, ulong cluster, OwnSite? known)
+    {
+        var id = SiteIds.New(name);
+#if CHAOS
+        id = Mutant.Is(SiteMutants.KeepOldId) ? known?.Id ?? id : id;
+#endif
+        if (known?.Name != name)
+        {
+            return new OwnSite(name, id, id, cluster);
+        }
+
+        return known.Cluster == cluster ? known : known with { Id = id, Cluster = cluster, Origin = null };
+    }
+
+    /// <summary>
+    /// Returns a transaction that writes its row, unless that was written since the read view was taken.
+    /// </summary>
+    public Transaction ToReplace(IRowReader rows)
+    {
+        var revision = rows.Get(SystemTables.Sites, Key, rows.Position.Revision)?.Revision ?? 0;
+        var unchanged = Condition.OnNumber(
+            SystemTables.Sites,
+            Key.ToArray(),
+            ConditionSubject.Revision,
+            Comparison.Equal,
+            revision
+        );
+        return new Transaction([], [unchanged], [ToPut()], []);
+    }
+
+    /// <summary>Returns the operation that writes its row.</summary>
+    public Operation ToPut() =>
+        new Operation.Put(
+            SystemTables.Sites,
+            Key.ToArray(),
+            JsonSerializer.SerializeToUtf8Bytes(this, SiteJson.Default.OwnSite),
+            SystemTables.ContentType
+        );
+}

@@ -1,0 +1,119 @@
+using System.Collections.Immutable;
+
+namespace RaftCluster.Node.Replication.Sites;
+
+/// <summary>
+/// The head of a <c>SitePage</c>: the state of the responding site, all as of one revision. Below, "it" is the
+/// responding site. If site A requests a page from B, then <c>Revision</c> and <c>Next</c> are revisions of B, and
+/// <c>Confirmed</c> is the revision of A up to which B has applied the changes.
+/// </summary>
+/// <param name="Site">Its name and ids.</param>
+/// <param name="Version">The version of its program.</param>
+/// <param name="Clock">Its clock, in microseconds since 1970.</param>
+/// <param name="Time">The time of its log: none of its later writes has an earlier stamp.</param>
+/// <param name="Revision">Its newest revision.</param>
+/// <param name="Confirmed">The revision of the requesting site up to which it has the changes.</param>
+/// <param name="Tables">The tables that it shares with the requesting site.</param>
+/// <param name="Next">The revision to request next; 0 if its history does not reach back to the requested one.</param>
+/// <param name="Moved">
+/// Whether the page's revisions changed anything but <c>$sites</c>. If not, the requesting site need not store its new
+/// position. Storing a position creates a revision, so two idle sites would otherwise keep storing each other's
+/// positions forever.
+/// </param>
+/// <param name="After">The bookmark to send back for the next page of a table copy; null at its end.</param>
+internal sealed record PageHead(
+    OwnSite Site,
+    string Version,
+    long Clock,
+    long Time,
+    long Revision,
+    long Confirmed,
+    ImmutableArray<ToldTable> Tables,
+    long Next = PageHead.Compacted,
+    bool Moved = false,
+    byte[]? After = null
+)
+{
+    /// <summary>The value of <see cref="Next"/> that says that the requested revision is compacted.</summary>
+    public const long Compacted = 0;
+
+    /// <summary>
+    /// Its transaction before the first requested one; null if not reported. If the requesting site remembers another
+    /// transaction at that revision, the responding site was rolled back.
+    /// </summary>
+    public HistoryMark? Before { get; init; }
+
+    /// <summary>
+    /// Its transaction before <see cref="Next"/>, to compare with the next page's <c>Before</c>; null if not reported.
+    /// </summary>
+    public HistoryMark? Last { get; init; }
+
+    /// <summary>
+    /// The requesting site's transaction at the revision <see cref="Confirmed"/>; null if not reported. If the
+    /// requesting site now has another one there, it was rolled back itself.
+    /// </summary>
+    public HistoryMark? Mark { get; init; }
+
+    /// <summary>
+    /// Whether the request carried an id that the requesting site had already replaced, which shows that it was rolled
+    /// back. Null from a site before 0.4.0, which neither reports this nor reacts to it.
+    /// </summary>
+    public bool? IsIdRetired { get; init; }
+
+    /// <summary>
+    /// The size of the largest transaction, with the rows that it replaces, that its disks have space for now; null if
+    /// not reported.
+    /// </summary>
+    public long? MaxWeight { get; init; }
+
+    /// <summary>
+    /// In the first page of a table copy: a record with the version vector that replaces the tombstones which it has
+    /// forgotten.
+    /// </summary>
+    public byte[]? Forgotten { get; init; }
+
+    /// <summary>If the request was for a digest: a hash of the page's changes, which are then left out.</summary>
+    public ulong? Digest { get; init; }
+
+    /// <summary>The number of the last comparison that it has started.</summary>
+    public long Round { get; init; }
+
+    /// <summary>What its last comparison found; null for none.</summary>
+    public ComparedRows? Compared { get; init; }
+
+    /// <summary>
+    /// All tables that it shares, but not with the requesting site. So a sharing that is neither here nor in
+    /// <see cref="Tables"/> has ended there. Null from a site of version 0.2.0, which does not report them.
+    /// </summary>
+    public ImmutableArray<OtherSharing>? Without { get; init; }
+
+    /// <summary>
+    /// The requesting site's tables that it has copied and no longer shares; null for none. A site that had not yet
+    /// copied such a table sees nothing missing in <see cref="Tables"/>, and can only learn of the departure from this.
+    /// </summary>
+    public ImmutableArray<LeftTable>? Left { get; init; }
+
+    /// <summary>
+    /// The id of its list of tables, for <see cref="TableLists"/>; null when the requesting site caches none.
+    /// </summary>
+    public ulong? List { get; init; }
+
+    /// <summary>
+    /// The names of the tables that were removed since the list that the requesting site has cached. If it is not null,
+    /// <see cref="Tables"/> holds only those that have changed.
+    /// </summary>
+    public ImmutableArray<string>? Gone { get; init; }
+}
+
+/// <summary>
+/// A sharing, identified without its table's name. A head uses it for the tables that are not shared with the
+/// requesting site, which need not learn their names. A lineage uses it for the sharings that were left.
+/// </summary>
+/// <param name="Base">The id (base origin) of its sharing there.</param>
+/// <param name="Edition">The edition of its definition.</param>
+internal sealed record OtherSharing(ulong Base, long Edition);
+
+/// <summary>A table that a site has left.</summary>
+/// <param name="Name">Its name.</param>
+/// <param name="Base">The id (base origin) of its sharing at the requesting site.</param>
+internal sealed record LeftTable(string Name, ulong Base);

@@ -1,0 +1,160 @@
+using RaftCluster.Node.Consensus;
+using RaftCluster.StateMachine.Storage;
+
+namespace RaftCluster.Node.Replication.Sites;
+
+/// <content>The loops that run while this node leads: one manages the links, and three clean up.</content>
+internal sealed partial class SiteService
+{
+    /// <summary>
+    /// One sweep an hour with the default backlog limit of a week. A shorter limit sweeps more often.
+    /// </summary>
+    private const int SweepsPerBacklogLimit = 7 * 24;
+
+    /// <summary>One comparison every six hours with the default backlog limit.</summary>
+    private const int ComparisonsPerBacklogLimit = 7 * 4;
+
+    private const int SecondsPerHour = 3600;
+
+    private static readonly TimeSpan _pollInterval = TimeSpan.FromSeconds(1);
+
+    /// <summary>This site's id when the links were last checked.</summary>
+    private ulong? _idOfLinks;
+
+    /// <summary>The revision that this node had applied when it became the leader.</summary>
+    private long _leaderSince;
+
+    private TimeSpan TombstoneSweepInterval =>
+        TimeSpan.FromSeconds(Math.Clamp(BacklogLimit.TotalSeconds / SweepsPerBacklogLimit, min: 1, SecondsPerHour));
+
+    private TimeSpan ComparisonPeriod =>
+        TimeSpan.FromSeconds(
+            Math.Clamp(BacklogLimit.TotalSeconds / ComparisonsPerBacklogLimit, min: 10, 6 * SecondsPerHour)
+        );
+
+    private async Task LeadAsync(long term, CancellationToken leadershipEnded)
+    {
+        var lostVersions = new LostVersionRetention(_local.Consensus, _local.Store, _local.Time)
+        {
+            IsDiskLow = _local.IsDiskLow,
+        };
+        var tombstones = new SharedTombstones(_local, CaughtUpHeadOf);
+        var orphans = new OrphanedRows(_local, _log);
+        Volatile.Write(ref _leaderSince, _local.Store.Applied.Revision);
+        var sweepInterval = TombstoneSweepInterval;
+        await Task.WhenAll(
+            RepeatAsync(
+                () => WaitForWakeAsync(leadershipEnded),
+                () => ReconcileAsync(leadershipEnded),
+                leadershipEnded
+            ),
+            Every(_pollInterval, () => lostVersions.RunAsync(leadershipEnded).AsTask()),
+            Every(_pollInterval, () => orphans.SweepAsync(leadershipEnded)),
+            Every(sweepInterval, () => _links.IsEmpty ? Task.CompletedTask : tombstones.SweepAsync(leadershipEnded))
+        );
+        await StopLinksAsync(_links.Keys);
+
+        Task Every(TimeSpan interval, Func<Task> act) =>
+            RepeatAsync(() => Task.Delay(interval, _local.Time, leadershipEnded), act, leadershipEnded);
+    }
+
+    /// <summary>
+    /// Brings what runs in line with what is stored: this site's identity, and one link for each site.
+    /// </summary>
+    private async Task ReconcileAsync(CancellationToken leadershipEnded)
+    {
+        await EnsureIdentityAsync(leadershipEnded);
+        await _origin.AcquireAsync(leadershipEnded);
+        string[] configured;
+        var previousId = _idOfLinks;
+        using (var rows = _local.Store.Read())
+        {
+            configured = [.. SiteRow.ReadAll(rows).Others.Select(static site => site.Name)];
+            _idOfLinks = OwnSite.Read(rows)?.Id;
+        }
+
+        // If this site's id has changed, restart all links: their state says nothing about what it lacks now.
+        await StopLinksAsync(_idOfLinks == previousId ? _links.Keys.Except(configured) : _links.Keys);
+        if (configured.Length > 0 && FindNewFormat() is { } formatUpdate)
+        {
+            _ = await _local.ProposeAsync(formatUpdate, leadershipEnded);
+        }
+
+        foreach (var site in configured.Where(site => !_links.ContainsKey(site)))
+        {
+            StartLink(site, leadershipEnded);
+        }
+
+        // Once the links have caught up, writes to this site's homes are unblocked, and the spare origin is released.
+        await _homes.UpdateAsync(leadershipEnded);
+        await _origin.ReleaseAsync(CaughtUpHeadOf, leadershipEnded);
+        Warnings.LogNew();
+    }
+
+    private void StartLink(string site, CancellationToken leadershipEnded)
+    {
+        var link = new SiteLink(site, _local, Client, _log)
+        {
+            ComparisonPeriod = ComparisonPeriod,
+            RequestedRound = () => _requestedRounds.GetValueOrDefault(site),
+        };
+        var stop = CancellationTokenSource.CreateLinkedTokenSource(leadershipEnded);
+        var running = BackgroundTasks.RunAsync(
+            "site link",
+            OnFailure.Restart,
+            token => Task.Run(() => link.RunAsync(token), token),
+            stop.Token
+        );
+        _links[site] = (link, stop, running);
+    }
+
+    private async ValueTask StopLinksAsync(IEnumerable<string> sites)
+    {
+        foreach (var site in sites.ToList())
+        {
+            if (_links.TryRemove(site, out var link))
+            {
+                await link.Stop.CancelAsync();
+                await link.Run;
+                link.Stop.Dispose();
+            }
+        }
+    }
+
+    /// <summary>Waits for <see cref="Wake"/>, but at most one poll interval.</summary>
+    private async Task WaitForWakeAsync(CancellationToken leadershipEnded)
+    {
+        using var limit = new TimeLimit(_pollInterval, _local.Time, leadershipEnded);
+        await _wake.WaitAsync(limit.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        leadershipEnded.ThrowIfCancellationRequested();
+    }
+
+    private Task RepeatAsync(Func<Task> pause, Func<Task> act, CancellationToken leadershipEnded) =>
+        BackgroundTasks.RunAsync(
+            "site upkeep",
+            OnFailure.Restart,
+            _ => LoopAsync(pause, act, leadershipEnded),
+            leadershipEnded
+        );
+
+    private async Task LoopAsync(Func<Task> pause, Func<Task> act, CancellationToken leadershipEnded)
+    {
+        while (!leadershipEnded.IsCancellationRequested)
+        {
+            try
+            {
+                await pause();
+                await act();
+            }
+            catch (Exception ended) when (ended is LinkException or OperationCanceledException)
+            {
+                // The leadership is ending, or a write failed. The current or next leader tries again.
+            }
+            catch (StorageException failed)
+            {
+                _local.Consensus.Fail(failed);
+                return;
+            }
+        }
+    }
+}

@@ -1,0 +1,112 @@
+using RaftCluster.StateMachine.Leases;
+
+namespace RaftCluster.StateMachine.Sites;
+
+// Finds, creates and renews the local leases that enforce replicated expiries. Their ids are far above those that
+// derive from revisions, and below 2^53, so that JavaScript clients can still represent them exactly.
+public static partial class ExpiryLeases
+{
+    /// <summary>The lowest local id of a lease that enforces a replicated deadline.</summary>
+    private const long FirstTimedId = 1L << 52;
+
+    /// <summary>Over how many ids those leases are spread.</summary>
+    private const long TimedIdCount = FirstTimedId / 2;
+
+    /// <summary>Proxy leases have their own range of ids, so that a scan for them reads few others.</summary>
+    private const long FirstProxyId = FirstTimedId + TimedIdCount;
+
+    /// <summary>Over how many ids the proxy leases are spread.</summary>
+    private const long ProxyIdCount = FirstTimedId / 4;
+
+    /// <summary>More than <see cref="ProxyIdCount"/>, because a proxy moves up if its id is taken.</summary>
+    private const long ScannedProxyIdCount = FirstTimedId / 3;
+
+    /// <summary>The proxy leases in a view, each with the revision that created it.</summary>
+    public static IEnumerable<(long Id, long Created, Expiry Expiry)> Proxies(IRowReader view)
+    {
+        var keys = new KeyRange(LeaseRecord.KeyOf(FirstProxyId), LeaseRecord.KeyOf(FirstProxyId + ScannedProxyIdCount));
+        foreach (var row in view.Range(SystemTables.Leases, keys, view.Position.Revision))
+        {
+            var id = LeaseRecord.IdOf(row.Key.Span);
+            if (
+                id >= FirstProxyId
+                && ExpiryOf(id, LeaseRecord.Read(row.Value.Span)) is { IsOnClientLease: true } expiry
+            )
+            {
+                yield return (id, row.Created, expiry);
+            }
+        }
+    }
+
+    /// <summary>Finds or creates this site's lease for an expiry, and extends it to the deadline.</summary>
+    /// <param name="rows">The rows.</param>
+    /// <param name="expiry">The expiry.</param>
+    /// <param name="currentLease">The lease that the row is on; 0 for none.</param>
+    /// <returns>Its id; 0 for never.</returns>
+    internal static long FindOrCreate(Overlay rows, Expiry expiry, long currentLease)
+    {
+        if (expiry.IsNever)
+        {
+            return 0;
+        }
+
+        if (TryRenew(rows, currentLease, expiry))
+        {
+            return currentLease;
+        }
+
+        // Derive a local id from the shared one, so that rows with the same expiry find the same lease. If the id
+        // belongs to another lease, or its lease has the maximum number of rows, try the next id.
+        var firstCandidate = expiry.IsOnClientLease
+            ? FirstProxyId + (expiry.SharedId % ProxyIdCount)
+            : FirstTimedId + (expiry.SharedId % TimedIdCount);
+        for (var id = firstCandidate; ; id++)
+        {
+            if (!rows.GetMetadata(SystemTables.Leases, LeaseRecord.KeyOf(id)).Exists)
+            {
+                Create(rows, id, expiry);
+                return id;
+            }
+
+            if (rows.Lists.CountOf(id) < LeaseRecord.MaximumRows && TryRenew(rows, id, expiry))
+            {
+                return id;
+            }
+        }
+    }
+
+    /// <summary>Extends a lease to at least a deadline. It keeps its id and its rows.</summary>
+    /// <returns>False if the expiry belongs to another lease.</returns>
+    internal static bool TryRenew(Overlay rows, long id, Expiry expiry)
+    {
+        var current = Find(rows, id) is { } lease ? ExpiryOf(id, lease) : default;
+        if (current.SharedId != expiry.SharedId)
+        {
+            return false;
+        }
+
+        if (current.Deadline != expiry.Deadline)
+        {
+            // One side is behind: the lease, or the record with this expiry. At the end of the transaction,
+            // RowExpiry.RenewRecords gives the records of all the lease's rows its deadline.
+            (rows.RenewedLeases ??= []).Add(id);
+        }
+
+        if (current.Deadline < expiry.Deadline)
+        {
+            // Delete and recreate the lease's row, which changes its creation revision. The leader may already have
+            // proposed to expire the lease at its old deadline, and that proposal then no longer matches it.
+            rows.Delete(SystemTables.Leases, LeaseRecord.KeyOf(id));
+            Create(rows, id, expiry);
+        }
+
+        return true;
+    }
+
+    private static void Create(Overlay rows, long id, Expiry expiry) =>
+        LeaseRules.Create(
+            rows,
+            id,
+            new LeaseRecord(expiry.TtlMs, Implicit: true, expiry.RenewedAt) { SharedId = expiry.SharedId }
+        );
+}

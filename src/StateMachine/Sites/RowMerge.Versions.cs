@@ -1,0 +1,170 @@
+using System.Collections.Immutable;
+using RaftCluster.StateMachine.Versions;
+using RaftCluster.StateMachine.Versions.Merging;
+
+namespace RaftCluster.StateMachine.Sites;
+
+// Decides which versions of a row remain after a merge or a resolution, and stores those that lose.
+internal readonly partial struct RowMerge
+{
+    /// <summary>
+    /// Merges the versions of two records. That can leave none: for example, site A has expired a1 and still has b1,
+    /// while B has expired b1 and still has a1. Unless a keep-alive has saved one, the row is then gone, and the newest
+    /// version becomes its tombstone. Restoring both instead could let a replaced value return.
+    /// </summary>
+    private RowVersions MergeVersions(SharedRecord local, SharedRecord remote, ref Expiries expiries)
+    {
+        var result = local.MergeVersions(remote, revives: shared.UsesRulesV3);
+        if (result.Newest is not null || !shared.UsesRulesV2)
+        {
+            return result;
+        }
+
+        var all = RowVersions.Of(result.Seen, [.. local.Versions.Versions, .. remote.Versions.Versions]);
+        if (!table.Rule.KeepsConcurrentVersions())
+        {
+            // Only the rules that keep concurrent versions drop a version when it expires. Here all are returned, and
+            // the table's rule decides.
+            return all;
+        }
+
+        if (expiries.FindKeptAlive(all) is { } kept)
+        {
+            return RowVersions.Of(result.Seen, [kept]);
+        }
+
+        var newest = all.Newest!;
+        if (!newest.IsDelete && !expiries.Of(newest.Stamp).IsTimed)
+        {
+            // Mark the tombstone as an expiry that no keep-alive can undo.
+            expiries = expiries.With(newest.Stamp, Expiry.Final);
+        }
+
+        return RowVersions.Of(result.Seen, [new RowVersion(newest.Stamp, IsDelete: true, default)]);
+    }
+
+    // Stamps a client's write that resolves a conflict, and removes the versions that the client had read.
+    private RowVersions Resolve(RowVersions local, RowVersions write)
+    {
+        var seen = local.Newest is null ? table.Forgotten(rows) : local.Seen;
+        var time = Math.Max(rows.Time, SharedRows.LatestIn(seen) + 1);
+        var written = write.Newest! with { Stamp = Stamp.At(time, shared.OriginIn(table)) };
+        // The client's version vector only selects among the local versions. Adding it to the row's vector could
+        // discard writes that no client has read.
+        return table.MergesByColumns
+            ? MergedWrites.Write(rows, shared, table, local, written.Stamp, SharedRows.ValueOf(written))
+            : RowVersions.Of(seen, local.Versions.Where(version => !write.Seen.Has(version.Stamp)).Append(written));
+    }
+
+    /// <summary>Merges a row column by column, and stores the concurrent writes that lose.</summary>
+    private RowVersions MergeColumns(
+        SharedRecord stored,
+        SharedRecord received,
+        IReadOnlyDictionary<string, ColumnRule> columns,
+        Expiries expiries
+    )
+    {
+        // Each side first gets back the expired writes that the other has kept alive. Otherwise the merge would take
+        // them for removed.
+        var local = shared.UsesRulesV3 ? ExpiredWrites.Revive(stored, received) : stored.Versions;
+        var remote = shared.UsesRulesV3 ? ExpiredWrites.Revive(received, stored) : received.Versions;
+        var localRow = SharedRows.ToMergedRow(local, columns);
+        var remoteRow = SharedRows.ToMergedRow(remote, columns);
+        var areConcurrent = !localRow.Seen.Covers(remoteRow.Seen) && !remoteRow.Seen.Covers(localRow.Seen);
+        if (areConcurrent)
+        {
+            var localLosses = LostBy(localRow, remoteRow, expiries);
+            var remoteLosses = LostBy(remoteRow, localRow, expiries);
+            if (shared.UsesRulesV2)
+            {
+                var revived = received with { Versions = remote };
+                Losses.DropReplaced(
+                    local,
+                    revived,
+                    earlier => remoteLosses.Exists(loss => loss.Lost.Origin == earlier.Origin && loss.Lost > earlier)
+                );
+            }
+
+            StoreLosses(localRow, localLosses);
+            StoreLosses(remoteRow, remoteLosses);
+        }
+
+        return RowVersions.Of(localRow.Merge(remoteRow));
+    }
+
+    /// <summary>The writes of one side that lose against the other side, each with its winner.</summary>
+    private List<(Stamp Lost, Stamp Winner)> LostBy(MergedRow side, MergedRow otherSide, Expiries expiries)
+    {
+        // A merged row expires by a delete. If that loses to a write, no client's write is lost.
+        var hasExpired = !side.Exists && !expiries.Of(side.Last).IsNever;
+        if (hasExpired)
+        {
+            return [];
+        }
+
+        // A lost version holds the complete row, so the latest of each origin represents its earlier ones.
+        var losses = ColumnConflicts.LostBy(side, otherSide);
+        return shared.UsesRulesV2
+            ? [.. losses.OrderByDescending(static loss => loss.Lost).DistinctBy(static loss => loss.Lost.Origin)]
+            : [.. losses];
+    }
+
+    /// <summary>Stores one side's row, as it was before the merge, under the stamp of each write that lost.</summary>
+    private void StoreLosses(MergedRow side, List<(Stamp Lost, Stamp Winner)> losses)
+    {
+        foreach (var (lost, winner) in losses)
+        {
+            Losses.Store(side.Version with { Stamp = lost }, VersionVector.Empty.With(winner).Without(lost.Origin));
+        }
+    }
+
+    /// <summary>Applies the table's rule to concurrent versions, and drops those that lose.</summary>
+    /// <returns>
+    /// The row, and the stamps of the versions that were dropped because a newer one has the same value.
+    /// </returns>
+    private (RowVersions Row, ImmutableArray<Stamp> Duplicates) ApplyConflictRule(
+        RowVersions before,
+        RowVersions result,
+        Expiries expiries
+    )
+    {
+        var distinct = WithoutDuplicates(result, expiries);
+        var newest = distinct[0];
+        if (table.Rule.KeepsConcurrentVersions())
+        {
+            // All versions stay, except for the expired ones. If all have expired, the newest is the tombstone.
+            var live = distinct.FindAll(version => !expiries.IsExpiredVersion(version));
+            // Count only the versions that this merge adds to the conflict. A row's first version is no conflict.
+            shared.Conflicts.Add(table.Rule, Math.Max(0, live.Count - Math.Max(1, before.Versions.Length)));
+            return (RowVersions.Of(result.Seen, live.Count > 0 ? live : [newest]), []);
+        }
+
+        // The newest version wins, even if it has expired, so that the result does not depend on when the sites
+        // connect.
+        foreach (var lost in distinct.Skip(1).Where(version => !expiries.IsExpiredVersion(version)))
+        {
+            Losses.Store(lost, VersionVector.Empty.With(newest.Stamp));
+        }
+
+        var duplicates = result
+            .Versions.Select(static one => one.Stamp)
+            .Except(distinct.Select(static one => one.Stamp));
+        return (RowVersions.Of(result.Seen, [newest]), shared.UsesRulesV2 ? [.. duplicates] : []);
+    }
+
+    /// <summary>
+    /// The versions, newest first, without each one for which a newer one has the same value: two sites that write the
+    /// same have no conflict. The newer one must also last as long, or the value would expire early.
+    /// </summary>
+    private static List<RowVersion> WithoutDuplicates(RowVersions row, Expiries expiries)
+    {
+        return row
+            .Versions.Where((version, at) => !row.Versions.Take(at).Any(newer => Repeats(newer, version)))
+            .ToList();
+
+        bool Repeats(RowVersion newer, RowVersion older) =>
+            newer.IsDelete == older.IsDelete
+            && newer.Content.Span.SequenceEqual(older.Content.Span)
+            && expiries.Outlasts(newer.Stamp, older.Stamp);
+    }
+}

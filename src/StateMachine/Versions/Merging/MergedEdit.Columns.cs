@@ -1,0 +1,112 @@
+using System.Text.Json;
+using RaftCluster.StateMachine.Json;
+
+namespace RaftCluster.StateMachine.Versions.Merging;
+
+// Sets one column by its merge rule. Only what the client has really changed gets this write's stamp. A value that it
+// merely sent back keeps its old stamp, or it would beat a concurrent change.
+public sealed partial class MergedEdit
+{
+    /// <summary>
+    /// Sets a column. With <paramref name="isExplicit"/>, the value counts as written even if it is unchanged.
+    /// </summary>
+    private void Set(string name, JsonElement value, ReadContext? read, bool isExplicit)
+    {
+        switch (RuleOf(name).For(value))
+        {
+            case ColumnRule.Sum:
+                SetSum(name, JsonIdentity.BytesOf(value), read);
+                break;
+            case ColumnRule.Set or ColumnRule.Map:
+                SetItems(name, value, read);
+                break;
+            default:
+                var json = JsonIdentity.BytesOf(value).ToArray();
+                // Compare with what the client has read, or else with the current value.
+                var isSame =
+                    read?.Has(name, item: "", JsonIdentity.Of(value))
+                    ?? (_row.Exists && VisibleValue(name) is { } visible && JsonIdentity.AreSame(visible, json));
+                if (isExplicit || !isSame)
+                {
+                    _columns[name] = new MergedColumn.Latest(_writerStamp, json);
+                }
+
+                break;
+        }
+    }
+
+    private void SetSum(string name, ReadOnlySpan<byte> value, ReadContext? read)
+    {
+        var sum = SumOf(name);
+        // The change is the difference from the sum that the client has read, so that concurrent additions survive.
+        // Example: it read 10 and puts 12, and the sum is 15 by now. Then 2 is added. If it read the current sum, the
+        // exact total is used, because the displayed one may be clamped.
+        var hasReadCurrent = read is null || read.SumOf(name).SequenceEqual(sum.Format().Span);
+        var change = Minus(value, hasReadCurrent ? sum.Total() : read!.SumOf(name));
+        if (SumParts.IsWithinLimits(value) && !IsZero(change))
+        {
+            sum = AssignsSums ? sum.Assigned(value, _seen, _writerStamp) : sum.Plus(change, _writerStamp);
+        }
+
+        _columns[name] = sum.WithScaleOf(value, _writerStamp);
+    }
+
+    // Writes the items that the client has added or changed, and removes those that it has left out.
+    private void SetItems(string name, JsonElement value, ReadContext? read)
+    {
+        var items = OpenCollection(name);
+        var specified = new HashSet<string>(StringComparer.Ordinal);
+        foreach (var (identity, text, memberValue) in ItemIndex.ItemsOf(value))
+        {
+            specified.Add(identity);
+            var isSame =
+                read?.Has(name, identity, memberValue.IsEmpty ? "" : JsonIdentity.Of(memberValue))
+                ?? (items.Find(identity) is { } known && JsonIdentity.AreSame(known.Writes.Last().Value, memberValue));
+            if (!isSame)
+            {
+                items.Set(identity, text, _writerStamp, memberValue);
+            }
+        }
+
+        // Remove only the items that the client has seen. A client that read an existing row has also seen the items of
+        // the column's earlier value, even if the row did not store them yet, so the seed counts as seen.
+        var seen = read is { Seen.Origins.IsEmpty: false } ? read.Seen.With(SeedOf(name)) : read?.Seen;
+        foreach (var identity in items.All.Keys.Where(identity => !specified.Contains(identity)).ToList())
+        {
+            items.Remove(identity, seen);
+        }
+    }
+
+    private void PatchMembers(ItemIndex items, JsonElement patch)
+    {
+        foreach (var member in patch.EnumerateObject())
+        {
+            var name = JsonIdentity.Quote(member.Name);
+            if (member.Value.ValueKind == JsonValueKind.Null)
+            {
+                items.Remove(name);
+            }
+            else
+            {
+                items.Set(name, name, _writerStamp, Patched(items.Find(name)?.Writes.Last().Value, member.Value));
+            }
+        }
+    }
+
+    private static byte[] Minus(ReadOnlySpan<byte> one, ReadOnlySpan<byte> other) =>
+        MergedColumn.Sum.Add(one, MergedColumn.Sum.Negative(other));
+
+    private static bool IsZero(ReadOnlySpan<byte> number) => !number.ContainsAnyInRange((byte)'1', (byte)'9');
+
+    // Applies a JSON merge patch (RFC 7396) to a value.
+    private static byte[] Patched(ReadOnlyMemory<byte>? value, JsonElement patch)
+    {
+        if (patch.ValueKind != JsonValueKind.Object)
+        {
+            return JsonIdentity.BytesOf(patch).ToArray();
+        }
+
+        using var target = value is { } known ? JsonIdentity.Parse(known) : null;
+        return MergePatch.Apply(target?.RootElement ?? default, patch, keepNulls: false);
+    }
+}

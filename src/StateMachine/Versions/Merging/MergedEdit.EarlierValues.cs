@@ -1,0 +1,107 @@
+using System.IO.Hashing;
+using System.Text;
+
+namespace RaftCluster.StateMachine.Versions.Merging;
+
+// Handles columns that were added after the row was written. Such a row does not store the column, and shows its
+// "earlier value", which the table defines. Example: a set is added with the earlier value ["new"]. The first write
+// that changes the set stores "new" under a fixed stamp, the column's seed. All writers use the same seed, so when one
+// of them removes "new", a concurrent writer does not bring it back.
+public sealed partial class MergedEdit
+{
+    /// <summary>
+    /// The seed stamp of a column: the stamp of the value that rows from before the column was added show in it. It is
+    /// the same for all writers, so that the value counts once.
+    /// </summary>
+    private static Stamp SeedOf(string column) =>
+        Stamp.At(BeforeWrites, XxHash3.HashToUInt64(Encoding.UTF8.GetBytes(column)));
+
+    // Whether the JSON of a set or a map is more than [] or {}.
+    private static bool HasItems(ReadOnlyMemory<byte> json) => json.Length > "[]".Length;
+
+    /// <summary>The value that the row shows in a column that it lacks; empty for none.</summary>
+    private ReadOnlyMemory<byte> EarlierOf(string name) =>
+        _row.Exists ? _forms.GetValueOrDefault(name).Earlier : default;
+
+    // Returns the state of a sum. If the row lacks the column, it starts as its earlier value.
+    private MergedColumn.Sum SumOf(string name) =>
+        _columns.GetValueOrDefault(name) as MergedColumn.Sum
+        ?? (
+            EarlierOf(name) is { IsEmpty: false } earlier ? SumParts.None.WithDefaultBase(earlier.Span) : SumParts.None
+        );
+
+    // Returns the editable items of a set or a map. If the row lacks the column, they start as its earlier value.
+    private ItemIndex OpenCollection(string name)
+    {
+        if (_editedCollections.TryGetValue(name, out var items))
+        {
+            return items;
+        }
+
+        var isMap = RuleOf(name) == ColumnRule.Map;
+        var storedCollection =
+            _columns.GetValueOrDefault(name) is MergedColumn.Collection collection && collection.IsMap == isMap
+                ? collection
+                : null;
+        items = new ItemIndex(storedCollection ?? MergedColumn.Collection.None(isMap));
+        _editedCollections[name] = items;
+
+        var earlier = EarlierOf(name);
+        if (storedCollection is null && HasItems(earlier))
+        {
+            _seen = _seen.With(SeedOf(name));
+            using var value = JsonIdentity.Parse(earlier);
+            foreach (var (identity, text, memberValue) in ItemIndex.ItemsOf(value.RootElement))
+            {
+                items.Set(identity, text, SeedOf(name), memberValue);
+            }
+        }
+
+        return items;
+    }
+
+    /// <summary>
+    /// When a deleted row is created again, this cancels its old sums and earlier values, so that they don't return
+    /// with a concurrent update that survives the delete.
+    /// </summary>
+    private void CancelRemovedValues()
+    {
+        foreach (var (name, form) in _forms)
+        {
+            var removed = _row.Sums.GetValueOrDefault(name) as MergedColumn.Sum ?? SumParts.None;
+            if (form.Rule == ColumnRule.Sum)
+            {
+                // An earlier value is a sum's base. Overwrite it with 0, even if this row has never stored it.
+                _columns[name] = (form.Earlier.IsEmpty ? removed : removed.WithDefaultBase("0"u8)).Cleared(_seen);
+            }
+            else if (form.Rule is ColumnRule.Set or ColumnRule.Map && HasItems(form.Earlier))
+            {
+                // Mark the seed as seen without storing its items. A merge reads that as "these items were removed".
+                _seen = _seen.With(SeedOf(name));
+            }
+        }
+    }
+
+    /// <summary>
+    /// Converts the columns that were re-added with another rule. It covers all columns, even those that the write
+    /// leaves alone, because one of two different forms is lost in a merge.
+    /// </summary>
+    private void ConvertReaddedColumns()
+    {
+        foreach (var (name, column) in _row.Columns)
+        {
+            if (!_forms.TryGetValue(name, out var form) || column.HasFormOf(form.Rule))
+            {
+                continue;
+            }
+
+            _columns.Remove(name);
+            if (column.ConvertTo(form.Rule, SeedOf(name)) is { } converted)
+            {
+                _columns[name] = converted;
+                // A sum, set or map that becomes a plain value is stamped with the seed, which the write must cover.
+                _seen = converted is MergedColumn.Latest ? _seen.With(SeedOf(name)) : _seen;
+            }
+        }
+    }
+}
