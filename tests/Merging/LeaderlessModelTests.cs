@@ -94,8 +94,8 @@ public sealed class LeaderlessModelTests
                 MaxItems: int.MaxValue
             )
             {
-                Read = read,
-                Replaced = read?.Seen,
+                ClientRead = read,
+                ReplacedVersions = read?.Seen,
             };
             var stamped = write.Add(ReplicaRecord.TryRead(_records[place])!, (ulong)place + 1, floor: 0);
             Assert.Null(stamped.Rejection);

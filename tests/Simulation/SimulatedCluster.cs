@@ -216,7 +216,7 @@ internal sealed class SimulatedCluster : IDisposable
     {
         var leader = Log.Leader!.Node;
         var table = leader.Tables.FindLeaderless(name)!;
-        var report = Partitions.ArePlaced(table) ? leader.Placement.Report(table) : null;
+        var report = Partitions.IsPlaced(table) ? leader.Placement.Report(table) : null;
         if (report is { IsSettled: false })
         {
             return $"{name} still moves: {report.Moving} partitions do, and {report.Waiting} wait";
@@ -248,7 +248,7 @@ internal sealed class SimulatedCluster : IDisposable
         {
             foreach (var row in RowsOf(node, partition))
             {
-                if (Partitions.ArePlaced(table) && !holders.Contains(node))
+                if (Partitions.IsPlaced(table) && !holders.Contains(node))
                 {
                     return $"{node} keeps the stray {table.Name}/{KeyOf(row)}";
                 }

@@ -171,7 +171,7 @@ internal sealed partial class EntryApplication
         }
 
         // Resolve each conflict: its first version stays as the row, and the others become lost versions.
-        var keys = KeyRange.Prefix(SharedRows.KeyOf(table, []));
+        var keys = KeyRange.Prefix(SharedRows.RecordKeyOf(table, []));
         foreach (var conflict in overlay.Scan(SystemTables.Conflicts, keys, withValues: false).ToList())
         {
             if (

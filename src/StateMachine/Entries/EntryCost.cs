@@ -323,6 +323,6 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
     /// </summary>
     private long LengthOfVersionRecord(string table, ReadOnlySpan<byte> key) =>
         _hasVersionRecords && !SystemTables.IsSystem(table)
-            ? LengthOfRow(SystemTables.Versions, SharedRows.KeyOf(table, key))
+            ? LengthOfRow(SystemTables.Versions, SharedRows.RecordKeyOf(table, key))
             : 0;
 }

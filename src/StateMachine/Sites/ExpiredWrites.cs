@@ -29,7 +29,7 @@ internal static class ExpiredWrites
     /// <summary>
     /// The expired writes that a record lists: those that have a deadline, but are no longer in the row.
     /// </summary>
-    public static IEnumerable<Stamp> Of(SharedRecord record) =>
+    public static IEnumerable<Stamp> ListedIn(SharedRecord record) =>
         CanList(record.Versions)
             ? record.Expiries.StampsWithDeadline().Where(stamp => !IsInRow(record.Versions, stamp))
             : [];
@@ -45,7 +45,7 @@ internal static class ExpiredWrites
             return record.Versions;
         }
 
-        var renewed = Of(record)
+        var renewed = ListedIn(record)
             .Where(stamp =>
                 other.Expiries.Of(stamp) is { IsTimed: true } later
                 && later.Deadline > record.Expiries.Of(stamp).Deadline
@@ -86,7 +86,7 @@ internal static class ExpiredWrites
     /// </summary>
     public static Expiries AfterWrite(Expiries expiries, RowVersions written, SharedRecord before) =>
         written.Newest is { IsDelete: false } && before.Versions.Newest is { IsDelete: false }
-            ? AddToList(expiries, Of(before), before.Expiries)
+            ? AddToList(expiries, ListedIn(before), before.Expiries)
             : expiries;
 
     /// <summary>Lists the writes of a row that have just expired.</summary>
@@ -125,8 +125,8 @@ internal static class ExpiredWrites
     private static IEnumerable<Stamp> ExpiredWithTombstone(SharedRecord record) =>
         record.Versions is { Merged: null, Versions: [{ IsDelete: true } last] }
         && record.Expiries.Of(last.Stamp).IsTimed
-            ? Of(record).Append(last.Stamp)
-            : Of(record);
+            ? ListedIn(record).Append(last.Stamp)
+            : ListedIn(record);
 
     // The record has seen the write, and keeps no expiry for it by which it could be revived.
     private static bool IsRemovedForGood(SharedRecord record, Stamp write) =>

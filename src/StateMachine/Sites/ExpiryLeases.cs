@@ -78,7 +78,7 @@ public static partial class ExpiryLeases
     /// such leases are not replicated, and this returns no expiry.
     /// </summary>
     internal static Expiry OfLocalClientLease(Overlay rows, SharedTables shared, long id) =>
-        shared.UsesRulesV3 && Find(rows, id) is { } lease ? OfClientLease(shared.Name!, id, lease) : default;
+        shared.UsesRulesV3 && Find(rows, id) is { } lease ? OfClientLease(shared.LocalSiteName!, id, lease) : default;
 
     /// <summary>
     /// The expiry that is sent to the other sites with a row, by the id of its lease, which is 0 for none.
@@ -194,7 +194,7 @@ public static partial class ExpiryLeases
             return row.Table == SystemTables.Conflicts;
         }
 
-        var recordKey = SharedRows.KeyOf(row.Table, row.Key.Span);
+        var recordKey = SharedRows.RecordKeyOf(row.Table, row.Key.Span);
         return view.Get(SystemTables.Versions, recordKey, view.Position.Revision) is { } stored
             && SharedRecord.Read(stored.Value) is var record
             && record.Expiries.OfRow(record.Versions).Deadline == deadline;

@@ -53,7 +53,7 @@ internal static class LocalWrites
             return null;
         }
 
-        var record = rows.Find(SystemTables.Versions, SharedRows.KeyOf(table.Name, key));
+        var record = rows.Find(SystemTables.Versions, SharedRows.RecordKeyOf(table.Name, key));
         if (record?.Revision == rows.Revision)
         {
             // This transaction has already written the record, so it resolves a conflict: the writer has named the
@@ -94,7 +94,7 @@ internal static class LocalWrites
                 continue;
             }
 
-            var recordKey = SharedRows.KeyOf(table.Name, row.Id.Key);
+            var recordKey = SharedRows.RecordKeyOf(table.Name, row.Id.Key);
             var record = rows.Find(SystemTables.Versions, recordKey);
             if (record?.Revision == rows.Revision)
             {
@@ -106,7 +106,7 @@ internal static class LocalWrites
             var before = VersionsBefore(rows, table, row, record);
             written ??= [];
             written.Add((table, row, recordKey, written.Count < MaxCachedRows ? before : null));
-            time = Math.Max(time, SharedRows.LatestIn(before.Seen) + 1);
+            time = Math.Max(time, SharedRows.LatestTimeIn(before.Seen) + 1);
         }
 
         // Second pass: write each row's record.
@@ -130,7 +130,7 @@ internal static class LocalWrites
     {
         var stamp = Stamp.At(time, shared.OriginIn(table));
         // No time can exceed long.MaxValue, so a row that already has it is exempt.
-        var latest = SharedRows.LatestIn(before.Seen);
+        var latest = SharedRows.LatestTimeIn(before.Seen);
         Invariant.Holds(
             time > latest || latest == long.MaxValue,
             "a write is later than all that its site has seen of the row"
@@ -142,7 +142,7 @@ internal static class LocalWrites
         var expiry = shared.UsesRulesV2
             ? ExpiryLeases.ExpiryOfWrite(rows, shared, row.Metadata.Lease, recordKey)
             : default;
-        var expiries = Expiries.None.With(MergedWrites.StampOf(versions), expiry);
+        var expiries = Expiries.None.With(MergedWrites.ExpiryStampOf(versions), expiry);
 
         // If the row expires, its record goes on listing the earlier writes that have expired, so that they can be
         // revived.

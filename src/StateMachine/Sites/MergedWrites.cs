@@ -39,7 +39,8 @@ internal static class MergedWrites
         }
 
         // A row that has branches keeps them. Otherwise every other site of the table must be able to read them.
-        var mayBranch = row.IsBranched || table.Sites.All(site => site == shared.Name || ReadsBranches(rows, site));
+        var mayBranch =
+            row.IsBranched || table.Sites.All(site => site == shared.LocalSiteName || ReadsBranches(rows, site));
         if (value is not { } json)
         {
             return RowVersions.Of(row.Remove(stamp, seen: null, head: default, mayBranch));
@@ -54,7 +55,7 @@ internal static class MergedWrites
     /// The stamp under which a newly written row's expiry is listed. For a row that is merged by columns and has
     /// exactly one live write, it is that write's stamp. Otherwise it is the stamp of the newest version.
     /// </summary>
-    public static Stamp StampOf(RowVersions written) =>
+    public static Stamp ExpiryStampOf(RowVersions written) =>
         written.Merged is { Writes: [var only] } ? only : written.Newest!.Stamp;
 
     // Whether another site has reported a page format with branches, according to its stored row.

@@ -83,12 +83,12 @@ internal static partial class RowExpiry
         Expiry expiry
     )
     {
-        var recordKey = SharedRows.KeyOf(table.Name, key.Span);
+        var recordKey = SharedRows.RecordKeyOf(table.Name, key.Span);
         var before = SharedRows.Of(key, rows.Find(SystemTables.Versions, recordKey)?.Value, value, table.BaseOrigin);
-        var time = Math.Max(rows.Time, SharedRows.LatestIn(before.Versions.Seen) + 1);
+        var time = Math.Max(rows.Time, SharedRows.LatestTimeIn(before.Versions.Seen) + 1);
         var stamp = Stamp.At(time, shared.OriginIn(table));
         var versions = MergedWrites.Write(rows, shared, table, before.Versions, stamp, value);
-        var expiries = Expiries.None.With(MergedWrites.StampOf(versions), expiry);
+        var expiries = Expiries.None.With(MergedWrites.ExpiryStampOf(versions), expiry);
         expiries = shared.UsesRulesV3 ? ExpiredWrites.AfterWrite(expiries, versions, before) : expiries;
         SharedRows.Store(rows, recordKey, new SharedRecord(key, versions) { Expiries = expiries }, before.Versions);
     }
@@ -101,7 +101,7 @@ internal static partial class RowExpiry
         Expiry expiry
     )
     {
-        var recordKey = SharedRows.KeyOf(table.Name, key.Span);
+        var recordKey = SharedRows.RecordKeyOf(table.Name, key.Span);
         if (TryRenewRecord(rows, shared, recordKey, expiry))
         {
             return;
@@ -111,7 +111,7 @@ internal static partial class RowExpiry
         // A stored record omits the row's value, so an empty one serves instead of reading it.
         var stored = rows.Find(SystemTables.Versions, recordKey)?.Value;
         var record = SharedRows.Of(key, stored, default(ReadOnlyMemory<byte>), table.BaseOrigin);
-        var expiries = Expiries.None.With(MergedWrites.StampOf(record.Versions), expiry);
+        var expiries = Expiries.None.With(MergedWrites.ExpiryStampOf(record.Versions), expiry);
         SharedRows.Store(rows, recordKey, record with { Expiries = expiries }, record.Versions);
     }
 
@@ -135,7 +135,7 @@ internal static partial class RowExpiry
 
         // A write that has expired here keeps the deadline at which it did, or it could not be revived.
         var record = SharedRecord.Read(stored.Value);
-        var renewed = known.RenewedTo(expiry, shared.UsesRulesV3 ? ExpiredWrites.Of(record) : null);
+        var renewed = known.RenewedTo(expiry, shared.UsesRulesV3 ? ExpiredWrites.ListedIn(record) : null);
         if (!renewed.IsSame(known))
         {
             record = record with { Expiries = renewed };

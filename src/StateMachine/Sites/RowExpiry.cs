@@ -42,7 +42,7 @@ internal static partial class RowExpiry
     private static void ExpireNewest(Overlay rows, SharedTables shared, SharedTable table, OverlayRow row)
     {
         var key = row.Id.Key;
-        var recordKey = SharedRows.KeyOf(table.Name, row.Id.Key);
+        var recordKey = SharedRows.RecordKeyOf(table.Name, row.Id.Key);
         var stored = rows.Find(SystemTables.Versions, recordKey);
         var before = stored is null
             ? SharedRows.Of(key, record: null, rows.ValueBefore(row), table.BaseOrigin)
@@ -80,7 +80,7 @@ internal static partial class RowExpiry
             // A row that is merged by columns expires by a delete. Its time is just after the latest write that the row
             // has seen, and not the clock's time. A stamp replaces all earlier writes of its origin. So with the
             // clock's time, it would also replace writes that this site made and then lost in a rollback.
-            var stamp = Stamp.At(SharedRows.LatestIn(versions.Seen) + 1, shared.OriginIn(table));
+            var stamp = Stamp.At(SharedRows.LatestTimeIn(versions.Seen) + 1, shared.OriginIn(table));
             return MergedWrites.Write(rows, shared, table, versions, stamp, value: null);
         }
 

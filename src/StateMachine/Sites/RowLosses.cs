@@ -55,7 +55,7 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
     public void StoreFromRemote(SharedRecord received, ulong sender)
     {
         var lost = received.Versions.Newest!;
-        var stored = rows.Find(SystemTables.Versions, SharedRows.KeyOf(table.Name, key.Span));
+        var stored = rows.Find(SystemTables.Versions, SharedRows.RecordKeyOf(table.Name, key.Span));
         var local = SharedRows.Of(key, stored?.Value, rows.Find(table.Name, key.Span)?.Value, table.BaseOrigin);
         var winners = ConflictRecord.WinnersOf(received);
         // If the row is gone here and its tombstone is forgotten, the table's vector decides. It must cover the winners
@@ -124,10 +124,10 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
         }
 
         var isGone = row.Versions.Versions.All(one => one.Stamp != write);
-        return isGone && !(shared.UsesRulesV3 && ExpiredWrites.Of(row).Contains(write));
+        return isGone && !(shared.UsesRulesV3 && ExpiredWrites.ListedIn(row).Contains(write));
     }
 
-    private byte[] KeyOf(Stamp stamp) => SharedRows.LostKey(table.Name, key.Span, stamp);
+    private byte[] KeyOf(Stamp stamp) => SharedRows.LostVersionKeyOf(table.Name, key.Span, stamp);
 
     /// <summary>
     /// The stored lost versions that an incoming write may have replaced. Instead of scanning all of them, this looks
@@ -149,7 +149,7 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
         {
             // With merged columns, the origin may have written other columns since, so that neither vector has the lost
             // version's time any more. So also take the row's last lost version in key order, which is the latest.
-            var losses = KeyRange.Prefix((byte[])[.. SharedRows.KeyOf(table.Name, key.Span), 0]);
+            var losses = KeyRange.Prefix((byte[])[.. SharedRows.RecordKeyOf(table.Name, key.Span), 0]);
             candidates.Add(rows.Scan(SystemTables.Conflicts, losses, descending: true).FirstOrDefault());
         }
 

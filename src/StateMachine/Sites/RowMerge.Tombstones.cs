@@ -13,7 +13,7 @@ internal readonly partial struct RowMerge
     /// </summary>
     public void ForgetTombstone(RowVersions tombstone)
     {
-        var recordKey = SharedRows.KeyOf(table.Name, key.Span);
+        var recordKey = SharedRows.RecordKeyOf(table.Name, key.Span);
         if (
             rows.Find(SystemTables.Versions, recordKey) is { } stored
             && SharedRecord.Read(stored.Value) is { IsTombstone: true } record
@@ -68,7 +68,7 @@ internal readonly partial struct RowMerge
         }
 
         // Nothing is left, but the sender still shows the row. A new tombstone is replicated to it, and deletes it.
-        var stamp = Stamp.At(SharedRows.LatestIn(seen) + 1, shared.OriginIn(table));
+        var stamp = Stamp.At(SharedRows.LatestTimeIn(seen) + 1, shared.OriginIn(table));
         return RowVersions.Of(seen, [new RowVersion(stamp, IsDelete: true, default)]);
     }
 }

@@ -47,7 +47,7 @@ internal readonly partial struct RowMerge
     private RowVersions Resolve(RowVersions local, RowVersions write)
     {
         var seen = local.Newest is null ? table.Forgotten(rows) : local.Seen;
-        var time = Math.Max(rows.Time, SharedRows.LatestIn(seen) + 1);
+        var time = Math.Max(rows.Time, SharedRows.LatestTimeIn(seen) + 1);
         var written = write.Newest! with { Stamp = Stamp.At(time, shared.OriginIn(table)) };
         // The client's version vector only selects among the local versions. Adding it to the row's vector could
         // discard writes that no client has read.

@@ -60,7 +60,7 @@ internal readonly partial struct RowMerge(
 
     private bool Run(SharedRecord remote, ulong sender)
     {
-        var recordKey = SharedRows.KeyOf(table.Name, key.Span);
+        var recordKey = SharedRows.RecordKeyOf(table.Name, key.Span);
         var row = rows.Find(table.Name, key.Span);
         var storedRecord = rows.Find(SystemTables.Versions, recordKey)?.Value;
         var stored = SharedRows.Of(key, storedRecord, row?.Value, table.BaseOrigin);
@@ -82,7 +82,10 @@ internal readonly partial struct RowMerge(
         // A resolution has no TTL of its own, and inherits one from the versions that it replaces.
         if (shared.UsesRulesV2 && remote.IsResolution && remote.Versions.Newest is { IsDelete: false } written)
         {
-            expiries = expiries.With(MergedWrites.StampOf(result), localExpiries.OfResolution(local, written.Content));
+            expiries = expiries.With(
+                MergedWrites.ExpiryStampOf(result),
+                localExpiries.OfResolution(local, written.Content)
+            );
         }
 
 #if CHAOS
@@ -195,7 +198,7 @@ internal readonly partial struct RowMerge(
         {
             result = RowVersions.Of(
                 result.Seen,
-                [only with { Stamp = Stamp.At(SharedRows.LatestIn(result.Seen) + 1, shared.Origin) }]
+                [only with { Stamp = Stamp.At(SharedRows.LatestTimeIn(result.Seen) + 1, shared.Origin) }]
             );
         }
 

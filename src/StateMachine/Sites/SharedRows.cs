@@ -30,7 +30,7 @@ public static class SharedRows
     private const int LostSuffixLength = 1 + 19 + 1 + 16;
 
     /// <summary>The key of a row's record. The records of one table are adjacent, in the order of its keys.</summary>
-    public static byte[] KeyOf(string table, ReadOnlySpan<byte> key) =>
+    public static byte[] RecordKeyOf(string table, ReadOnlySpan<byte> key) =>
         [
             .. Encoding.UTF8.GetBytes(table),
             0,
@@ -41,7 +41,11 @@ public static class SharedRows
     /// The range of the record keys of a table. It omits the empty row key, under which <see cref="Forgotten"/> is
     /// stored.
     /// </summary>
-    public static KeyRange KeysOf(string table) => KeyRange.Prefix(KeyOf(table, [])) with { Start = KeyOf(table, [0]) };
+    public static KeyRange KeysOf(string table) =>
+        KeyRange.Prefix(RecordKeyOf(table, [])) with
+        {
+            Start = RecordKeyOf(table, [0]),
+        };
 
     /// <summary>All versions of a row in a read view.</summary>
     /// <param name="rows">The view.</param>
@@ -58,7 +62,7 @@ public static class SharedRows
     ) =>
         Of(
             key,
-            rows.Get(SystemTables.Versions, KeyOf(table, key.Span), revision)?.Value,
+            rows.Get(SystemTables.Versions, RecordKeyOf(table, key.Span), revision)?.Value,
             rows.Get(table, key.Span, revision)?.Value,
             baseOrigin
         );
@@ -77,7 +81,7 @@ public static class SharedRows
 
     /// <summary>The version vector that replaces all tombstones which a table has forgotten, in a read view.</summary>
     public static VersionVector Forgotten(IRowReader rows, string table, long revision) =>
-        ReplicaRecord.Read(rows.Get(SystemTables.Versions, KeyOf(table, []), revision)?.Value ?? default).Seen;
+        ReplicaRecord.Read(rows.Get(SystemTables.Versions, RecordKeyOf(table, []), revision)?.Value ?? default).Seen;
 
     /// <summary>All versions of a row, from its stored record and its value. Each is null when there is none.</summary>
     public static SharedRecord Of(
@@ -119,9 +123,9 @@ public static class SharedRows
     /// <summary>
     /// The key of a lost version: its row's record key and its stamp, so that all entries of a row are adjacent.
     /// </summary>
-    public static byte[] LostKey(string table, ReadOnlySpan<byte> key, in Stamp stamp) =>
+    public static byte[] LostVersionKeyOf(string table, ReadOnlySpan<byte> key, in Stamp stamp) =>
         [
-            .. KeyOf(table, key),
+            .. RecordKeyOf(table, key),
             0,
             .. Encoding.ASCII.GetBytes(
                 string.Create(NumberFormatInfo.InvariantInfo, $"{stamp.Time:d19}-{stamp.Origin:x16}")
@@ -132,7 +136,7 @@ public static class SharedRows
     /// The time of the latest write in a version vector; at least 1. For shared rows, the numbers in a vector are the
     /// times of the writes.
     /// </summary>
-    public static long LatestIn(VersionVector seen)
+    public static long LatestTimeIn(VersionVector seen)
     {
         var latest = BeforeSharing;
         foreach (var (_, number) in seen.Origins)
@@ -207,7 +211,7 @@ public static class SharedRows
         }
 
 #endif
-        var recordKey = LostKey(table, key.Span, lost.Stamp);
+        var recordKey = LostVersionKeyOf(table, key.Span, lost.Stamp);
         if (rows.GetMetadata(SystemTables.Conflicts, recordKey).Exists)
         {
             return false;

@@ -87,7 +87,7 @@ internal sealed class SharedTable(string name)
     /// </summary>
     public VersionVector Forgotten(Overlay rows) =>
         _forgotten ??= ReplicaRecord
-            .Read(rows.Find(SystemTables.Versions, SharedRows.KeyOf(name, []))?.Value ?? default)
+            .Read(rows.Find(SystemTables.Versions, SharedRows.RecordKeyOf(name, []))?.Value ?? default)
             .Seen;
 
     /// <summary>Adds a tombstone to <see cref="Forgotten"/>, and stores that.</summary>
@@ -97,7 +97,7 @@ internal sealed class SharedTable(string name)
         _forgotten = Forgotten(rows).With(seen);
         rows.Put(
             SystemTables.Versions,
-            SharedRows.KeyOf(name, []),
+            SharedRows.RecordKeyOf(name, []),
             null,
             ReplicaRecord.Encode(RowVersions.Of(_forgotten, []))
         );

@@ -19,7 +19,7 @@ internal sealed class SharedTables
     public bool Any => _tables.Count > 0;
 
     /// <summary>The name of this cluster's site; null before it has one.</summary>
-    public string? Name => _name;
+    public string? LocalSiteName => _name;
 
     /// <summary>The id of this site, or the spare origin that temporarily replaces it; 0 before it has one.</summary>
     public ulong Origin { get; private set; }

@@ -28,7 +28,7 @@ internal sealed class WritingSites(IRowReader rows)
         }
 
         var name = Encoding.UTF8.GetString(table);
-        var recordKey = SharedRows.KeyOf(name, key);
+        var recordKey = SharedRows.RecordKeyOf(name, key);
         // While a table is shared, each change of a row writes its record in the same revision.
         if (rows.Get(SystemTables.Versions, recordKey, revision) is not { } stored || stored.Revision != revision)
         {

@@ -23,7 +23,7 @@ internal static class SharedConflicts
     {
         var sites = SiteNames.Read(rows, table.Name);
         var keys = SharedRows.KeysOf(table.Name);
-        keys = start is { Length: > 0 } ? keys with { Start = SharedRows.KeyOf(table.Name, start) } : keys;
+        keys = start is { Length: > 0 } ? keys with { Start = SharedRows.RecordKeyOf(table.Name, start) } : keys;
         var found = new List<ConflictView>();
         var key = (byte[]?)null;
         var lost = new List<VersionView>();
@@ -79,7 +79,7 @@ internal static class SharedConflicts
         var live = isOpen || lost is null ? versions.Versions : [];
         return new ConflictView(
             key,
-            ContextToken.Write(versions.Seen, SharedRows.KeyOf(table.Name, key)),
+            ContextToken.Write(versions.Seen, SharedRows.RecordKeyOf(table.Name, key)),
             [
                 .. live.Select(version => ToView(version, isOpen ? VersionState.Open : VersionState.Current, sites)),
                 .. Enumerable.Reverse(lost ?? []),

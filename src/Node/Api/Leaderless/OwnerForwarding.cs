@@ -20,7 +20,7 @@ internal static class OwnerForwarding
     public static ValueTask<bool> TryAsync(RequestContext request, Table table, byte[]? key, ReadOnlyMemory<byte> body)
     {
         // The rule "newest" keeps no version vectors, and a request is forwarded only once.
-        var needsOwner = table.Definition.Conflicts != ConflictRule.Newest && Partitions.ArePlaced(table);
+        var needsOwner = table.Definition.Conflicts != ConflictRule.Newest && Partitions.IsPlaced(table);
         if (key is null || !needsOwner || request.Options.IsForwarded)
         {
             return default;

@@ -24,7 +24,7 @@ internal sealed class ReplicaOptions(string first)
     public bool? Sloppy { get; set; }
 
     /// <summary>The name of the first such header or parameter in the request.</summary>
-    public string First => first;
+    public string FirstOptionName => first;
 
     /// <summary>The context of the versions that a write replaces; null if not specified.</summary>
     public string? Resolve { get; set; }
@@ -135,7 +135,7 @@ internal sealed class ReplicaOptions(string first)
     private static int? AtLeastMajority(RequestContext request, Table table, int? tableDefault)
     {
         var node = request.Node.Leaderless!;
-        var replicas = Partitions.ArePlaced(table) ? node.Placement.MaxReplicasOf(table) : node.Replicas;
+        var replicas = Partitions.IsPlaced(table) ? node.Placement.MaxReplicasOf(table) : node.Replicas;
         // A table without a default (null) uses a majority anyway.
         var isBelowMajority = tableDefault != RowOptions.All && tableDefault <= replicas / 2;
         return isBelowMajority ? RowOptions.Majority : null;

@@ -30,7 +30,7 @@ internal static class ReplicaTableRequests
     public static ValueTask CompareAsync(RequestContext request, string name, bool acceptsLoss)
     {
         // For a placed table, accepting a loss changes the owners of partitions, which only the leader can do.
-        if (acceptsLoss && RequestRouter.Leaderless(request.Node, name) is { } placed && Partitions.ArePlaced(placed))
+        if (acceptsLoss && RequestRouter.Leaderless(request.Node, name) is { } placed && Partitions.IsPlaced(placed))
         {
             return PlacementRequests.AcceptLossAsync(request, placed);
         }
@@ -43,7 +43,7 @@ internal static class ReplicaTableRequests
                 new Result.ReplicasCompared(
                     name,
                     await (
-                        acceptsLoss && !Partitions.ArePlaced(table)
+                        acceptsLoss && !Partitions.IsPlaced(table)
                             ? node.Admin.AcceptLossAsync(table, request.Aborted)
                             : node.Admin.CompareAsync(table, request.Aborted)
                     )

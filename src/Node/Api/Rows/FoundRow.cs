@@ -44,7 +44,7 @@ internal readonly record struct FoundRow(Problem? Problem, Table? Table = null, 
     /// <summary>Counts the concurrent versions of a shared row besides the one that is returned.</summary>
     public static int CountOtherVersions(IRowReader rows, Table table, ReadOnlySpan<byte> key, long revision)
     {
-        var recordKey = SharedRows.KeyOf(table.Name, key);
+        var recordKey = SharedRows.RecordKeyOf(table.Name, key);
         return
             rows.Get(SystemTables.Conflicts, recordKey, revision) is null
             || rows.Get(SystemTables.Versions, recordKey, revision) is not { } record

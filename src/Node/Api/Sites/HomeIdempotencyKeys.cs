@@ -65,7 +65,7 @@ internal sealed record HomeIdempotencyKeys(IdempotencyOptions Marker, IReadOnlyL
     /// <summary>
     /// Whether this site decided the write itself, while it was the home. A stored "not the home" is no decision.
     /// </summary>
-    public bool WasDecidedHere(NodeServices node)
+    public bool WasDecidedLocally(NodeServices node)
     {
         using var rows = node.Store.Read();
         return OutcomeKeys.Any(name =>

@@ -87,7 +87,7 @@ internal sealed partial class HomeWrite(RequestContext request, HomeRoute route,
         using var deadline = request.StartDeadline();
         await WaitForCatchUpAsync(deadline);
         // This site replays its own earlier outcome. It also responds if the client forbids sending the write on.
-        var hasLocalOutcome = keys?.WasDecidedHere(request.Node) == true;
+        var hasLocalOutcome = keys?.WasDecidedLocally(request.Node) == true;
         var mustNotForward = request.Options.Site == SiteChoice.Here && !_route.IsLocal;
         if (hasLocalOutcome || mustNotForward)
         {

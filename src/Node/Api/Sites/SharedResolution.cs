@@ -33,7 +33,7 @@ internal sealed class SharedResolution(string table, byte[] key, JsonElement? va
             return Plan.Reject(rejected);
         }
 
-        if (ContextToken.Read(context, SharedRows.KeyOf(found.Name, key)) is not { } seen)
+        if (ContextToken.Read(context, SharedRows.RecordKeyOf(found.Name, key)) is not { } seen)
         {
             return Plan.Reject(
                 Problem.Malformed(

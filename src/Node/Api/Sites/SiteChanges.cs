@@ -84,7 +84,7 @@ internal sealed class SiteChanges(
             var problem = isLastPoll ? await ConfirmUpToDateAsync() : null;
             problem ??= BuildPage(changes =>
             {
-                page = changes.Follow(from);
+                page = changes.ReadLog(from);
                 builder = changes;
             });
             if (problem is not null)

@@ -221,7 +221,7 @@ internal static class LeaderlessRowEndpoint
         var row = written.Row;
         var status =
             row.Version == 1 && !written.IsExpiryChange ? StatusCodes.Status201Created : StatusCodes.Status200OK;
-        SetHeaders(call, status, written.Replicas, written.IsEnough);
+        SetHeaders(call, status, written.Replicas, written.HadFullQuorums);
         if (row.Conflicts > 0)
         {
             call.Response.Headers[HeaderNames.Conflicts] = row.Conflicts.ToString(CultureInfo.InvariantCulture);
@@ -251,7 +251,7 @@ internal static class LeaderlessRowEndpoint
     public static ValueTask WriteResponseAsync(Call call, Result.ReplicaRowRemoved result)
     {
         var removed = result.Outcome;
-        SetHeaders(call, StatusCodes.Status200OK, removed.Replicas, removed.IsEnough);
+        SetHeaders(call, StatusCodes.Status200OK, removed.Replicas, removed.HadFullQuorums);
         return call.EndJsonAsync(
             $"{{\"revision\":{removed.Time},\"deleted\":{(removed.RemainingVersions == 0 ? "true" : "false")}}}"
         );

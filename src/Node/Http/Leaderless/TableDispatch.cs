@@ -52,7 +52,7 @@ internal static class TableDispatch
             : null;
 
     private static string? FirstLeaderlessOption(Call call) =>
-        call.Options.Replicas?.First ?? (call.Query.Has("conflicts") ? "conflicts" : null);
+        call.Options.Replicas?.FirstOptionName ?? (call.Query.Has("conflicts") ? "conflicts" : null);
 
     /// <summary>
     /// The table of a patch or of a write with a ttl, if this node does not know it. It may have been created a moment

@@ -187,7 +187,7 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
         _local.Current is { } replica
             ? Tables
                 .Leaderless.Where(table => table.Definition.Conflicts == rule)
-                .Sum(table => replica.Conflicts.FoundIn(table.Created))
+                .Sum(table => replica.Conflicts.ConflictsFoundIn(table.Created))
             : 0;
 
     /// <summary>For each node, how many rows it has missed that this node has yet to send it.</summary>

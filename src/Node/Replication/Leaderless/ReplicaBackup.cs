@@ -92,7 +92,7 @@ internal sealed class ReplicaBackup : IReplicaRows
         for (var tableIndex = 0; tableIndex < tables.Length; tableIndex++)
         {
             var table = tables[tableIndex];
-            if (Partitions.ArePlaced(table))
+            if (Partitions.IsPlaced(table))
             {
                 // Reading an empty range checks that enough owners of each partition respond.
                 var emptyRange = StorageKeyRange.Of(table.Created) with
@@ -133,7 +133,7 @@ internal sealed class ReplicaBackup : IReplicaRows
             for (var remaining = StorageKeyRange.Of(table.Created); !remaining.IsEmpty; )
             {
                 var page = await (
-                    Partitions.ArePlaced(table)
+                    Partitions.IsPlaced(table)
                         ? ReadPlacedAsync(table, remaining, new RowOptions(R: RowOptions.All, Sloppy: true), stop)
                         : ReadPageAsync(table, remaining, CountUsableReplicas(tableIndex), stop)
                 ).ConfigureAwait(false);

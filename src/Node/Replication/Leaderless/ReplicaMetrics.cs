@@ -65,7 +65,7 @@ internal sealed class ReplicaMetrics
     {
         var tally = outcome switch
         {
-            RowOutcome.Written { IsEnough: false } or RowOutcome.Removed { IsEnough: false } => Sloppy,
+            RowOutcome.Written { HadFullQuorums: false } or RowOutcome.Removed { HadFullQuorums: false } => Sloppy,
             RowOutcome.Written or RowOutcome.Removed or RowOutcome.Found or RowOutcome.Absent => Done,
             RowOutcome.TooFewReplicas => TooFew,
             RowOutcome.Unconfirmed => Unknown,

@@ -12,7 +12,7 @@ namespace RaftCluster.Node.Replication.Sites;
 /// The base origin of the requesting site's sharing of the table, once the responding site has copied it; otherwise 0.
 /// So in a page from site B to A, it says which sharing of A the link at B is following.
 /// </param>
-internal sealed record ToldTable(string Name, string Definition, long Revision, ulong Follows)
+internal sealed record AdvertisedTable(string Name, string Definition, long Revision, ulong Follows)
 {
     private static readonly ConditionalWeakTable<TableDefinition, string> _texts = [];
 

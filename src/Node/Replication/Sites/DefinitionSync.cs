@@ -85,7 +85,7 @@ internal sealed class DefinitionSync(LocalSite local)
         OwnSite self,
         SiteRow site,
         PageHead head,
-        ToldTable advertised,
+        AdvertisedTable advertised,
         CopiedTable? copy,
         CancellationToken stop
     )

@@ -77,7 +77,7 @@ internal static class IncomingChanges
         using var rows = local.Store.Read();
         var seen = Parse(encoded, SharedRecord.Read).Versions.Seen;
         // A vector with future times would push the stamps of later local writes beyond them.
-        var isAhead = TimeSpan.FromMicroseconds(SharedRows.LatestIn(seen) - local.Now) > MaxClockLead;
+        var isAhead = TimeSpan.FromMicroseconds(SharedRows.LatestTimeIn(seen) - local.Now) > MaxClockLead;
         if (isAhead || HasUnstampedWrite(seen))
         {
             return null;
@@ -135,7 +135,7 @@ internal static class IncomingChanges
     /// <summary>A lost version is new if it is not stored, or names more winners than the stored one.</summary>
     private static bool IsNewLostVersion(IRowReader rows, Table table, SharedRecord incoming)
     {
-        var key = SharedRows.LostKey(table.Name, incoming.Key.Span, incoming.Versions.Newest!.Stamp);
+        var key = SharedRows.LostVersionKeyOf(table.Name, incoming.Key.Span, incoming.Versions.Newest!.Stamp);
         if (rows.Get(SystemTables.Conflicts, key, rows.Position.Revision) is not { } stored)
         {
             return true;
@@ -180,7 +180,7 @@ internal static class IncomingChanges
 
     private static void ThrowIfTooFarAhead(string table, SharedRecord record, long now, IRowReader rows)
     {
-        var latest = SharedRows.LatestIn(record.Versions.Seen);
+        var latest = SharedRows.LatestTimeIn(record.Versions.Seen);
         var secondsAhead = (latest - now) / TimeSpan.MicrosecondsPerSecond;
         if (secondsAhead <= MaxClockLead.TotalSeconds)
         {

@@ -19,7 +19,9 @@ internal sealed class LineageTracker(LocalSite local)
     /// <summary>
     /// The state in which each table was last recorded. Every page lists all tables, and unchanged ones are skipped.
     /// </summary>
-    private readonly Dictionary<string, (long Revision, ToldTable Advertised)> _recorded = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, (long Revision, AdvertisedTable Advertised)> _recorded = new(
+        StringComparer.Ordinal
+    );
 
     /// <summary>Makes the next page check all tables again.</summary>
     public void ClearCache() => _recorded.Clear();
@@ -36,7 +38,7 @@ internal sealed class LineageTracker(LocalSite local)
     /// new, and the other one has already merged with further sharings. The local table then accepts the other's owner.
     /// </returns>
     public (string? Rejection, bool IsJoining) Check(
-        ToldTable advertised,
+        AdvertisedTable advertised,
         TableDefinition remoteDefinition,
         TableDefinition? localDefinition,
         CopiedTable? copy,
@@ -140,7 +142,7 @@ internal sealed class LineageTracker(LocalSite local)
     /// this site has copied, and <c>advertised.Follows</c> is the local one that the other site has copied; 0 for none.
     /// </summary>
     private static string? Reject(
-        ToldTable advertised,
+        AdvertisedTable advertised,
         TableLineage localLineage,
         TableLineage remoteLineage,
         ulong copiedRemoteBase

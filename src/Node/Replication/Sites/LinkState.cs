@@ -44,7 +44,7 @@ internal sealed record LinkState(LinkException? Fault, long CaughtUpAt)
     public long? Confirmed { get; init; }
 
     /// <summary>The tables that the site shares with this one, as it last advertised them.</summary>
-    public ImmutableArray<ToldTable> AdvertisedTables { get; init; } = [];
+    public ImmutableArray<AdvertisedTable> AdvertisedTables { get; init; } = [];
 
     /// <summary>
     /// The head of the last page that reached the site's newest revision; null for none. All changes up to that head

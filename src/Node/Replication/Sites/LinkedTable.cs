@@ -6,7 +6,7 @@ namespace RaftCluster.Node.Replication.Sites;
 /// <param name="Local">The table in this cluster.</param>
 /// <param name="RemoteDefinition">Its definition at the other site.</param>
 /// <param name="Advertised">Everything that the other site advertised about it.</param>
-internal sealed record LinkedTable(Table Local, TableDefinition RemoteDefinition, ToldTable Advertised)
+internal sealed record LinkedTable(Table Local, TableDefinition RemoteDefinition, AdvertisedTable Advertised)
 {
     /// <summary>
     /// The entry in the other site's <see cref="SiteRow.Copied"/> that says that the table's initial copy is complete.

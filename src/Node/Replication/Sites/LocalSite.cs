@@ -55,7 +55,7 @@ internal sealed record LocalSite(
     /// <summary>
     /// The tables that a site shares with this one, as it last advertised them; null before its first response.
     /// </summary>
-    public Func<string, ImmutableArray<ToldTable>?> AdvertisedBy { get; init; } = static _ => null;
+    public Func<string, ImmutableArray<AdvertisedTable>?> AdvertisedBy { get; init; } = static _ => null;
 
     /// <summary>The memory budget for the rows of tables that are being copied.</summary>
     public MemoryBudget Transfers { get; init; } = new NodeBudgets().SiteTransfers;

@@ -28,7 +28,7 @@ internal sealed record PageHead(
     long Time,
     long Revision,
     long Confirmed,
-    ImmutableArray<ToldTable> Tables,
+    ImmutableArray<AdvertisedTable> Tables,
     long Next = PageHead.Compacted,
     bool Moved = false,
     byte[]? After = null

@@ -20,7 +20,7 @@ internal sealed class RemoteDefinitions
 
     /// <summary>Returns a table's definition: the same instance as before while its text is unchanged.</summary>
     /// <exception cref="LinkException">It is invalid, or needs a later release.</exception>
-    public TableDefinition Parse(ToldTable advertised, string localSite, string remoteSite)
+    public TableDefinition Parse(AdvertisedTable advertised, string localSite, string remoteSite)
     {
         if (_cache.TryGetValue(advertised.Name, out var cached) && cached.Text == advertised.Definition)
         {

@@ -110,7 +110,7 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
             if (
                 row.Revision <= horizon.ConfirmedByAll
                 && SharedRecord.Read(row.Value) is { IsTombstone: true } record
-                && SharedRows.LatestIn(record.Versions.Seen) < horizon.CompleteBefore
+                && SharedRows.LatestTimeIn(record.Versions.Seen) < horizon.CompleteBefore
             )
             {
                 new SiteChange(SiteChangeKind.Forget, table.Name, row.Value).WriteTo(changes);

@@ -88,7 +88,11 @@ internal sealed partial class SitePageBuilder
         switch (stage)
         {
             case Stage.Rows:
-                var stored = _rows.Get(SystemTables.Versions, SharedRows.KeyOf(table.Name, row.Key.Span), revision);
+                var stored = _rows.Get(
+                    SystemTables.Versions,
+                    SharedRows.RecordKeyOf(table.Name, row.Key.Span),
+                    revision
+                );
                 var record = SharedRows.Of(row.Key, stored?.Value, row.Value, table.Definition.Sharing.Base);
                 Add(SiteChangeKind.Row, table, WithExpiryFromLease(record, row, revision));
                 break;
@@ -130,7 +134,7 @@ internal sealed partial class SitePageBuilder
 
         // The prefix is not taken from the bookmark, so a request can't reach into another table. Appending a zero byte
         // to the last key gives the next possible one.
-        var prefix = stage == Stage.Rows ? [] : SharedRows.KeyOf(table, []);
+        var prefix = stage == Stage.Rows ? [] : SharedRows.RecordKeyOf(table, []);
         byte[] start = [.. prefix, .. bookmark.AsSpan(1), 0];
         return keys with { Start = start };
     }

@@ -31,7 +31,7 @@ internal sealed partial class SitePageBuilder
     private bool _hasOtherThanPositions;
 
     /// <summary>
-    /// Whether <see cref="Follow"/> met a change of a table definition, which the site may need to know.
+    /// Whether <see cref="ReadLog"/> met a change of a table definition, which the site may need to know.
     /// </summary>
     public bool SawDefinitionChange { get; private set; }
 
@@ -47,7 +47,7 @@ internal sealed partial class SitePageBuilder
     private bool AcceptsLostVersionUpdates => Format >= PageFormats.Second;
 
     /// <summary>Reads transactions from a revision on. The last one may continue in <see cref="ReadRest"/>.</summary>
-    public SitePage Follow(long from)
+    public SitePage ReadLog(long from)
     {
         // The requesting site compares this mark with the one that it has stored, to notice a rollback of this site.
         var before = HistoryMark.Of(_rows, from - 1);
@@ -76,7 +76,7 @@ internal sealed partial class SitePageBuilder
     }
 
     /// <summary>
-    /// Reads the rest of the last transaction of <see cref="Follow"/> in chunks, each valid until the next. No read
+    /// Reads the rest of the last transaction of <see cref="ReadLog"/> in chunks, each valid until the next. No read
     /// view is held between them, because the site may be slow.
     /// </summary>
     /// <exception cref="IOException">The history of that transaction was dropped meanwhile.</exception>

@@ -117,14 +117,14 @@ internal sealed partial class SitePageBuilder
     /// For a table and its local base origin, the base origin of the requesting site's sharing that was copied into it.
     /// </param>
     /// <param name="lineageOf">Returns the text of a table's lineage.</param>
-    private ImmutableArray<ToldTable> AdvertiseTables(
+    private ImmutableArray<AdvertisedTable> AdvertiseTables(
         Dictionary<(string Table, ulong LocalBase), ulong> remoteBases,
         Func<string, string?> lineageOf
     ) =>
         [
-            .. _tables.Values.Select(table => new ToldTable(
+            .. _tables.Values.Select(table => new AdvertisedTable(
                 table.Name,
-                ToldTable.TextOf(table.Definition),
+                AdvertisedTable.TextOf(table.Definition),
                 table.Revision,
                 Follows: remoteBases.GetValueOrDefault((table.Name, table.Definition.Sharing.Base))
             )

@@ -135,7 +135,7 @@ internal sealed partial class SiteService : IAsyncDisposable
 
     private PageHead? CaughtUpHeadOf(string site) => LinkOf(site)?.CaughtUpHead;
 
-    private ImmutableArray<ToldTable>? AdvertisedBy(string site) =>
+    private ImmutableArray<AdvertisedTable>? AdvertisedBy(string site) =>
         _links.TryGetValue(site, out var link) && link.Link.State is { LastResponseAt: not null } state
             ? state.AdvertisedTables
             : null;

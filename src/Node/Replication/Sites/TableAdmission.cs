@@ -116,7 +116,7 @@ internal sealed class TableAdmission(LocalSite local)
     }
 
     /// <summary>Whether a third site has a different table of that name, which this site could join instead.</summary>
-    private static bool IsCompetingTable(TablePair pair, ToldTable thirdTable)
+    private static bool IsCompetingTable(TablePair pair, AdvertisedTable thirdTable)
     {
         var offered = pair.RemoteLineage;
         var sharing = StoredDefinition.Read(Encoding.UTF8.GetBytes(thirdTable.Definition)).Sharing;
@@ -153,7 +153,7 @@ internal sealed class TableAdmission(LocalSite local)
 /// <param name="RemoteLineage">The lineage at the other site.</param>
 internal sealed record TablePair(
     string RemoteSite,
-    ToldTable Advertised,
+    AdvertisedTable Advertised,
     TableDefinition? LocalDefinition,
     TableDefinition RemoteDefinition,
     TableLineage LocalLineage,

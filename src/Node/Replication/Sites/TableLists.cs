@@ -99,4 +99,8 @@ internal sealed class TableLists
 /// <param name="Id">Distinguishes it from the other lists of its site.</param>
 /// <param name="Tables">The head's <see cref="PageHead.Tables"/>.</param>
 /// <param name="Without">Its <see cref="PageHead.Without"/>.</param>
-internal sealed record TableList(ulong Id, ImmutableArray<ToldTable> Tables, ImmutableArray<OtherSharing> Without);
+internal sealed record TableList(
+    ulong Id,
+    ImmutableArray<AdvertisedTable> Tables,
+    ImmutableArray<OtherSharing> Without
+);

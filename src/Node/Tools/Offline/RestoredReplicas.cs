@@ -97,7 +97,7 @@ internal static class RestoredReplicas
     public static string[] LeavePlacedOut(BackupChain chain, string folder)
     {
         var placed = TablesOf(folder)
-            .Where(Partitions.ArePlaced)
+            .Where(Partitions.IsPlaced)
             .ToDictionary(table => table.Created, table => table.Name);
         using var file = new FileStream(Path.Combine(folder, ReplicasFile.Name), FileMode.Create, FileAccess.Write);
         BackupRows.WriteRows(chain.Backups[^1].Input, file, table => !placed.ContainsKey(table));

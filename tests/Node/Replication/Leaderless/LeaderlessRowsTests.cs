@@ -73,7 +73,7 @@ public sealed class LeaderlessRowsTests
         var written = Assert.IsType<RowOutcome.Written>(
             await copies[1].PutAsync("42", "1", new RowOptions(Sloppy: true))
         );
-        Assert.Equal((new ReplicaCount(1, 3), false), (written.Replicas, written.IsEnough));
+        Assert.Equal((new ReplicaCount(1, 3), false), (written.Replicas, written.HadFullQuorums));
         copies[2].IsAway = copies[3].IsAway = false;
         await copies[2].HasAsync("42", "1");
         await copies[3].HasAsync("42", "1");

@@ -20,7 +20,7 @@ public sealed class StandInTests
         Assert.IsType<RowOutcome.TooFewReplicas>(await cluster[1].GetAsync(key, _sloppy));
         Assert.IsType<RowOutcome.TooFewReplicas>(await cluster[1].PutAsync(key, "0"));
         var written = Assert.IsType<RowOutcome.Written>(await cluster[1].PutAsync(key, "1", _sloppy));
-        Assert.Equal((new ReplicaCount(2, 3) { StandIns = 2 }, false), (written.Replicas, written.IsEnough));
+        Assert.Equal((new ReplicaCount(2, 3) { StandIns = 2 }, false), (written.Replicas, written.HadFullQuorums));
         Assert.Equal("1", await other.ValueAsync(key, _sloppy));
         Assert.IsType<RowOutcome.TooFewReplicas>(await other.GetAsync(key, new RowOptions(R: 1)));
 

@@ -131,14 +131,14 @@ public sealed class DefinitionSyncTests
     public void Shortened_heads_come_back_whole_also_when_answers_are_lost()
     {
         var (random, told, heard) = (new Random(35), new TableLists(), new TableLists());
-        var tables = new SortedDictionary<string, ToldTable>(StringComparer.Ordinal);
+        var tables = new SortedDictionary<string, AdvertisedTable>(StringComparer.Ordinal);
         for (var step = 0; step < 2000; step++)
         {
             var name = $"t{random.Next(12)}";
             _ = random.Next(3) switch
             {
                 0 => tables.Remove(name),
-                1 => (tables[name] = new ToldTable(name, "{}", step, (ulong)random.Next(2))) is null,
+                1 => (tables[name] = new AdvertisedTable(name, "{}", step, (ulong)random.Next(2))) is null,
                 _ => false,
             };
             var whole = new PageHead(new OwnSite("eu", 1), "", 0, 0, 0, 0, [.. tables.Values])

@@ -48,7 +48,7 @@ public sealed class LongTransactionTests
             TimeProvider.System
         );
 
-        List<byte[]> parts = [changes.Follow(revision).Changes.ToArray()];
+        List<byte[]> parts = [changes.ReadLog(revision).Changes.ToArray()];
         parts.AddRange(changes.ReadRest(eu.Store).Select(static part => part.ToArray()));
 
         Assert.All(parts, static part => Assert.InRange(part.Length, 0, 3 << 20));

@@ -83,7 +83,7 @@ internal sealed class ModelSite : IDisposable
     public List<RowVersion> Lost(string key)
     {
         using var rows = _store.Read();
-        var keys = KeyRange.Prefix((byte[])[.. SharedRows.KeyOf(Shared, Bytes(key)), 0]);
+        var keys = KeyRange.Prefix((byte[])[.. SharedRows.RecordKeyOf(Shared, Bytes(key)), 0]);
         return
         [
             .. rows.Range(SystemTables.Conflicts, keys, Revision)
@@ -101,7 +101,7 @@ internal sealed class ModelSite : IDisposable
         {
             Format = format,
         };
-        return from is { } first ? changes.Follow(first) : changes.Copy(Shared, Revision, [])!;
+        return from is { } first ? changes.ReadLog(first) : changes.Copy(Shared, Revision, [])!;
     }
 
     /// <summary>Asks another site for its changes, or for a copy, unless an answer is on its way.</summary>
@@ -159,7 +159,7 @@ internal sealed class ModelSite : IDisposable
             foreach (var row in rows.Range(SystemTables.Versions, SharedRows.KeysOf(Shared), Revision))
             {
                 var record = SharedRecord.Read(row.Value);
-                var time = SharedRows.LatestIn(record.Versions.Seen);
+                var time = SharedRows.LatestTimeIn(record.Versions.Seen);
                 if (
                     record.IsTombstone
                     && time < rows.Position.Time

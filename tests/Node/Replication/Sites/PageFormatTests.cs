@@ -76,7 +76,7 @@ public sealed class PageFormatTests
             1,
             TimeProvider.System
         );
-        Assert.Equal(format, changes.Follow(written).Format);
+        Assert.Equal(format, changes.ReadLog(written).Format);
     }
 
     [Fact]

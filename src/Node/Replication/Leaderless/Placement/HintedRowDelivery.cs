@@ -53,7 +53,7 @@ internal sealed partial class HintedRowDelivery(LeaderlessServices services)
         var probes = new Dictionary<string, Task<ReplicaResponse?>>(StringComparer.Ordinal);
         foreach (var partition in services.Tables.Placed.SelectMany(Partitions.Of))
         {
-            var writeCount = replica.WritesIn(partition);
+            var writeCount = replica.WriteCountOf(partition);
             var replicaSet = services.ReplicasOf(partition);
             if (!NeedsCheck(partition, replicaSet, writeCount))
             {

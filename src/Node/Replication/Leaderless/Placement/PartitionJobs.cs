@@ -176,7 +176,7 @@ internal sealed class PartitionJobs(LeaderlessServices services) : IAsyncDisposa
         // Rows fetched from one owner may have arrived after the comparison with another scanned past them, so repeat
         // it.
         return await CompareAsync(partition, replicaSet, sources, rateLimit: null).ConfigureAwait(false) is { } second
-            ? first.Value.With(second) with
+            ? first.Value.Plus(second) with
             {
                 Rows = second.Rows,
             }
@@ -222,7 +222,7 @@ internal sealed class PartitionJobs(LeaderlessServices services) : IAsyncDisposa
             }
 
             // Each comparison covers the same rows, so their number is not added up.
-            total = total.With(result) with
+            total = total.Plus(result) with
             {
                 Rows = Math.Max(total.Rows, result.Rows),
             };

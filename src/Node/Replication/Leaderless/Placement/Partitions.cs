@@ -13,17 +13,17 @@ internal static class Partitions
     public static int CountOf(Table table) => table.Definition.Leaderless!.Partitions;
 
     /// <summary>Whether a table is placed: each row is stored on only some of the members.</summary>
-    public static bool ArePlaced(Table table) => CountOf(table) > 0;
+    public static bool IsPlaced(Table table) => CountOf(table) > 0;
 
     /// <summary>The ids of a table's partitions.</summary>
     public static IEnumerable<long> Of(Table table) =>
-        ArePlaced(table)
+        IsPlaced(table)
             ? Enumerable.Range(0, CountOf(table)).Select(number => StorageKeys.Partition(table.Created, number))
             : [table.Created];
 
     /// <summary>The id of a key's partition.</summary>
     public static long Of(Table table, ReadOnlySpan<byte> key) =>
-        ArePlaced(table)
+        IsPlaced(table)
             ? StorageKeys.Partition(table.Created, StorageKeys.NumberOf(key, CountOf(table)))
             : table.Created;
 

@@ -107,7 +107,7 @@ internal sealed class PlacedTableAdmin(LeaderlessServices services, ReplicaServe
             .. results
                 .GroupBy(one => one.Node, one => one.Result)
                 .OrderBy(node => node.Key, StringComparer.Ordinal)
-                .Select(node => (node.Key, node.Aggregate((total, one) => total.With(one)))),
+                .Select(node => (node.Key, node.Aggregate((total, one) => total.Plus(one)))),
         ];
 
         // Runs the jobs of the partitions whose first responding owner is this disk.
@@ -194,7 +194,7 @@ internal sealed class PlacedTableAdmin(LeaderlessServices services, ReplicaServe
             }
 
             var results = Array.ConvertAll(responses, PartitionJobs.ResultOf);
-            total = results.OfType<ComparisonResult>().Aggregate(total, (before, one) => before.With(one));
+            total = results.OfType<ComparisonResult>().Aggregate(total, (before, one) => before.Plus(one));
             remaining = [.. remaining.Where((_, at) => results[at] is null)];
         }
 

@@ -14,7 +14,7 @@ internal static class ConcurrentVersions
     public static StampedWrite Add(in VersionedWrite write, RowVersions row, RowVersion version)
     {
         // A delete without a context replaces every version that its read phase found.
-        var replaced = write.Replaced ?? (version.IsDelete ? row.Seen : VersionVector.Empty);
+        var replaced = write.ReplacedVersions ?? (version.IsDelete ? row.Seen : VersionVector.Empty);
         var now = write.Clock.Now;
         var remaining = new List<RowVersion>();
         foreach (var other in row.Versions.Where(other => !other.IsDelete && !replaced.Has(other.Stamp)))

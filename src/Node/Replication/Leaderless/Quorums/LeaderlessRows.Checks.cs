@@ -11,7 +11,7 @@ internal sealed partial class LeaderlessRows
     /// <summary>Checks what needs no other replica: the context, the table's state and the quorum sizes.</summary>
     private RowOutcome? CheckBeforeRead(Table table, in VersionedWrite write, RowOptions options)
     {
-        var hasUndecodableContext = write.Request.Context is not null && write.Replaced is null;
+        var hasUndecodableContext = write.Request.Context is not null && write.ReplacedVersions is null;
         return hasUndecodableContext ? new RowOutcome.WrongContext() : services.CheckRequest(table, options);
     }
 
@@ -48,7 +48,7 @@ internal sealed partial class LeaderlessRows
     /// row.
     /// </summary>
     private RowOutcome.RetryRejected RejectRetry(TableDefinition table, RetryInfo retry, RowVersions row) =>
-        new(table.Conflicts == ConflictRule.Newest && retry.IsOvertaken(row, services.Clock.Now));
+        new(table.Conflicts == ConflictRule.Newest && retry.IsCertainlyOvertaken(row, services.Clock.Now));
 
     /// <summary>A low disk accepts only deletes, which free space.</summary>
     private RowOutcome.DiskLow? RejectIfDiskLow(RequestedWrite requested) =>
@@ -67,7 +67,7 @@ internal sealed partial class LeaderlessRows
             return new RowOutcome.RetryRejected();
         }
 
-        return MayUndo(write.Request, row, records.Merged.Span)
+        return MayUndo(write.Request, row, records.MergedRecord.Span)
             ? RejectRetry(write.Table, write.Request.Retry!, row)
             : null;
     }
@@ -75,7 +75,7 @@ internal sealed partial class LeaderlessRows
     /// <summary>Rejects a write whose context (the versions that its client has read) is missing or unusable.</summary>
     private RowOutcome? CheckContext(in VersionedWrite write, RowVersions row, int liveVersions)
     {
-        if (write.Replaced is not { } seen)
+        if (write.ReplacedVersions is not { } seen)
         {
             // Without a context, the write does not say which of several versions it replaces. A put may still add one
             // more version, unless the table's rule is "prompt".
@@ -96,7 +96,7 @@ internal sealed partial class LeaderlessRows
             return new RowOutcome.WrongContext();
         }
 
-        return IsBehindContext(row, write.Read) ? new RowOutcome.BehindContext() : null;
+        return IsBehindContext(row, write.ClientRead) ? new RowOutcome.BehindContext() : null;
     }
 
     /// <summary>
@@ -133,14 +133,16 @@ internal sealed partial class LeaderlessRows
 
     /// <summary>The error if too few replicas responded to a read; otherwise null.</summary>
     private static RowOutcome.TooFewReplicas? TooFewToRead(QuorumRecords records) =>
-        records.IsEnough ? null : TooFew(records.Responded, records.Quorum);
+        records.MayContinue ? null : TooFew(records.Responded, records.Quorum);
 
     /// <summary>
     /// The error if too few replicas responded in a write's read phase; otherwise null. A write reads from at most a
     /// majority, but the error reports as many replicas as its w requires.
     /// </summary>
     private static RowOutcome.TooFewReplicas? TooFewToWrite(QuorumRecords records, RowOptions options) =>
-        records.IsEnough ? null : TooFew(records.Responded, options.QuorumOf(records.Quorum.ReplicaSet, isWrite: true));
+        records.MayContinue
+            ? null
+            : TooFew(records.Responded, options.QuorumOf(records.Quorum.ReplicaSet, isWrite: true));
 
     private static RowOutcome.TooFewReplicas TooFew(int responded, Quorum quorum) =>
         new(responded, quorum.Needed, quorum.ReplicaSet.Replicas);

@@ -32,8 +32,8 @@ internal sealed partial class LeaderlessRows
 
         // A write with a context to a row with merged columns may have read all replicas after its quorum. Then readRow
         // has more than the quorum's records, so it is encoded again.
-        var mayHaveReadAllReplicas = write.Read is not null && readRow.Merged is not null;
-        var readRecord = mayHaveReadAllReplicas ? ReplicaRecord.Encode(readRow) : records.Merged;
+        var mayHaveReadAllReplicas = write.ClientRead is not null && readRow.Merged is not null;
+        var readRecord = mayHaveReadAllReplicas ? ReplicaRecord.Encode(readRow) : records.MergedRecord;
         await replica.WriteAsync([new ReplicaWrite(storageKey, StampAndStore)]).ConfigureAwait(false);
         return stamped;
 
@@ -53,7 +53,7 @@ internal sealed partial class LeaderlessRows
             }
 
             // Another write may have changed the local record since the read phase.
-            var row = stored.Span.SequenceEqual(records.Merged.Span)
+            var row = stored.Span.SequenceEqual(records.MergedRecord.Span)
                 ? readRow
                 : ReplicaRecord.TryRead(ReplicaRecord.Merge(stored, readRecord)) ?? RowVersions.None;
             stamped = write.Add(row, OriginOf(replica, storageKey), services.Gossip.State.TimestampFloor);

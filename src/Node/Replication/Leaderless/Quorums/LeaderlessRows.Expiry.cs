@@ -54,7 +54,7 @@ internal sealed partial class LeaderlessRows
             return Counted(new RowOutcome.Busy());
         }
 
-        var row = services.Metrics.DecodeOrCountUnreadable(records.Merged);
+        var row = services.Metrics.DecodeOrCountUnreadable(records.MergedRecord);
         var now = services.Clock.Now;
         var rejection = services.RejectIfDropped(table) ?? RejectSuperseded(records, options);
         rejection ??= TooFewToWrite(records, options);
@@ -75,7 +75,12 @@ internal sealed partial class LeaderlessRows
         // A retry must not undo a write that followed its first attempt.
         if (
             retry is not null
-            && retry.MayBeOvertaken(row, records.Merged.Span, services.Clock, services.Gossip.State.TimestampFloor)
+            && retry.MayBeOvertaken(
+                row,
+                records.MergedRecord.Span,
+                services.Clock,
+                services.Gossip.State.TimestampFloor
+            )
         )
         {
             return Counted(RejectRetry(table.Definition, retry, row));

@@ -25,7 +25,7 @@ internal sealed partial class LeaderlessRows
             var records = await quorums
                 .ReadAsync(replica, storageKey, options, isWrite, reservation, cancellation)
                 .ConfigureAwait(false);
-            if (!reservation.IsTooSmall && reservation.TryCover(records.Merged.Length))
+            if (!reservation.IsTooSmall && reservation.TryCover(records.MergedRecord.Length))
             {
                 return records;
             }
@@ -56,7 +56,7 @@ internal sealed partial class LeaderlessRows
                 cancellation
             )
             .ConfigureAwait(false);
-        return ReplicaRecord.TryRead(ReplicaRecord.Merge(records.Merged, all.Merged));
+        return ReplicaRecord.TryRead(ReplicaRecord.Merge(records.MergedRecord, all.MergedRecord));
     }
 
     /// <summary>The write phase: sends a row's new record to the replicas, and waits for a quorum.</summary>
@@ -128,7 +128,9 @@ internal sealed partial class LeaderlessRows
             StandIns = written.StandIns,
         };
         return new WritePhaseResult(
-            written.IsMet ? null : new RowOutcome.Unconfirmed(written.Acknowledged, written.Quorum.Needed, total),
+            written.MayAcknowledge
+                ? null
+                : new RowOutcome.Unconfirmed(written.Acknowledged, written.Quorum.Needed, total),
             replicas,
             HadFullQuorums: written.IsReached && read.Responded >= read.Quorum.Needed
         );
@@ -147,7 +149,7 @@ internal sealed partial class LeaderlessRows
         CancellationToken cancellation
     )
     {
-        if (records.AreEqual)
+        if (records.AreAllUpToDate)
         {
             return null;
         }
@@ -163,12 +165,12 @@ internal sealed partial class LeaderlessRows
         // A read of less than a majority makes no such promise. Nor does one with a record from a stand-in, because
         // stand-ins are read only when too few owners respond.
         var mustWait = records.Quorum.Needed >= records.Quorum.ReplicaSet.Majority && !records.HasStandInRecord;
-        var write = ReplicaRequest.Write(storageKey, records.Merged, records.Generation);
+        var write = ReplicaRequest.Write(storageKey, records.MergedRecord, records.Generation);
         var options = new RowOptions(Sloppy: records.Quorum.IsSloppy);
         // A cancelled token ends only the wait, so the repair then continues in the background.
         var endOfWait = mustWait ? cancellation : new CancellationToken(canceled: true);
         var result = await quorums.WriteAsync(replica, write, options, records, endOfWait).ConfigureAwait(false);
-        if (mustWait && !result.IsMet && !cancellation.IsCancellationRequested)
+        if (mustWait && !result.MayAcknowledge && !cancellation.IsCancellationRequested)
         {
             // A replica with a low disk rejects repairs, unless it is told that a read waits for them.
             result = await quorums
@@ -176,7 +178,7 @@ internal sealed partial class LeaderlessRows
                 .ConfigureAwait(false);
         }
 
-        return mustWait && !result.IsMet ? TooFew(result.Acknowledged, result.Quorum) : null;
+        return mustWait && !result.MayAcknowledge ? TooFew(result.Acknowledged, result.Quorum) : null;
     }
 
     /// <summary>The result of the write phase.</summary>

@@ -51,10 +51,10 @@ internal sealed partial class LeaderlessRows
             return Counted(new RowOutcome.Busy());
         }
 
-        var decoded = services.Metrics.DecodeOrCountUnreadable(records.Merged);
+        var decoded = services.Metrics.DecodeOrCountUnreadable(records.MergedRecord);
         var isReadable = decoded is not null;
         var row = decoded ?? RowVersions.None;
-        if (IsBehindContext(row, write.Read) && records.IsEnough)
+        if (IsBehindContext(row, write.ClientRead) && records.MayContinue)
         {
             // The client has seen writes that this quorum lacks. Another replica may have them.
             var fromAll = await ReadAllReplicasAsync(replica, storageKey, records, reservation, cancellation)
@@ -77,7 +77,7 @@ internal sealed partial class LeaderlessRows
         }
 
         write = WithQuorumOfRead(write, records);
-        var isKnownAbsent = isReadable && records.IsEnough && liveVersions == 0;
+        var isKnownAbsent = isReadable && records.MayContinue && liveVersions == 0;
         var deletesAbsentRow = requested.IsDelete && isKnownAbsent;
         if (deletesAbsentRow && !NeedsTombstone(write, row, options))
         {
@@ -113,7 +113,7 @@ internal sealed partial class LeaderlessRows
 
     /// <summary>
     /// Decodes the client's context (the token for the versions that it has read). An invalid one leaves
-    /// <see cref="VersionedWrite.Replaced"/> null.
+    /// <see cref="VersionedWrite.ReplacedVersions"/> null.
     /// </summary>
     private VersionedWrite PrepareWrite(TableDefinition table, RequestedWrite requested, byte[] storageKey)
     {
@@ -126,8 +126,9 @@ internal sealed partial class LeaderlessRows
         var read = table.Conflicts == ConflictRule.Merge ? ReadContext.Read(context, storageKey) : null;
         return write with
         {
-            Read = read,
-            Replaced = table.Conflicts == ConflictRule.Merge ? read?.Seen : ContextToken.Read(context, storageKey),
+            ClientRead = read,
+            ReplacedVersions =
+                table.Conflicts == ConflictRule.Merge ? read?.Seen : ContextToken.Read(context, storageKey),
         };
     }
 

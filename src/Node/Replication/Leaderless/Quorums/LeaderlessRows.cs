@@ -58,7 +58,7 @@ internal sealed partial class LeaderlessRows(LeaderlessServices services, Quorum
             services.RejectIfDropped(table)
                 ?? TooFewToRead(records)
                 ?? await ReadRepairAsync(replica, storageKey, records, cancellation).ConfigureAwait(false)
-                ?? OutcomeOfRead(table, storageKey, records.Merged)
+                ?? OutcomeOfRead(table, storageKey, records.MergedRecord)
         );
     }
 
@@ -71,7 +71,7 @@ internal sealed partial class LeaderlessRows(LeaderlessServices services, Quorum
     /// </summary>
     private RowOptions WidenIfLosingVote(Table table, RowOptions options, ReplicaNodes members)
     {
-        var readsOnlyLocally = options.R == 1 && !Partitions.ArePlaced(table) && members.LocalIndex >= 0;
+        var readsOnlyLocally = options.R == 1 && !Partitions.IsPlaced(table) && members.LocalIndex >= 0;
         return readsOnlyLocally && transition.IsPending(members) ? new RowOptions(R: 2, Sloppy: true) : options;
     }
 

@@ -46,7 +46,7 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
     private bool IsPossiblyRetriedPut => write.Request is { Retry.Kind: RetryKind.Maybe, Value: not null };
 
     /// <summary>Whether the write has no context, and a majority has responded in its read phase.</summary>
-    private bool IsPlainOverwrite => write.HasMajority && write.Read is null;
+    private bool IsPlainOverwrite => write.HasMajority && write.ClientRead is null;
 
     /// <summary>Removes the writes that the context names (all, without one). Others keep the row alive.</summary>
     private StampedWrite Delete(MergedRow row)
@@ -54,7 +54,7 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
         // The older format has one head for the complete row, which a delete replaces. If a concurrent update survives
         // the delete, it is shown with this head: unknown creation time, one write, no expiry.
         var headOfSurvivor = new ReplicaValue(Created: 0, Writes: 1, TtlMs: 0, Value: default).Encode();
-        var remaining = row.Remove(stamp, write.Read?.Seen, headOfSurvivor, write.Request.MayUseBranches);
+        var remaining = row.Remove(stamp, write.ClientRead?.Seen, headOfSurvivor, write.Request.MayUseBranches);
         return Encode(remaining, new RowVersion(stamp, IsDelete: true, default)) with
         {
             OtherVersions = remaining.Exists ? 1 : 0,
@@ -68,7 +68,7 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
         var edit = new MergedEdit(row, stamp, write.Table.Forms) { AssignsSums = AssignsSums };
         if (requested.Value is { } value)
         {
-            edit.Put(value, write.Read);
+            edit.Put(value, write.ClientRead);
         }
         else if (!row.Exists)
         {
@@ -154,7 +154,7 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
     private bool MayRepeatEarlierAttempt(MergedRow row) =>
         write.MayRepeatEarlierAttempt(
             row.Exists,
-            hasChanged: row.Exists ? write.Read?.HasSeen(row) == false : write.Read?.Seen.Origins.Length > 0
+            hasChanged: row.Exists ? write.ClientRead?.HasSeen(row) == false : write.ClientRead?.Seen.Origins.Length > 0
         );
 
     /// <summary>Returns the reason why a put or steps must not be applied to the row; null if they may.</summary>
@@ -184,7 +184,7 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
         }
 
         // A put finds its changes by comparing with its context, which may no longer suffice for that.
-        return write.Read?.IsUsableFor(row, write.Table.Forms) == false ? new RowOutcome.StaleContext() : null;
+        return write.ClientRead?.IsUsableFor(row, write.Table.Forms) == false ? new RowOutcome.StaleContext() : null;
     }
 
     /// <summary>Whether the request names more than <paramref name="max"/> set elements and map members.</summary>

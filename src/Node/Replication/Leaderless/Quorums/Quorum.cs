@@ -39,7 +39,7 @@ internal readonly record struct Quorum(ReplicaSet ReplicaSet, int Needed, int Ne
     public bool IsReachedBy(ulong mask) => Count(mask) >= Needed;
 
     /// <summary>Whether this many responses are the quorum, or at least the one that a sloppy request needs.</summary>
-    public bool IsMetBy(int responses) => responses >= Needed || (IsSloppy && responses > 0);
+    public bool MayContinueWith(int responses) => responses >= Needed || (IsSloppy && responses > 0);
 
     /// <summary>
     /// Whether a replica's response counts for a read. One that may have lost writes never does. A newcomer, which got

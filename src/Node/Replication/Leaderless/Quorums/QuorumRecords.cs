@@ -23,7 +23,7 @@ internal sealed class QuorumRecords
         for (var replicaIndex = 0; replicaIndex < records.Length; replicaIndex++)
         {
             responded |= records[replicaIndex] is null ? 0 : 1ul << replicaIndex;
-            Merged = ReplicaRecord.Merge(Merged, records[replicaIndex] ?? default);
+            MergedRecord = ReplicaRecord.Merge(MergedRecord, records[replicaIndex] ?? default);
         }
 
         Responded = quorum.Count(responded);
@@ -43,7 +43,7 @@ internal sealed class QuorumRecords
     public int Responded { get; }
 
     /// <summary>The merge of all records; empty when no replica has the row.</summary>
-    public ReadOnlyMemory<byte> Merged { get; private set; }
+    public ReadOnlyMemory<byte> MergedRecord { get; private set; }
 
     /// <summary>Whether a stand-in, which stores rows for unreachable owners, has the row.</summary>
     public bool HasStandInRecord { get; private set; }
@@ -57,13 +57,13 @@ internal sealed class QuorumRecords
     /// Whether the request may continue: it has its quorum, or it is sloppy and has a stand-in's record or one owner's
     /// response.
     /// </summary>
-    public bool IsEnough =>
+    public bool MayContinue =>
         Responded >= Quorum.Needed
         || HasStandInRecord
         || (Quorum.IsSloppy && (_respondedMask & Quorum.ReplicaSet.Current) != 0);
 
-    /// <summary>Whether all responding replicas have <see cref="Merged"/>.</summary>
-    public bool AreEqual
+    /// <summary>Whether all responding replicas have <see cref="MergedRecord"/>.</summary>
+    public bool AreAllUpToDate
     {
         get
         {
@@ -82,11 +82,11 @@ internal sealed class QuorumRecords
     /// <summary>Adds the record of a stand-in.</summary>
     public void AddStandInRecord(ReadOnlyMemory<byte> record)
     {
-        Merged = ReplicaRecord.Merge(Merged, record);
+        MergedRecord = ReplicaRecord.Merge(MergedRecord, record);
         HasStandInRecord = true;
     }
 
-    /// <summary>Whether a replica is known to have <see cref="Merged"/>.</summary>
+    /// <summary>Whether a replica is known to have <see cref="MergedRecord"/>.</summary>
     public bool IsUpToDate(int replicaIndex) =>
-        _records[replicaIndex] is { } record && record.Span.SequenceEqual(Merged.Span);
+        _records[replicaIndex] is { } record && record.Span.SequenceEqual(MergedRecord.Span);
 }

@@ -10,5 +10,5 @@ internal readonly record struct QuorumWriteResult(Quorum Quorum, int Acknowledge
     /// <summary>
     /// Whether the write can be acknowledged: it has its quorum, or it is sloppy and at least one disk has it.
     /// </summary>
-    public bool IsMet => IsReached || (Quorum.IsSloppy && Acknowledged + StandIns > 0);
+    public bool MayAcknowledge => IsReached || (Quorum.IsSloppy && Acknowledged + StandIns > 0);
 }

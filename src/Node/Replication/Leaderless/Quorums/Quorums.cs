@@ -114,12 +114,12 @@ internal sealed partial class Quorums(LeaderlessServices services, HintedHandoff
     )
     {
         // A write may need no record, and a read has enough with one owner. Neither then waits for slow stand-ins.
-        var canContinue = isWrite || collected.IsEnough;
+        var canContinue = isWrite || collected.MayContinue;
         var found = await _standIns
             .FindAsync(storageKey, collected.Quorum.ReplicaSet, canContinue, cancellation)
             .ConfigureAwait(false);
         found.ForEach(collected.AddStandInRecord);
-        if (canContinue || collected.IsEnough)
+        if (canContinue || collected.MayContinue)
         {
             return collected;
         }
@@ -127,6 +127,6 @@ internal sealed partial class Quorums(LeaderlessServices services, HintedHandoff
         // No stand-in has the row, and the owners may only have seemed down, so wait for one of them.
         var fromOwner = await ReadAsync(replica, storageKey, new RowOptions(R: 1), isWrite, reservation, cancellation)
             .ConfigureAwait(false);
-        return fromOwner.IsEnough ? fromOwner : collected;
+        return fromOwner.MayContinue ? fromOwner : collected;
     }
 }

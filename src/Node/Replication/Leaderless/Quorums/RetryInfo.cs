@@ -131,7 +131,7 @@ internal sealed record RetryInfo(RetryKind Kind)
     /// Whether a row of a table with <c>newest</c> is known to have been written since the first attempt. This write
     /// then counts as replaced by that one, whether or not an earlier attempt was applied.
     /// </summary>
-    public bool IsOvertaken(RowVersions row, long now)
+    public bool IsCertainlyOvertaken(RowVersions row, long now)
     {
         var latest = Tombstones.Latest(row.Seen);
 

@@ -44,7 +44,7 @@ internal readonly record struct RowOptions(int? W = null, int? R = null, bool? S
             W = W ?? settings.W,
             R = R ?? settings.R,
             Sloppy = Sloppy ?? settings.Sloppy,
-            N = Partitions.ArePlaced(table) ? settings.N : null,
+            N = Partitions.IsPlaced(table) ? settings.N : null,
         };
     }
 

@@ -43,11 +43,11 @@ internal abstract record RowOutcome
     /// <summary>The row is written.</summary>
     /// <param name="Row">The row after the write.</param>
     /// <param name="Replicas">How many replicas have stored it.</param>
-    /// <param name="IsEnough">False if a sloppy request made do with fewer replicas than its quorum.</param>
+    /// <param name="HadFullQuorums">False if a sloppy request made do with fewer replicas than its quorum.</param>
     /// <param name="Context">
     /// The context with which a later write replaces it; null if the row has other versions, or its table keeps none.
     /// </param>
-    public sealed record Written(RowView Row, ReplicaCount Replicas, bool IsEnough, string? Context) : RowOutcome
+    public sealed record Written(RowView Row, ReplicaCount Replicas, bool HadFullQuorums, string? Context) : RowOutcome
     {
         /// <inheritdoc cref="StampedWrite.Sums"/>
         public IReadOnlyList<ReadOnlyMemory<byte>>? Sums { get; init; }
@@ -59,11 +59,11 @@ internal abstract record RowOutcome
     /// <summary>The row is removed.</summary>
     /// <param name="Time">The time of the delete, which is the response's revision.</param>
     /// <param name="Replicas">How many replicas have stored it.</param>
-    /// <param name="IsEnough">False if a sloppy request made do with fewer replicas than its quorum.</param>
+    /// <param name="HadFullQuorums">False if a sloppy request made do with fewer replicas than its quorum.</param>
     /// <param name="RemainingVersions">
     /// How many versions remain, because the writer's context does not cover them.
     /// </param>
-    public sealed record Removed(long Time, ReplicaCount Replicas, bool IsEnough, int RemainingVersions = 0)
+    public sealed record Removed(long Time, ReplicaCount Replicas, bool HadFullQuorums, int RemainingVersions = 0)
         : RowOutcome;
 
     /// <summary>Too few replicas are reachable. Nothing was done.</summary>

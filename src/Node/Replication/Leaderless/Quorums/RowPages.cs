@@ -52,7 +52,7 @@ internal sealed class RowPages(LeaderlessServices services, ReplicaServer server
             descending
         );
         var replica = await services.OpenAsync(table, cancellation).ConfigureAwait(false);
-        var length = Partitions.ArePlaced(table) ? ReplicaPage.MaxBytes : ReplicaPage.LengthOf(replica, range);
+        var length = Partitions.IsPlaced(table) ? ReplicaPage.MaxBytes : ReplicaPage.LengthOf(replica, range);
         using var reservation = new RecordReservation(services.Memory, table.Definition.Conflicts, length);
         // If a replica's page is larger than the reservation, wait for more memory and read again.
         while (await reservation.AcquireAsync(cancellation).ConfigureAwait(false))
@@ -109,7 +109,7 @@ internal sealed class RowPages(LeaderlessServices services, ReplicaServer server
             return (null, invalid);
         }
 
-        if (Partitions.ArePlaced(table))
+        if (Partitions.IsPlaced(table))
         {
             var page = new PlacedPage(services, server, table, range, options.WithDefaultsOf(table));
             await page.ReadAsync(reservation, cancellation).ConfigureAwait(false);
@@ -135,7 +135,7 @@ internal sealed class RowPages(LeaderlessServices services, ReplicaServer server
 
             if (services.ReplicasOf(table.Created).Version == replicaSet.Version)
             {
-                return quorum.IsMetBy(pages.Count)
+                return quorum.MayContinueWith(pages.Count)
                     ? (pages, null)
                     : (null, new RowOutcome.TooFewReplicas(pages.Count, quorum.Needed, replicaSet.Nodes.Length));
             }
@@ -171,7 +171,7 @@ internal sealed class RowPages(LeaderlessServices services, ReplicaServer server
                 // No replica is left to query or to wait for.
                 break;
             }
-            else if (quorum.IsMetBy(pages.Count) && pending.TrueForAll(one => IsDown(one.Node)))
+            else if (quorum.MayContinueWith(pages.Count) && pending.TrueForAll(one => IsDown(one.Node)))
             {
                 // A sloppy read has a page, and the remaining replicas seem down.
                 break;

@@ -43,10 +43,10 @@ internal readonly record struct VersionedWrite(
     /// <summary>
     /// The versions that the client has read and wants to replace, from its context token; null without a context.
     /// </summary>
-    public VersionVector? Replaced { get; init; }
+    public VersionVector? ReplacedVersions { get; init; }
 
     /// <summary>What the client has read of a row with merged columns; null without a context.</summary>
-    public ReadContext? Read { get; init; }
+    public ReadContext? ClientRead { get; init; }
 
     /// <summary>The time at which its read phase started, in microseconds since 1970.</summary>
     public long StartedAt { get; init; }
@@ -95,7 +95,7 @@ internal readonly record struct VersionedWrite(
         }
 
         // A put without a context is treated as if its client had found no row.
-        return hasChanged || (exists && Replaced is null);
+        return hasChanged || (exists && ReplacedVersions is null);
     }
 
     /// <summary>
@@ -141,7 +141,7 @@ internal readonly record struct VersionedWrite(
             return new StampedWrite(new RowOutcome.TooManyWriters(maxOrigins));
         }
 
-        var latestSeen = Tombstones.Latest(row.Seen.With(Replaced ?? VersionVector.Empty));
+        var latestSeen = Tombstones.Latest(row.Seen.With(ReplacedVersions ?? VersionVector.Empty));
         var stamp = Stamp.At(Clock.Next(Math.Max(floor, latestSeen)), origin);
         return Table.Conflicts == ConflictRule.Merge ? MergeIntoColumns(row, stamp) : AddConcurrent(row, stamp);
     }
@@ -167,7 +167,7 @@ internal readonly record struct VersionedWrite(
     {
         var now = Clock.Now;
         var exists = row.Versions.Any(version => Tombstones.IsLive(version, now));
-        return MayRepeatEarlierAttempt(exists, hasChanged: Replaced?.Covers(row.Seen) == false)
+        return MayRepeatEarlierAttempt(exists, hasChanged: ReplacedVersions?.Covers(row.Seen) == false)
             ? new StampedWrite(new RowOutcome.RetryRejected())
             : ConcurrentVersions.Add(this, row, BuildVersion(row, stamp));
     }

@@ -121,7 +121,7 @@ internal sealed class AbandonedRows(
         await gossip.PersistAsync().ConfigureAwait(false);
 
         // First store that these rows no longer count, so that a crash can't bring them back into service.
-        if (Partitions.ArePlaced(table))
+        if (Partitions.IsPlaced(table))
         {
             await layouts.PersistAsync(table.Created).ConfigureAwait(false);
         }

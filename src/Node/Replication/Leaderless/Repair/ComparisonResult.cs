@@ -23,7 +23,7 @@ internal readonly record struct ComparisonResult(
     public bool IsOneWay { get; init; }
 
     /// <summary>Adds another result's counts to this one's.</summary>
-    public ComparisonResult With(ComparisonResult other) =>
+    public ComparisonResult Plus(ComparisonResult other) =>
         new(Rows + other.Rows, Fetched + other.Fetched, Sent + other.Sent, IsFinished && other.IsFinished, Completeness)
         {
             IsOneWay = IsOneWay || other.IsOneWay,

@@ -41,7 +41,7 @@ internal sealed partial class ReplicaAdmin(
 
         async Task<(string Node, ReplicaStatistics? State)> CountOnAsync(string node)
         {
-            var counting = Partitions.ArePlaced(table)
+            var counting = Partitions.IsPlaced(table)
                 ? placed.CountAsync(node, table, stop)
                 : CountAsync(node, table.Created, stop);
             return (node, await counting.ConfigureAwait(false));
@@ -55,7 +55,7 @@ internal sealed partial class ReplicaAdmin(
     public Task<(string Node, ComparisonResult Result)[]> CompareAsync(Table table, CancellationToken stop) =>
         WithPermitAsync(
             _comparisonPermits,
-            () => Partitions.ArePlaced(table) ? placed.CompareAsync(table, stop) : CompareAllAsync(table, stop),
+            () => Partitions.IsPlaced(table) ? placed.CompareAsync(table, stop) : CompareAllAsync(table, stop),
             stop
         );
 
@@ -128,7 +128,7 @@ internal sealed partial class ReplicaAdmin(
     /// an unreachable owner.
     /// </summary>
     private ImmutableArray<string> NodesOf(Table table) =>
-        Partitions.ArePlaced(table)
+        Partitions.IsPlaced(table)
             ? services.Gossip.Members.Sort(StringComparer.Ordinal)
             : services.Gossip.Membership.Nodes;
 

@@ -37,7 +37,7 @@ internal sealed class ConflictIndex(long maxBytes = 16 << 20)
     public int Count => _count;
 
     /// <summary>How often a row of a table has acquired several versions.</summary>
-    public long FoundIn(long table)
+    public long ConflictsFoundIn(long table)
     {
         lock (_gate)
         {

@@ -21,10 +21,10 @@ internal sealed partial class LocalReplica
     }
 
     /// <summary>A counter that rises when a row of a placed partition is written or removed.</summary>
-    public long WritesIn(long partition) => _writeCounts.GetValueOrDefault(partition);
+    public long WriteCountOf(long partition) => _writeCounts.GetValueOrDefault(partition);
 
-    /// <summary>Forgets <see cref="WritesIn"/> of dropped tables.</summary>
-    public void PruneWrites(Func<long, bool> isGone)
+    /// <summary>Forgets <see cref="WriteCountOf"/> of dropped tables.</summary>
+    public void PruneWriteCounts(Func<long, bool> isGone)
     {
         foreach (var (partition, _) in _writeCounts.Where(counted => isGone(StorageKeys.TableOf(counted.Key))))
         {
@@ -96,7 +96,7 @@ internal sealed partial class LocalReplica
         var partition = StorageKeys.PartitionOf(storageKey);
         if (StorageKeys.IsPlaced(partition))
         {
-            _writeCounts[partition] = WritesIn(partition) + 1;
+            _writeCounts[partition] = WriteCountOf(partition) + 1;
         }
     }
 }

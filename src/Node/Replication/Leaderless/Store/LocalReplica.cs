@@ -59,7 +59,7 @@ internal sealed partial class LocalReplica : IAsyncDisposable
         _log = log;
         _store = store;
         _onFailure = failed;
-        _gaps = new KeyGaps(WritesIn);
+        _gaps = new KeyGaps(WriteCountOf);
         _environment = environment;
     }
 

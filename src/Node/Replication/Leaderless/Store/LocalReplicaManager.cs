@@ -10,7 +10,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// </summary>
 /// <remarks>
 /// A table that the folder lacks is either new or lost. It is lost if this node has served it before
-/// (<see cref="StartedTables"/>), or if the node has lost its complete data folder and the table was created up to the
+/// (<see cref="ServedTables"/>), or if the node has lost its complete data folder and the table was created up to the
 /// revision <see cref="IReplicaNodes.LostUpTo"/>.
 /// <para>The other parts of this class: Damage sets a damaged or rolled-back folder aside, History drops the tables
 /// that a recovery has lost, and Restore imports the rows of a backup.</para>
@@ -34,7 +34,7 @@ internal sealed partial class LocalReplicaManager(
     /// <summary>
     /// The tables that this node has served, listed outside the replica's folder so that the list survives its loss.
     /// </summary>
-    private readonly StartedTables _servedTables = new(options.Data);
+    private readonly ServedTables _servedTables = new(options.Data);
     private readonly Lock _opening = new();
     private LocalReplica? _replica;
     private bool _stopped;

@@ -164,7 +164,7 @@ internal sealed class ReplicaMaintenance(
         foreach (var table in services.Tables.Leaderless)
         {
             await services.Local.OpenAsync(table.Created).ConfigureAwait(false);
-            if (Partitions.ArePlaced(table))
+            if (Partitions.IsPlaced(table))
             {
                 await services.Layouts.PersistAsync(table.Created).ConfigureAwait(false);
             }
@@ -184,7 +184,7 @@ internal sealed class ReplicaMaintenance(
         }
 
         services.Layouts.Prune(services.Tables);
-        replica.PruneWrites(services.Tables.IsGone);
+        replica.PruneWriteCounts(services.Tables.IsGone);
         delivery.Prune();
         await services.Gossip.PersistAsync().ConfigureAwait(false);
         await services.Guard.PersistAsync().ConfigureAwait(false);

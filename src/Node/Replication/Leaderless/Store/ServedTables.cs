@@ -11,7 +11,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// line for each table, and one for each history of the cluster in which the node has run (a recovery or a restore
 /// starts a new history). Thread-safe.
 /// </summary>
-internal sealed class StartedTables(string dataFolder)
+internal sealed class ServedTables(string dataFolder)
 {
     private readonly string _path = Path.Combine(dataFolder, LocalReplica.FolderName + ".made");
     private readonly Lock _gate = new();
