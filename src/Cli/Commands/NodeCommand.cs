@@ -13,7 +13,7 @@ internal static class NodeCommand
                 terminal,
                 globals,
                 "drain",
-                "Makes a node give up leadership and never lead, even after a restart. It still votes and replicates.",
+                "Makes a node lead only if no other can, even after a restart. It still votes and replicates.",
                 drained: true
             ),
             Change(terminal, globals, "undrain", "Lets a drained node lead again.", drained: false),
