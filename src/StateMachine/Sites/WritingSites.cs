@@ -43,16 +43,16 @@ internal sealed class WritingSites(IRowReader rows)
 
         var after = SharedRecord.Read(stored.Value);
         var earlier = revision > rows.OldestRevision ? rows.Get(SystemTables.Versions, recordKey, revision - 1) : null;
-        return names.Of(
-            earlier is null ? OriginOfFirstRecord(after, names) : OriginOf(SharedRecord.Read(earlier.Value), after)
-        );
+        return earlier is null
+            ? names.Of(OriginOfFirstRecord(after, names))
+            : names.Of(OriginOf(SharedRecord.Read(earlier.Value), after, names));
     }
 
     /// <summary>
     /// The origin of the version that has arrived or expired in this change. The row's newest version may have arrived
     /// earlier.
     /// </summary>
-    private static ulong OriginOf(SharedRecord earlier, SharedRecord record)
+    private static ulong OriginOf(SharedRecord earlier, SharedRecord record, SiteNames names)
     {
         var before = earlier.Versions;
         var after = record.Versions;
@@ -81,6 +81,13 @@ internal sealed class WritingSites(IRowReader rows)
 
         // Otherwise it is the latest write that the row had not seen before.
         var writes = StampsIn(after.Seen).Where(stamp => !before.Seen.Has(stamp));
+        if (!writes.Any() && after.Versions.Length < before.Versions.Length)
+        {
+            // No write has arrived: another site has dropped a version because a concurrent one had the same value.
+            // Reporting this site would make its subscriptions deliver one of its writes a second time.
+            writes = StampsIn(after.Seen).Where(stamp => !names.IsLocal(stamp.Origin));
+        }
+
         return writes.DefaultIfEmpty(after.Newest!.Stamp).Max().Origin;
     }
 

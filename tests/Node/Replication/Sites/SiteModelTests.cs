@@ -47,6 +47,28 @@ public sealed class SiteModelTests
     }
 
     [Fact]
+    public void Change_that_only_drops_a_duplicate_names_another_site()
+    {
+        using var story = new SiteStory("record");
+        var sites = story.Sites;
+        sites[1].Set("k", """{"v":1}""");
+        story.Wait();
+        sites[0].Set("k", """{"v":1}""");
+        sites[2].Hear(sites[0]);
+        sites[2].Hear(sites[1]);
+        story.Wait();
+        sites[0].Set("k", """{"v":2}""");
+        sites[0].Hear(sites[1]);
+        Assert.Equal(2, sites[0].Row("k").Versions.Length);
+
+        // s2 has dropped the write of s1, which equalled the first one of s0.
+        sites[0].Hear(sites[2]);
+
+        Assert.Single(sites[0].Row("k").Versions);
+        Assert.StartsWith($"{sites[1].Id >> 32:x8}", sites[0].LastWriter("k"), StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void Write_of_a_restored_site_covers_the_forgotten_versions_of_its_row()
     {
         using var story = new SiteStory("record");
