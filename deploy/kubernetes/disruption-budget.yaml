@@ -1,9 +1,11 @@
-# Of three nodes two must be there: whoever drains machines takes one of them at a time.
+# deploy/helm/generate writes this file from deploy/helm/raftcluster. Don't edit it.
+# A drain takes one node at a time, so a majority stays.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: raftcluster
-  labels: { app.kubernetes.io/name: raftcluster }
+  labels:
+    app.kubernetes.io/name: raftcluster
 spec:
   maxUnavailable: 1
   selector:

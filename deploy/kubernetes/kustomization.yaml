@@ -3,7 +3,8 @@
 #   kubectl create namespace raftcluster
 #   kubectl apply -k deploy/kubernetes
 #
-# Say which registry your image is in: deploy/node.dockerfile makes it. More: docs/start/install.md.
+# Say which registry your image is in: deploy/node.dockerfile makes it. The other files are generated from the
+# Helm chart, without TLS and tokens: docs/operate/helm.md.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: raftcluster

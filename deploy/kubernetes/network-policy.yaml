@@ -1,9 +1,11 @@
-# Nodes hear each other, and clients that are labelled as such, in this namespace or another one. Works where the network enforces policies.
+# deploy/helm/generate writes this file from deploy/helm/raftcluster. Don't edit it.
+# Only nodes reach the peer port. This works where the network enforces policies.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: raftcluster
-  labels: { app.kubernetes.io/name: raftcluster }
+  labels:
+    app.kubernetes.io/name: raftcluster
 spec:
   podSelector:
     matchLabels: { app.kubernetes.io/name: raftcluster }
@@ -18,6 +20,7 @@ spec:
     - from:
         - namespaceSelector: {}
           podSelector:
-            matchLabels: { raftcluster.client: "true" }
+            matchLabels:
+              raftcluster.client: "true"
       ports:
         - { port: http }

@@ -1,10 +1,13 @@
-# For clients: any node that is ready. A node passes on what only the leader can do.
+# deploy/helm/generate writes this file from deploy/helm/raftcluster. Don't edit it.
+# For clients: any node that is ready. A node forwards what only the leader can do.
 apiVersion: v1
 kind: Service
 metadata:
   name: raftcluster
-  labels: { app.kubernetes.io/name: raftcluster }
+  labels:
+    app.kubernetes.io/name: raftcluster
 spec:
+  type: ClusterIP
   selector: { app.kubernetes.io/name: raftcluster }
   ports:
     - { name: http, port: 8001, targetPort: http }
@@ -15,19 +18,22 @@ apiVersion: v1
 kind: Service
 metadata:
   name: raftcluster-leaderless
-  labels: { app.kubernetes.io/name: raftcluster }
+  labels:
+    app.kubernetes.io/name: raftcluster
 spec:
   publishNotReadyAddresses: true
   selector: { app.kubernetes.io/name: raftcluster }
   ports:
     - { name: http, port: 8001, targetPort: http }
 ---
-# The stateful set's own: a name for each pod, ready or not. By these the nodes know each other, whatever addresses their pods have today.
+# A name for each pod, ready or not. The nodes know each other by these names, which stay while addresses change.
 apiVersion: v1
 kind: Service
 metadata:
   name: raftcluster-nodes
-  labels: { app.kubernetes.io/name: raftcluster }
+  labels:
+    app.kubernetes.io/name: raftcluster
+    app.kubernetes.io/component: nodes
 spec:
   clusterIP: None
   publishNotReadyAddresses: true

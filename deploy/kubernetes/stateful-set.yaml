@@ -1,30 +1,42 @@
+# deploy/helm/generate writes this file from deploy/helm/raftcluster. Don't edit it.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: raftcluster
-  labels: { app.kubernetes.io/name: raftcluster }
+  labels:
+    app.kubernetes.io/name: raftcluster
 spec:
   serviceName: raftcluster-nodes
   replicas: 3
-  # A node is ready when it knows a leader: the first one of a new cluster would wait for the second for ever.
+  # A node is ready when it knows a leader, so the first one can't wait to be ready before the second starts.
   podManagementPolicy: Parallel
   minReadySeconds: 10
-  # One after the other, each waited for until it is ready. A node that stops hands over first.
+  # One pod at a time, each until it is ready. A leader that stops hands over first.
   updateStrategy: { type: RollingUpdate }
   persistentVolumeClaimRetentionPolicy: { whenDeleted: Retain, whenScaled: Retain }
   selector:
     matchLabels: { app.kubernetes.io/name: raftcluster }
   template:
     metadata:
-      labels: { app.kubernetes.io/name: raftcluster }
+      labels:
+        app.kubernetes.io/name: raftcluster
       annotations:
-        prometheus.io/scrape: "true"
-        prometheus.io/port: "8001"
+        checksum/config: "1839fd9acbc07a1c868f5bb3a20d26b821efcd9db4615948be967b0fb42e4c3f"
         prometheus.io/path: /metrics
+        prometheus.io/port: "8001"
+        prometheus.io/scrape: "true"
     spec:
       automountServiceAccountToken: false
-      # Variables of services could begin with RAFT_, and a node refuses options that it does not know.
+      # Variables of services could begin with RAFT_, and a node rejects options that it does not know.
       enableServiceLinks: false
+      securityContext:
+        fsGroup: 1654
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 1654
+        runAsNonRoot: true
+        runAsUser: 1654
+        seccompProfile:
+          type: RuntimeDefault
       # 3 s before the stop, three steps of 5 s at most, and the disk.
       terminationGracePeriodSeconds: 45
       affinity:
@@ -39,16 +51,14 @@ spec:
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels: { app.kubernetes.io/name: raftcluster }
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 1654
-        runAsGroup: 1654
-        fsGroup: 1654
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: { type: RuntimeDefault }
       containers:
         - name: node
-          image: raftcluster-node
+          image: "raftcluster-node:0.4.0"
+          imagePullPolicy: IfNotPresent
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL] }
           envFrom:
             - configMapRef: { name: raftcluster }
           env:
@@ -56,45 +66,46 @@ spec:
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
             - name: NAMESPACE
               valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
-            # By its pod's name, which stays.
             - name: RAFT_HTTP
               value: http://$(RAFT_NODE).raftcluster-nodes.$(NAMESPACE).svc:8001
             - name: RAFT_PEER
               value: $(RAFT_NODE).raftcluster-nodes.$(NAMESPACE).svc:7001
-            # These three begin the cluster; whoever else there is joins it, as after 'kubectl scale'.
-            - name: RAFT_MEMBERS
-              value: >-
-                raftcluster-0=http://raftcluster-0.raftcluster-nodes.$(NAMESPACE).svc:8001/raftcluster-0.raftcluster-nodes.$(NAMESPACE).svc:7001,raftcluster-1=http://raftcluster-1.raftcluster-nodes.$(NAMESPACE).svc:8001/raftcluster-1.raftcluster-nodes.$(NAMESPACE).svc:7001,raftcluster-2=http://raftcluster-2.raftcluster-nodes.$(NAMESPACE).svc:8001/raftcluster-2.raftcluster-nodes.$(NAMESPACE).svc:7001
             - name: RAFT_JOIN
               value: http://raftcluster.$(NAMESPACE).svc:8001
+            # These nodes start a cluster if there is none and all of them are empty.
+            - name: RAFT_MEMBERS
+              value: raftcluster-0=http://raftcluster-0.raftcluster-nodes.$(NAMESPACE).svc:8001/raftcluster-0.raftcluster-nodes.$(NAMESPACE).svc:7001,raftcluster-1=http://raftcluster-1.raftcluster-nodes.$(NAMESPACE).svc:8001/raftcluster-1.raftcluster-nodes.$(NAMESPACE).svc:7001,raftcluster-2=http://raftcluster-2.raftcluster-nodes.$(NAMESPACE).svc:8001/raftcluster-2.raftcluster-nodes.$(NAMESPACE).svc:7001
+            - { name: RAFT_FIRST_START, value: all }
+            # For raftctl, with 'kubectl exec'.
+            - { name: RAFT_ENDPOINTS, value: $(RAFT_HTTP) }
           ports:
             - { name: http, containerPort: 8001 }
             - { name: peer, containerPort: 7001 }
-          # It listens when its data is open: a long log may take minutes.
+          # The probes need no token. A node listens once its data is open, which may take minutes with a long log.
           startupProbe:
-            httpGet: { path: /livez, port: http }
+            httpGet: { path: /livez, port: http, scheme: HTTP }
             periodSeconds: 2
+            timeoutSeconds: 2
             failureThreshold: 300
           livenessProbe:
-            httpGet: { path: /livez, port: http }
+            httpGet: { path: /livez, port: http, scheme: HTTP }
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 3
           readinessProbe:
-            httpGet: { path: /readyz, port: http }
+            httpGet: { path: /readyz, port: http, scheme: HTTP }
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 2
           lifecycle:
-            # Until it has gone round that the pod is leaving, clients still come.
+            # Clients still come until the services have dropped the pod.
             preStop: { sleep: { seconds: 3 } }
           resources:
-            requests: { cpu: 500m, memory: 1Gi }
-            limits: { memory: 2Gi }
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: { drop: [ALL] }
+            limits:
+              memory: 2Gi
+            requests:
+              cpu: 500m
+              memory: 1Gi
           volumeMounts:
             - { name: data, mountPath: /data }
             - { name: tmp, mountPath: /tmp }
@@ -107,4 +118,4 @@ spec:
       spec:
         accessModes: [ReadWriteOncePod]
         resources:
-          requests: { storage: 10Gi }
+          requests: { storage: "10Gi" }

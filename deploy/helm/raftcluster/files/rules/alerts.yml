@@ -1,0 +1,317 @@
+# deploy/helm/generate writes this file from deploy/prometheus/rules/alerts.yml. Don't edit it.
+# Each alert has a page in docs/runbooks under its name, and a test in ../tests/alerts.yml.
+groups:
+  - name: raftcluster.alerts
+    rules:
+      - alert: RaftClusterNoLeader
+        expr: 'max by (job) (raftcluster_has_leader) == 0'
+        for: 15s
+        labels:
+          severity: critical
+        annotations:
+          summary: 'no node of {{ $labels.job }} knows a leader: nothing can be written'
+          runbook: docs/runbooks/RaftClusterNoLeader.md
+      - alert: RaftClusterNodeWithoutLeader
+        expr: 'raftcluster_has_leader == 0 and on (job) max by (job) (raftcluster_has_leader) == 1'
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} knows no leader, and others do'
+          runbook: docs/runbooks/RaftClusterNodeWithoutLeader.md
+      - alert: RaftClusterFrequentLeaderChanges
+        expr: 'max by (job) (increase(raftcluster_leader_changes_total[15m])) > 4'
+        for: 0s
+        labels:
+          severity: warning
+        annotations:
+          summary: 'the leader of {{ $labels.job }} changed more than four times in 15 minutes'
+          runbook: docs/runbooks/RaftClusterFrequentLeaderChanges.md
+      - alert: RaftClusterNodeDown
+        expr: 'up{job=~"raftcluster.*"} == 0'
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $labels.instance }} does not respond'
+          runbook: docs/runbooks/RaftClusterNodeDown.md
+      - alert: RaftClusterQuorumAtRisk
+        expr: 'raftcluster_voters > 2 and raftcluster_voters_in_contact - floor(raftcluster_voters / 2) - 1 < 1'
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'one more voter lost, and {{ $labels.job }} can write nothing'
+          runbook: docs/runbooks/RaftClusterQuorumAtRisk.md
+      - alert: RaftClusterFollowerLagging
+        expr: 'max by (job, peer) (raftcluster_follower_lag_seconds) > 10'
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.peer }} is more than ten seconds of writes behind its leader'
+          runbook: docs/runbooks/RaftClusterFollowerLagging.md
+      - alert: RaftClusterSlowLogSync
+        expr: 'raftcluster:log_sync_seconds:p99_5m > 0.1'
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} needs more than 100 ms to get its log to the disk, one time in a hundred'
+          runbook: docs/runbooks/RaftClusterSlowLogSync.md
+      - alert: RaftClusterSlowCommits
+        expr: 'raftcluster:commit_seconds:p99_5m > 0.5'
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'writes of {{ $labels.job }} take more than half a second to be committed, one time in a hundred'
+          runbook: docs/runbooks/RaftClusterSlowCommits.md
+      - alert: RaftClusterDiskLow
+        expr: 'raftcluster_disk_low == 1'
+        for: 0s
+        labels:
+          severity: critical
+        annotations:
+          summary: 'the disk of {{ $labels.instance }} is below its reserve: only writes that free space are accepted'
+          runbook: docs/runbooks/RaftClusterDiskLow.md
+      - alert: RaftClusterDiskFilling
+        expr: 'raftcluster_disk_free_bytes < 0.5 * raftcluster_disk_size_bytes and predict_linear(raftcluster_disk_free_bytes[1h], 4 * 3600) < raftcluster_disk_reserve_bytes + raftcluster_disk_working_bytes'
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'the disk of {{ $labels.instance }} will be below its reserve in four hours'
+          runbook: docs/runbooks/RaftClusterDiskFilling.md
+      - alert: RaftClusterDiverged
+        expr: 'raftcluster_state_check_hash != on (job) group_left () max by (job) (raftcluster_state_check_hash and on (job, instance) raftcluster_is_leader == 1) and on (job, instance) raftcluster_state_check_index == on (job) group_left () max by (job) (raftcluster_state_check_index and on (job, instance) raftcluster_is_leader == 1)'
+        for: 0s
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $labels.instance }} has other rows than its leader after the same entry'
+          runbook: docs/runbooks/RaftClusterDiverged.md
+      - alert: RaftClusterNotCompared
+        expr: 'increase(raftcluster_state_comparisons_total[10m]) == 0 and on (job, instance) raftcluster_is_leader == 0 and on (job, instance) raftcluster_has_leader == 1'
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} has not compared its rows with its leader''s for ten minutes'
+          runbook: docs/runbooks/RaftClusterNotCompared.md
+      - alert: RaftClusterFeedReaderLagging
+        expr: 'raftcluster_feed_reader_lag_seconds > 60'
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'a reader of the change feed of {{ $labels.instance }} is more than a minute behind'
+          runbook: docs/runbooks/RaftClusterFeedReaderLagging.md
+      - alert: RaftClusterStaleNode
+        expr: 'raftcluster_staleness_seconds > 5'
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} may be more than five seconds behind its leader'
+          runbook: docs/runbooks/RaftClusterStaleNode.md
+      - alert: RaftClusterApplyBehind
+        expr: 'raftcluster_commit_index - raftcluster_applied_index > 10000'
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} has more than 10,000 committed entries to apply'
+          runbook: docs/runbooks/RaftClusterApplyBehind.md
+      - alert: RaftClusterStoreStalled
+        expr: 'raftcluster_rocksdb_write_stopped == 1 or raftcluster_rocksdb_delayed_write_rate_bytes > 0'
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'RocksDB of {{ $labels.instance }} holds writes back'
+          runbook: docs/runbooks/RaftClusterStoreStalled.md
+      - alert: RaftClusterRebuilding
+        expr: 'raftcluster_rebuilding == 1'
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} has been filled from the others for half an hour'
+          runbook: docs/runbooks/RaftClusterRebuilding.md
+      - alert: RaftClusterSnapshotFailing
+        expr: '(increase(raftcluster_snapshots_sent_total{result="broken"}[15m]) >= 3 unless on (job, instance) increase(raftcluster_snapshots_sent_total{result="installed"}[15m]) > 0) or increase(raftcluster_snapshots_received_total{result="unfit"}[15m]) > 0'
+        for: 0s
+        labels:
+          severity: warning
+        annotations:
+          summary: 'snapshots of {{ $labels.instance }} break off, or are not fit to be installed'
+          runbook: docs/runbooks/RaftClusterSnapshotFailing.md
+      - alert: RaftClusterBackupFailed
+        expr: 'raftcluster_backup_failing == 1'
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'backups of {{ $labels.instance }} fail'
+          runbook: docs/runbooks/RaftClusterBackupFailed.md
+      - alert: RaftClusterBackupTooOld
+        expr: 'time() - raftcluster_backup_last_success_timestamp_seconds > 2 * raftcluster_backup_interval_seconds or (raftcluster_backup_interval_seconds unless raftcluster_backup_last_success_timestamp_seconds)'
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'the newest backup of {{ $labels.instance }} is older than twice the backup interval'
+          runbook: docs/runbooks/RaftClusterBackupTooOld.md
+      - alert: RaftClusterArchiveBehind
+        expr: 'raftcluster_archive_lag_seconds > 2 * raftcluster_archive_interval_seconds + 60'
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'the archive of {{ $labels.instance }} is {{ $value | humanizeDuration }} behind'
+          runbook: docs/runbooks/RaftClusterArchiveBehind.md
+      - alert: RaftClusterCertificateExpires
+        expr: 'raftcluster_certificate_expiry_timestamp_seconds - time() < 14 * 86400'
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'the certificate of {{ $labels.instance }} holds for less than two weeks'
+          runbook: docs/runbooks/RaftClusterCertificateExpires.md
+      - alert: RaftClusterHighErrorRate
+        expr: 'raftcluster:http_errors:ratio_5m > 0.05'
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'more than one in twenty requests to {{ $labels.job }} fails'
+          runbook: docs/runbooks/RaftClusterHighErrorRate.md
+      - alert: RaftClusterCopyIncomplete
+        expr: 'raftcluster_leaderless_incomplete_tables > 0'
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} has an incomplete replica of a table without a leader'
+          runbook: docs/runbooks/RaftClusterCopyIncomplete.md
+      - alert: RaftClusterRowsSetAside
+        expr: 'raftcluster_leaderless_lost_files > 0'
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} has set aside rows of a table without a leader'
+          runbook: docs/runbooks/RaftClusterRowsSetAside.md
+      - alert: RaftClusterCopyBehind
+        expr: 'raftcluster_leaderless_waiting_rows > 0'
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.peer }} does not accept rows of tables without a leader from {{ $labels.instance }}'
+          runbook: docs/runbooks/RaftClusterCopyBehind.md
+      - alert: RaftClusterOverloaded
+        expr: 'sum by (job) (rate(raftcluster_proposals_total{outcome="overloaded"}[5m])) > 0'
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.job }} rejects writes because too many are pending'
+          runbook: docs/runbooks/RaftClusterOverloaded.md
+      - alert: RaftClusterIdempotencyKeysFull
+        expr: 'raftcluster_idempotency_keys >= raftcluster_idempotency_keys_limit'
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} forgets outcomes of writes before their time'
+          runbook: docs/runbooks/RaftClusterIdempotencyKeysFull.md
+      - alert: RaftClusterSiteLinkWaits
+        expr: 'max by (job, site) (raftcluster_site_waiting) > 0'
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'the link of {{ $labels.job }} to the site {{ $labels.site }} waits'
+          runbook: docs/runbooks/RaftClusterSiteLinkWaits.md
+      - alert: RaftClusterSiteBacklogHigh
+        expr: 'raftcluster_site_backlog_ratio > 0.5'
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.job }} has used half of the backlog for the site {{ $labels.site }}'
+          runbook: docs/runbooks/RaftClusterSiteBacklogHigh.md
+      - alert: RaftClusterSiteClocksApart
+        expr: 'abs(raftcluster_site_clock_offset_seconds) > 1'
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'the clocks of {{ $labels.job }} and the site {{ $labels.site }} are more than a second apart'
+          runbook: docs/runbooks/RaftClusterSiteClocksApart.md
+      - alert: RaftClusterSiteBehind
+        expr: 'raftcluster_site_lag_seconds > 60'
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.job }} lacks what the site {{ $labels.site }} wrote more than a minute ago'
+          runbook: docs/runbooks/RaftClusterSiteBehind.md
+      - alert: RaftClusterSiteRowsAtRisk
+        expr: 'max by (job, site, kind) (raftcluster_site_warning) > 0'
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'the site {{ $labels.site }} puts shared rows of {{ $labels.job }} at risk: {{ $labels.kind }}'
+          runbook: docs/runbooks/RaftClusterSiteRowsAtRisk.md
+      - alert: RaftClusterConflictsOpen
+        expr: 'max by (job) (raftcluster_conflicts_open) > 0'
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: 'rows of {{ $labels.job }} have had several versions for an hour, and are still unresolved'
+          runbook: docs/runbooks/RaftClusterConflictsOpen.md
+      - alert: RaftClusterSubscriptionLagging
+        expr: 'max by (job, subscription) (raftcluster_subscription_lag_seconds) > 600'
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'the subscription {{ $labels.subscription }} of {{ $labels.job }} is more than ten minutes behind'
+          runbook: docs/runbooks/RaftClusterSubscriptionLagging.md
+      - alert: RaftClusterSubscriptionFailing
+        expr: 'max by (job, subscription) (raftcluster_subscription_failing_seconds) > 3600'
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'the subscription {{ $labels.subscription }} of {{ $labels.job }} has had no success for an hour'
+          runbook: docs/runbooks/RaftClusterSubscriptionFailing.md
+      - alert: RaftClusterSubscriptionHoldEnding
+        expr: 'max by (job, subscription) (raftcluster_subscription_hold_ratio) > 0.8'
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'the subscription {{ $labels.subscription }} of {{ $labels.job }} is about to lose history'
+          runbook: docs/runbooks/RaftClusterSubscriptionHoldEnding.md
+      - alert: RaftClusterSubscriptionLost
+        expr: 'max by (job, subscription) (raftcluster_subscription_state{state="lost"}) > 0'
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'the subscription {{ $labels.subscription }} of {{ $labels.job }} has lost history and delivers nothing'
+          runbook: docs/runbooks/RaftClusterSubscriptionLost.md
+      - alert: RaftClusterSubscriptionDeadLetters
+        expr: 'max by (job, subscription) (raftcluster_subscription_dead_letters) > 0'
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'the subscription {{ $labels.subscription }} of {{ $labels.job }} has dead letters'
+          runbook: docs/runbooks/RaftClusterSubscriptionDeadLetters.md

@@ -1,0 +1,70 @@
+{{/* The name of the cluster, which all objects' names begin with. */}}
+{{- define "raftcluster.name" -}}
+{{ .Release.Name }}{{ if not (contains "raftcluster" .Release.Name) }}-raftcluster{{ end }}
+{{- end }}
+
+{{/* The label that selects this cluster's nodes. It is the only one in selectors, which can never change. */}}
+{{- define "raftcluster.selector" -}}
+app.kubernetes.io/name: {{ include "raftcluster.name" . }}
+{{- end }}
+
+{{/* The metadata that all objects have. It ends with the labels, so that a template can add some. */}}
+{{- define "raftcluster.metadata" -}}
+namespace: {{ .Release.Namespace | quote }}
+labels:
+  {{ include "raftcluster.selector" . }}
+  app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end }}
+
+{{/* The same with the labels by which Prometheus selects its objects. They may replace the chart's. */}}
+{{- define "raftcluster.monitoringMetadata" -}}
+{{- $metadata := include "raftcluster.metadata" . | fromYaml }}
+{{- mergeOverwrite $metadata (dict "labels" .Values.monitoring.labels) | toYaml }}
+{{- end }}
+
+{{/* The scheme of the addresses that the nodes advertise. */}}
+{{- define "raftcluster.scheme" -}}
+{{ eq (include "raftcluster.tlsMode" .) "required" | ternary "https" "http" }}
+{{- end }}
+
+{{- define "raftcluster.tlsMode" -}}
+{{ if not .Values.tls.enabled }}off{{ else if .Values.tls.optional }}optional{{ else }}required{{ end }}
+{{- end }}
+
+{{- define "raftcluster.serviceHost" -}}
+{{ include "raftcluster.name" . }}.{{ .Release.Namespace }}.svc
+{{- end }}
+
+{{/* The domain in which each pod has its name. */}}
+{{- define "raftcluster.nodesDomain" -}}
+{{ include "raftcluster.name" . }}-nodes.{{ .Release.Namespace }}.svc
+{{- end }}
+
+{{/*
+The DNS names of the nodes' certificate, as JSON. They cover the most pods that the schema allows, so growth needs no
+new certificate. The pods' bare names are the members' ids: a node that missed the growth knows a caller only by its id.
+*/}}
+{{- define "raftcluster.certificateNames" -}}
+{{- $name := include "raftcluster.name" . }}
+{{- $names := list (printf "*.%s" (include "raftcluster.nodesDomain" .)) }}
+{{- range until 9 }}
+  {{- $names = append $names (printf "%s-%d" $name .) }}
+{{- end }}
+{{- range $service := list $name (printf "%s-leaderless" $name) }}
+  {{- $host := printf "%s.%s" $service $.Release.Namespace }}
+  {{- $names = concat $names (list $service $host (printf "%s.svc" $host) (printf "%s.svc.cluster.local" $host)) }}
+{{- end }}
+{{- concat $names .Values.tls.extraNames | uniq | toJson }}
+{{- end }}
+
+{{- define "raftcluster.tlsSecret" -}}
+{{ .Values.tls.existingSecret | default (printf "%s-tls" (include "raftcluster.name" .)) }}
+{{- end }}
+
+{{- define "raftcluster.adminSecret" -}}
+{{ .Values.auth.existingSecret | default (printf "%s-admin" (include "raftcluster.name" .)) }}
+{{- end }}
+
+{{- define "raftcluster.monitorSecret" -}}
+{{ .Values.monitoring.serviceMonitor.tokenSecret | default (printf "%s-monitor" (include "raftcluster.name" .)) }}
+{{- end }}

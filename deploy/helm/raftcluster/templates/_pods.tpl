@@ -1,0 +1,79 @@
+{{/* The part of a pod's spec that the nodes and the Jobs share. */}}
+{{- define "raftcluster.pod" -}}
+automountServiceAccountToken: false
+# Variables of services could begin with RAFT_, and a node rejects options that it does not know.
+enableServiceLinks: false
+{{- with .Values.serviceAccountName }}
+serviceAccountName: {{ quote . }}
+{{- end }}
+{{- with .Values.priorityClassName }}
+priorityClassName: {{ quote . }}
+{{- end }}
+{{- with .Values.image.pullSecrets }}
+imagePullSecrets:
+  {{- range . }}
+  - name: {{ quote . }}
+  {{- end }}
+{{- end }}
+{{- with .Values.nodeSelector }}
+nodeSelector: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- with .Values.tolerations }}
+tolerations: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- with .Values.podSecurityContext }}
+securityContext: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- end }}
+
+{{/* The part of a container that the nodes and the Jobs share. */}}
+{{- define "raftcluster.container" -}}
+{{- with .Values.image }}
+{{- $tagged := printf "%s:%s" .repository (.tag | default $.Chart.AppVersion) -}}
+image: {{ empty .digest | ternary $tagged (printf "%s@%s" .repository .digest) | quote }}
+imagePullPolicy: {{ .pullPolicy }}
+{{- end }}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: { drop: [ALL] }
+{{- end }}
+
+{{/* The spec of a node's volume claim. */}}
+{{- define "raftcluster.claim" -}}
+accessModes: [{{ .Values.storage.accessMode }}]
+{{- with .Values.storage.className }}
+storageClassName: {{ quote . }}
+{{- end }}
+resources:
+  requests: { storage: {{ quote .Values.storage.size }} }
+{{- end }}
+
+{{/* The nodes' options as variables, in JSON. They are the data of the ConfigMap. */}}
+{{- define "raftcluster.variables" -}}
+{{- $values := .Values }}
+{{- $options := deepCopy ($values.options | default dict) }}
+{{- $_ := set $options "cluster" (include "raftcluster.name" .) }}
+{{- /* Below the volume's root, which may have folders of its file system. */}}
+{{- $_ = set $options "data" "/data/node" }}
+{{- $_ = set $options "listen" "0.0.0.0" }}
+{{- $isSecure := and (eq (include "raftcluster.tlsMode" .) "required") $values.auth.enabled }}
+{{- $_ = set $options "insecure" (or (not $isSecure) (and $values.archive.enabled $values.archive.s3.allowHttp)) }}
+{{- with $values.signIn.allow }}
+  {{- $_ = set $options "issuer-allow" (join "," .) }}
+{{- end }}
+{{- $variables := dict }}
+{{- range $option, $value := $options }}
+  {{- /* JSON writes 2000000 where a template would write 2e+06. */}}
+  {{- $text := kindIs "string" $value | ternary $value (toJson $value) }}
+  {{- if not (kindIs "invalid" $value) }}
+    {{- $_ = set $variables (printf "RAFT_%s" (upper $option | replace "-" "_")) $text }}
+  {{- end }}
+{{- end }}
+{{- toJson $variables }}
+{{- end }}
+
+{{/* Quotes a text for env or args, where Kubernetes would replace $(NAME). */}}
+{{- define "raftcluster.literal" -}}
+{{ replace "$" "$$" . | toJson }}
+{{- end }}

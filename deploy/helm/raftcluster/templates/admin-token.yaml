@@ -1,0 +1,13 @@
+{{- if and .Values.auth.enabled (not .Values.auth.existingSecret) -}}
+{{- $secret := include "raftcluster.adminSecret" . }}
+{{- $stored := (lookup "v1" "Secret" .Release.Namespace $secret).data -}}
+# Generated once. It stays after an uninstall, as the volumes do.
+apiVersion: v1
+kind: Secret
+metadata:
+  name: {{ $secret }}
+  {{- include "raftcluster.metadata" . | nindent 2 }}
+  annotations:
+    helm.sh/resource-policy: keep
+data: {{- $stored | default (dict "token" (randAlphaNum 48 | b64enc)) | toYaml | nindent 2 }}
+{{- end }}

@@ -1,0 +1,62 @@
+{{- $name := include "raftcluster.name" . }}
+{{- $secret := include "raftcluster.tlsSecret" . }}
+{{- $names := include "raftcluster.certificateNames" . | fromJsonArray }}
+{{- if .Values.tls.certManager.enabled -}}
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata:
+  name: {{ $name }}
+  {{- include "raftcluster.metadata" . | nindent 2 }}
+spec:
+  secretName: {{ $secret }}
+  commonName: {{ $name }}
+  dnsNames: {{- toYaml $names | nindent 4 }}
+  # Nodes present it to each other as clients too.
+  usages: [digital signature, server auth, client auth]
+  privateKey: { algorithm: ECDSA, size: 256, rotationPolicy: Always }
+  issuerRef: {{- toYaml .Values.tls.certManager.issuerRef | nindent 4 }}
+{{- else if and .Values.tls.enabled (not .Values.tls.existingSecret) -}}
+{{- $authority := (lookup "v1" "Secret" .Release.Namespace (printf "%s-ca" $name)).data }}
+{{- $stored := lookup "v1" "Secret" .Release.Namespace $secret }}
+{{- $data := $stored.data }}
+{{- $checksum := toJson $names | sha256sum }}
+{{- /* Only a certificate that is missing, or has other names, is issued again. */}}
+{{- if ne $checksum (dig "metadata" "annotations" "checksum/names" "" $stored) }}
+  {{- $ca := "" }}
+  {{- if $authority }}
+    {{- $ca = buildCustomCert (get $authority "tls.crt") (get $authority "tls.key") }}
+  {{- else if $stored }}
+    {{- fail (printf "The Secret %s needs a new certificate, but its CA, the Secret %s-ca, is missing. %s" $secret $name
+        "Put that back, or use tls.existingSecret.") }}
+  {{- else }}
+    {{- $ca = genCA (printf "%s CA" $name) 7300 }}
+    {{- $authority = dict "tls.crt" (b64enc $ca.Cert) "tls.key" (b64enc $ca.Key) }}
+  {{- end }}
+  {{- $issued := genSignedCert $name list $names 1825 $ca }}
+  {{- $data = dict "tls.crt" (b64enc $issued.Cert) "tls.key" (b64enc $issued.Key) "ca.crt" (b64enc $ca.Cert) }}
+{{- end -}}
+# The nodes' certificate. It stays after an uninstall, as the volumes do.
+apiVersion: v1
+kind: Secret
+metadata:
+  name: {{ $secret }}
+  {{- include "raftcluster.metadata" . | nindent 2 }}
+  annotations:
+    helm.sh/resource-policy: keep
+    checksum/names: {{ quote $checksum }}
+type: kubernetes.io/tls
+data: {{- toYaml $data | nindent 2 }}
+{{- with $authority }}
+---
+# The CA with its key, which no pod mounts.
+apiVersion: v1
+kind: Secret
+metadata:
+  name: {{ $name }}-ca
+  {{- include "raftcluster.metadata" $ | nindent 2 }}
+  annotations:
+    helm.sh/resource-policy: keep
+type: kubernetes.io/tls
+data: {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- end }}

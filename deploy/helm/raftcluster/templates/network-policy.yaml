@@ -1,0 +1,33 @@
+{{- if .Values.networkPolicy.enabled -}}
+{{- $clients := .Values.networkPolicy.clients }}
+{{- if .Values.monitoring.serviceMonitor.enabled }}
+  {{- $clients = concat $clients .Values.monitoring.serviceMonitor.from }}
+{{- end }}
+{{- if .Values.signIn.issuers }}
+  {{- $job := dict "app.kubernetes.io/name" (printf "%s-issuers" (include "raftcluster.name" .)) }}
+  {{- $clients = append $clients (dict "podSelector" (dict "matchLabels" $job)) }}
+{{- end -}}
+# Only nodes reach the peer port. This works where the network enforces policies.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ include "raftcluster.name" . }}
+  {{- include "raftcluster.metadata" . | nindent 2 }}
+spec:
+  podSelector:
+    matchLabels: { {{ include "raftcluster.selector" . }} }
+  policyTypes: [Ingress]
+  ingress:
+    - from:
+        - podSelector:
+            matchLabels: { {{ include "raftcluster.selector" . }} }
+      ports:
+        - { port: http }
+        - { port: peer }
+    {{- /* A rule with an empty 'from' would admit everybody. */}}
+    {{- with $clients }}
+    - from: {{- toYaml . | nindent 8 }}
+      ports:
+        - { port: http }
+    {{- end }}
+{{- end }}

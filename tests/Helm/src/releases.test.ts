@@ -1,0 +1,135 @@
+// Installs and upgrades against the real kube-apiserver.
+import assert from 'node:assert/strict'
+import { readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { after, before, test } from 'node:test'
+import { apply, call, startApiServer, stopApiServer } from './api-server.js'
+import { find, parse, variable, type Job } from './objects.js'
+import { root, until } from './programs.js'
+import { Release } from './release.js'
+
+before(startApiServer)
+after(stopApiServer)
+
+const secretsOf = (release: Release) =>
+  Promise.all(['admin', 'ca', 'tls'].map(async name => (await release.get('Secret', `raftcluster-${name}`)).data))
+const foundersOf = async (release: Release) => variable(await release.statefulSet(), 'RAFT_MEMBERS')?.split(',').length
+
+async function createPods(release: Release): Promise<void> {
+  const { replicas } = (await release.statefulSet()).spec
+  for (let ordinal = 0; ordinal < replicas; ordinal++) await release.createNodePod(ordinal)
+}
+
+test('secrets and the record of growth outlast an upgrade and an uninstall', async () => {
+  const release = await Release.prepare('kept')
+  assert.match(await release.deploy(), /kubectl -n kept exec raftcluster-0 -- raftctl status/)
+  const secrets = await secretsOf(release)
+  const { template } = (await release.statefulSet()).spec
+  await release.deploy()
+  assert.deepEqual((await release.statefulSet()).spec.template, template, 'no pod restarts')
+  assert.equal(await foundersOf(release), 3)
+
+  await release.deploy({ replicas: 5 })
+  await createPods(release)
+  assert.equal(await foundersOf(release), undefined)
+  await release.helm(['uninstall', 'raftcluster'])
+  await assert.rejects(release.deploy(), /The cluster has 5 nodes, and replicas is 3/)
+  await release.deploy({ replicas: 5 })
+  assert.equal(await foundersOf(release), undefined)
+  assert.deepEqual(await secretsOf(release), secrets)
+})
+
+test('a new name or a deleted certificate gets a certificate of the same CA', async () => {
+  const release = await Release.prepare('renewed')
+  await release.deploy()
+  const [, ca, first] = await secretsOf(release)
+  const values = { tls: { extraNames: ['raft.example.com'] } }
+  await release.deploy(values)
+  const [, , second] = await secretsOf(release)
+  await release.delete('Secret', 'raftcluster-tls')
+  await release.deploy(values)
+  const [, , third] = await secretsOf(release)
+  assert.equal(new Set([first, second, third].map(data => data?.['tls.crt'])).size, 3)
+  assert.deepEqual([second?.['ca.crt'], third?.['ca.crt']], [ca?.['tls.crt'], ca?.['tls.crt']])
+
+  await release.delete('Secret', 'raftcluster-ca')
+  await assert.rejects(release.deploy(), /raftcluster-ca, is missing/)
+})
+
+test('shrinking is refused until the members are removed', async () => {
+  const release = await Release.prepare('shrunk')
+  await release.deploy({ replicas: 5 })
+  await createPods(release)
+  assert.equal(await foundersOf(release), 5)
+  await release.reportExit(4, 1)
+  await assert.rejects(release.deploy(), /member remove raftcluster-4\n.*member remove raftcluster-3\n/)
+  await release.reportExit(4, 9)
+  await assert.rejects(release.deploy(), /first:\n.*member remove raftcluster-3\nTry/)
+  assert.equal((await release.statefulSet()).spec.replicas, 5)
+
+  assert.match(await release.deploy({ removedMembers: ['raftcluster-3'] }), /delete pvc data-raftcluster-4/)
+  await assert.rejects(release.deploy({ replicas: 5 }), /delete pvc data-raftcluster-3/)
+  await release.delete('PersistentVolumeClaim', 'data-raftcluster-3')
+  await release.delete('PersistentVolumeClaim', 'data-raftcluster-4')
+  await release.deploy({ replicas: 5 })
+  assert.equal(await foundersOf(release), undefined)
+})
+
+test('changes that would break a running cluster are refused', async () => {
+  const release = await Release.prepare('guarded')
+  await release.deploy({ tls: { enabled: false } })
+  await assert.rejects(release.deploy(), /tls.optional first/)
+  await assert.rejects(release.deploy({ replicas: 5, initialReplicas: 5 }), /initialReplicas is 3/)
+  const archive = { url: 's3://vault', s3: { ambient: true } }
+  await assert.rejects(release.deploy({ restore: { enabled: true }, archive }), /A restore makes a new cluster/)
+})
+
+test('the API server accepts the objects and pods of every optional value', async () => {
+  // These definitions accept any content. values.test.ts checks that against the real schemas.
+  for (const [group, kind] of [['cert-manager.io', 'Certificate'], ['monitoring.coreos.com', 'ServiceMonitor'],
+    ['monitoring.coreos.com', 'PrometheusRule']]) {
+    const plural = `${kind.toLowerCase()}s`
+    const schema = { openAPIV3Schema: { type: 'object', 'x-kubernetes-preserve-unknown-fields': true } }
+    const versions = [{ name: 'v1', served: true, storage: true, schema }]
+    await apply('', {
+      apiVersion: 'apiextensions.k8s.io/v1',
+      kind: 'CustomResourceDefinition',
+      metadata: { name: `${plural}.${group}` },
+      spec: { group, scope: 'Namespaced', names: { kind, plural }, versions },
+    })
+    await until(() => call('GET', `/apis/${group}/v1/${plural}`))
+  }
+
+  const release = await Release.prepare('123')
+  const everything = '--values=tests/Helm/everything.yaml'
+  const restore = { enabled: true, toTime: '2027-01-31T17:59:00+01:00', history: 'a: b', identitySecret: 'no' }
+  await release.deploy({ restore }, everything)
+  await release.createPod('restore', find<Job>(await release.rendered('manifest'), 'Job').spec.template)
+
+  await release.deploy({ image: { digest: `sha256:${'0'.repeat(64)}` } }, everything)
+  await release.createNodePod(0)
+  const hook = find<Job>(await release.rendered('hooks'), 'Job')
+  await apply(release.namespace, hook)
+  await release.createPod('issuers', hook.spec.template)
+})
+
+test('deploy/kubernetes applies over the manifests of 0.3.0, and Helm can adopt it', async () => {
+  const release = await Release.prepare('manifests')
+  const read = (...path: string[]) => parse(readFileSync(join(root, ...path), 'utf8'))
+  const old = read('tests/Helm/manifests-0.3.0.yaml')
+  const current = readdirSync(join(root, 'deploy/kubernetes'))
+    .filter(file => file.endsWith('.yaml') && file !== 'kustomization.yaml')
+    .flatMap(file => read('deploy/kubernetes', file))
+  for (const object of [...old, ...current]) await apply(release.namespace, object)
+  assert.ok(current.every(object => object.kind !== 'Secret'))
+  for (const { kind, metadata } of old) find(current, kind, metadata.name)
+
+  // Old and new pods run together, and a pod of 0.3.0 that restarts reads the new ConfigMap.
+  assert.deepEqual(find(current, 'ConfigMap').data, find(old, 'ConfigMap').data)
+  for (const name of ['RAFT_HTTP', 'RAFT_PEER', 'RAFT_MEMBERS', 'RAFT_JOIN']) {
+    assert.equal(variable(find(current, 'StatefulSet'), name), variable(find(old, 'StatefulSet'), name))
+  }
+
+  await release.deploy({}, '--values=deploy/helm/kubernetes-values.yaml', '--take-ownership', '--force-conflicts')
+  assert.equal(await foundersOf(release), 3)
+})

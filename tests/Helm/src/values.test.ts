@@ -1,0 +1,107 @@
+// What the chart renders and rejects without an API server.
+import assert from 'node:assert/strict'
+import { X509Certificate } from 'node:crypto'
+import { readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { Certificate } from '@kubernetes-models/cert-manager/cert-manager.io/v1/Certificate'
+import { PrometheusRule } from '@kubernetes-models/prometheus-operator/monitoring.coreos.com/v1/PrometheusRule'
+import { ServiceMonitor } from '@kubernetes-models/prometheus-operator/monitoring.coreos.com/v1/ServiceMonitor'
+import { parse as parseYaml } from 'yaml'
+import { decode, find, variable, type Resource, type StatefulSet } from './objects.js'
+import { root, run } from './programs.js'
+import { chart, template } from './release.js'
+
+const read = (path: string) => readFileSync(join(root, path), 'utf8')
+const everything = await template({}, '--values=tests/Helm/everything.yaml')
+const ownSecrets = { tls: { existingSecret: 'mine' }, auth: { existingSecret: 'mine' } }
+
+test('the chart passes the linter, and has the version of the product', async () => {
+  await run('helm', ['lint', '--strict', chart])
+  const product = /<Version>(.+)<\/Version>/.exec(read('Directory.Build.props'))?.[1]
+  const { version, appVersion } = parseYaml(read(`${chart}/Chart.yaml`)) as Record<string, string>
+  assert.deepEqual([version, appVersion], [product, product])
+})
+
+test('the certificate covers the last pod that can be added', async () => {
+  const secret = find(await template({}, '--namespace=shop'), 'Secret', 'raftcluster-tls')
+  const certificate = new X509Certificate(decode(secret, 'tls.crt'))
+  assert.ok(certificate.checkIssued(new X509Certificate(decode(secret, 'ca.crt'))))
+  for (const host of ['raftcluster-8', 'raftcluster-8.raftcluster-nodes.shop.svc', 'raftcluster.shop.svc']) {
+    assert.ok(certificate.checkHost(host), host)
+  }
+})
+
+test('with existing secrets, two renderings are equal and have no secret', async () => {
+  const objects = await template(ownSecrets)
+  assert.deepEqual(await template(ownSecrets), objects)
+  assert.ok(objects.every(object => object.kind !== 'Secret'))
+})
+
+test('without an API server, only initialReplicas nodes start a cluster', async () => {
+  const founders = async (values: object) =>
+    variable(find<StatefulSet>(await template({ ...ownSecrets, ...values }), 'StatefulSet'), 'RAFT_MEMBERS')
+      ?.split(',').length
+  assert.equal(await founders({}), 3)
+  assert.equal(await founders({ replicas: 5 }), undefined)
+  assert.equal(await founders({ replicas: 5, initialReplicas: 5 }), 5)
+  assert.equal(await founders({ initialReplicas: 0 }), undefined)
+})
+
+test('values stay the text that they were', () => {
+  const config = find(everything, 'ConfigMap', 'raftcluster').data
+  assert.deepEqual(
+    [config?.RAFT_IDEMPOTENCY_KEYS, config?.RAFT_ETCD_METRICS, config?.RAFT_SITE, config?.RAFT_AUDIT_LOG],
+    ['3000000', 'true', '007', '/data/a: "b" # $(RAFT_NODE) {{ c }}'])
+  assert.equal(variable(find(everything, 'StatefulSet'), 'RAFT_BACKUP_URL'), 's3://vault/a, $$(RAFT_NODE)')
+  assert.match(find(everything, 'ConfigMap', 'raftcluster-issuers').data?.['shop.json'] ?? '', /"on":\["notes/)
+})
+
+test('the objects of cert-manager and Prometheus fit their schemas', () => {
+  new Certificate(find(everything, 'Certificate') as never).validate()
+  new ServiceMonitor(find(everything, 'ServiceMonitor') as never).validate()
+  new PrometheusRule(find(everything, 'PrometheusRule') as never).validate()
+})
+
+test('the PrometheusRule has the rules of deploy/prometheus', () => {
+  const groups = readdirSync(join(root, 'deploy/prometheus/rules')).sort()
+    .flatMap(file => (parseYaml(read(`deploy/prometheus/rules/${file}`)) as { groups: unknown[] }).groups)
+  assert.deepEqual(find(everything, 'PrometheusRule').spec, { groups })
+})
+
+test('an empty list of clients admits no client', async () => {
+  const objects = await template({ ...ownSecrets, networkPolicy: { clients: [] } })
+  assert.equal(find<Resource<{ ingress: unknown[] }>>(objects, 'NetworkPolicy').spec.ingress.length, 1)
+})
+
+const bucket = { enabled: true, url: 's3://vault' }
+const issuers = { shop: { issuer: 'https://id.example', audience: 'raft' } }
+const wrong: [object, RegExp][] = [
+  [{ replica: 5 }, /replica/],
+  [{ replicas: 2 }, /replicas/],
+  [{ replicas: 10 }, /replicas/],
+  [{ tls: { enable: false } }, /enable/],
+  [{ tls: { enabled: 'false' } }, /enabled/],
+  [{ image: { tag: 0.4 } }, /tag/],
+  [{ image: { repository: 'registry.example/node:1' } }, /repository/],
+  [{ storage: { size: '10GB' } }, /size/],
+  [{ resources: { limit: { memory: '1Gi' } } }, /limit/],
+  [{ options: { 'keep-histroy': '1h' } }, /keep-histroy is not an option/],
+  [{ options: { members: 'a' } }, /the chart's to set/],
+  [{ options: { 'tls-client-required': true } }, /would reject the probes/],
+  [{ podLabels: { 'app.kubernetes.io/name': 'other' } }, /can't replace/],
+  [{ tls: { certManager: { enabled: true } } }, /needs issuerRef.name/],
+  [{ tls: { enabled: false, existingSecret: 'mine' } }, /need tls.enabled/],
+  [{ archive: { enabled: true } }, /needs archive.url/],
+  [{ archive: bucket }, /exactly one/],
+  [{ archive: { ...bucket, s3: { ambient: true, endpoint: 'http://s3.example' } } }, /has no TLS/],
+  [{ archive: { recipients: ['AGE-SECRET-KEY-1'] } }, /recipients/],
+  [{ signIn: { issuers } }, /signIn.allow must name/],
+  [{ signIn: { issuers }, auth: { enabled: false } }, /need auth.enabled/],
+  [{ removedMembers: ['raftcluster-3'], replicas: 5 }, /Take it out/],
+]
+for (const [values, message] of wrong) {
+  test(`${JSON.stringify(values)} is rejected`, () =>
+    // The first line is the command.
+    assert.rejects(template(values), (error: Error) => message.test(error.message.replace(/.*/, ''))))
+}
