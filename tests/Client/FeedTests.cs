@@ -121,10 +121,43 @@ public sealed class FeedTests : IDisposable
     }
 
     [Fact]
-    public async Task Rows_begin_anew_when_cut_off_and_are_not_resent_once_whole()
+    public async Task Rows_resume_after_the_last_one_when_the_token_ends()
+    {
+        const string Closed = """{"event":"closed","reason":"unauthenticated","next":0}""" + "\n";
+        _script
+            .Answer(200, Rows(10, "a", "b/&") + Closed)
+            .Answer(200, Rows(10, "c") + Closed)
+            .Answer(200, Progress(10))
+            .Answer(200, Change(13));
+
+        var events = await _script.Client(_time).Follow(new FeedQuery { From = 0 }).Take(3).ToListAsync(Cancellation);
+
+        Assert.Equal([true, false, false], events.Select(change => change.BeginsSnapshot));
+        Assert.Equal(
+            ["from=0", "from=0&resume=10%2Fkv%2Fb%2F%26", "from=0&resume=10%2Fkv%2Fc", "from=11"],
+            _script.Requests.Select(asked => asked.Target.Split('?')[1])
+        );
+    }
+
+    [Fact]
+    public async Task Rows_restart_after_a_key_that_is_too_long_for_a_url()
+    {
+        _script.Answer(200, Rows(10, "a") + Rows(10, new string('k', 5000))).Answer(200, Rows(12, "a"));
+
+        var events = await _script.Client(_time).Follow(new FeedQuery { From = 0 }).Take(3).ToListAsync(Cancellation);
+
+        Assert.Equal([true, false, true], events.Select(change => change.BeginsSnapshot));
+        Assert.Equal("/v1/changes?from=0", _script.Requests[1].Target);
+    }
+
+    [Theory]
+    [InlineData(400, "malformed")]
+    [InlineData(410, "compacted")]
+    public async Task Rows_restart_if_resume_is_rejected_and_are_not_resent_once_complete(int status, string code)
     {
         _script
             .Answer(200, Rows(10, "a"))
+            .Problem(status, code, "not-applied", retryable: false)
             .Answer(200, Rows(12, "a", "b") + Rows(12, "c") + Progress(12))
             .Answer(200, Change(13));
         var feed = _script.Client(_time).Follow(new FeedQuery { From = 0 });
@@ -142,8 +175,8 @@ public sealed class FeedTests : IDisposable
 
         Assert.Equal(["10 True True a ", "12 True True a b ", "12 True False c ", "13 False False k 14"], seen);
         Assert.Equal(
-            ["/v1/changes?from=0", "/v1/changes?from=0", "/v1/changes?from=13"],
-            _script.Requests.Select(asked => asked.Target)
+            ["from=0", "from=0&resume=10%2Fkv%2Fa", "from=0", "from=13"],
+            _script.Requests.Select(asked => asked.Target.Split('?')[1])
         );
     }
 

@@ -7,46 +7,15 @@ namespace RaftCluster.Client;
 /// Adds the current token to every request. If a node rejects it, the token may just have been rotated, so the handler
 /// fetches it again and resends the request once if it has changed.
 /// </summary>
-internal sealed class TokenRefreshHandler(
-    HttpMessageHandler inner,
-    Func<string?, CancellationToken, ValueTask<string?>> getToken
-) : DelegatingHandler(inner)
+internal sealed class TokenRefreshHandler(HttpMessageHandler inner, TokenSource tokens) : DelegatingHandler(inner)
 {
-    /// <summary>
-    /// Returns the source of the current token; null if the token is fixed. The source takes the token that a node has
-    /// just rejected, or null.
-    /// </summary>
-    /// <exception cref="IOException">The token's file can't be read, or holds none.</exception>
-    internal static Func<string?, CancellationToken, ValueTask<string?>>? Of(RaftClusterOptions options)
-    {
-        if (options.RenewToken is { } renew)
-        {
-            return new TokenRenewal(renew, options.Time).GetAsync;
-        }
-
-        if (options.TokenProvider is { } provider)
-        {
-            return (_, cancellation) => provider(cancellation);
-        }
-
-        if (options.TokenFile is not { } path)
-        {
-            return null;
-        }
-
-        var file = new TokenFile(path, options.Time);
-        _ = file.Newest(forceReload: true);
-        return (rejected, _) => ValueTask.FromResult<string?>(file.Newest(forceReload: rejected is not null));
-    }
-
     protected override async Task<HttpResponseMessage> SendAsync(
         HttpRequestMessage request,
         CancellationToken cancellationToken
     )
     {
-        var token = await getToken(null, cancellationToken);
-        SetAuthorization(request, token);
-        var response = await base.SendAsync(request, cancellationToken);
+        var token = await tokens.GetAsync(null, cancellationToken);
+        var response = await SendWithAsync(request, token, cancellationToken);
         if (response.StatusCode is not HttpStatusCode.Unauthorized)
         {
             return response;
@@ -55,7 +24,7 @@ internal sealed class TokenRefreshHandler(
         string? reloaded;
         try
         {
-            reloaded = await getToken(token ?? "", cancellationToken);
+            reloaded = await tokens.GetAsync(token ?? "", cancellationToken);
         }
         catch
         {
@@ -69,17 +38,27 @@ internal sealed class TokenRefreshHandler(
         }
 
         response.Dispose();
-        SetAuthorization(request, reloaded);
-        return await base.SendAsync(request, cancellationToken);
+        return await SendWithAsync(request, reloaded, cancellationToken);
     }
 
-    private static void SetAuthorization(HttpRequestMessage request, string? token)
+    private Task<HttpResponseMessage> SendWithAsync(
+        HttpRequestMessage request,
+        string? token,
+        CancellationToken cancellation
+    )
     {
         _ = request.Headers.Remove("Authorization");
         if (HeaderText.OrNone(token, "The token") is { } validToken)
         {
             request.Headers.Put("Authorization", $"Bearer {validToken}");
         }
+
+        if (request.Options.TryGetValue(TokenWatch.Key, out var watch))
+        {
+            watch.Record(token);
+        }
+
+        return base.SendAsync(request, cancellation);
     }
 }
 

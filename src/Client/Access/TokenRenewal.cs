@@ -55,6 +55,14 @@ internal sealed class TokenRenewal(Func<string?, CancellationToken, ValueTask<st
         }
     }
 
+    /// <summary>Returns the newest token without waiting, even an expired one. Starts a renewal that is due.</summary>
+    internal string? Peek()
+    {
+        var now = time.GetUtcNow();
+        _ = now >= _cached?.RenewAt ? JoinOrStart(null, now) : null;
+        return _cached?.Token;
+    }
+
     /// <summary>A JWT's lifetime, by its issuer's clock if it has <c>iat</c>.</summary>
     private static TimeSpan LifetimeOf(string token, DateTimeOffset now)
     {

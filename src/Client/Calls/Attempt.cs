@@ -32,7 +32,11 @@ internal abstract record Attempt
     internal sealed record NotSent(string Reason, Exception Cause) : Attempt;
 
     /// <summary>The request may have reached the node, and no complete response arrived.</summary>
-    internal sealed record Lost(string Reason, Exception Cause) : Attempt;
+    internal sealed record Lost(string Reason, Exception Cause) : Attempt
+    {
+        /// <summary>Whether the client ended it to send it with a new token. The node is not at fault.</summary>
+        internal bool HasOldToken { get; init; }
+    }
 }
 
 /// <summary>The parsed headers that are common to all responses.</summary>

@@ -35,8 +35,15 @@ internal sealed class AttemptTimer : IDisposable
     private long _longestPauseTicks;
     private volatile bool _isDisposed;
 
-    internal AttemptTimer(NodeMonitor monitor, Uri endpoint, AttemptLimits limits, CancellationToken cancellation)
+    internal AttemptTimer(
+        NodeMonitor monitor,
+        Uri endpoint,
+        AttemptLimits limits,
+        CancellationToken cancellation,
+        TokenWatch? tokenWatch = null
+    )
     {
+        TokenWatch = tokenWatch;
         _monitor = monitor;
         _endpoint = endpoint;
         _limits = limits;
@@ -59,6 +66,12 @@ internal sealed class AttemptTimer : IDisposable
 
     /// <summary>Why the timer ended the attempt.</summary>
     internal string Reason { get; private set; } = "no response in time";
+
+    /// <summary>Ends the attempt when its access token is replaced; null if the attempt continues then.</summary>
+    internal TokenWatch? TokenWatch { get; }
+
+    /// <summary>Whether <see cref="TokenWatch"/> ended the attempt.</summary>
+    internal bool HasOldToken { get; private set; }
 
     private TimeProvider Time => _monitor.Time;
 
@@ -95,6 +108,14 @@ internal sealed class AttemptTimer : IDisposable
             return;
         }
 
+        if (TokenWatch is { IsReplaced: true })
+        {
+            HasOldToken = true;
+            Reason = "the token was renewed";
+            End();
+            return;
+        }
+
         var lastProgressAt = Volatile.Read(ref _lastProgressAt);
         var elapsed = Time.GetElapsedTime(StartedAt);
         // Buffers and proxies hide the progress of an upload's last part, so any sign of life from the node counts as
@@ -124,7 +145,8 @@ internal sealed class AttemptTimer : IDisposable
             return;
         }
 
-        _ = _timer.Change(Shorter(left, isWatched ? Period : Period * 10), Timeout.InfiniteTimeSpan);
+        var period = isWatched || TokenWatch is not null ? Period : Period * 10;
+        _ = _timer.Change(Shorter(left, period), Timeout.InfiniteTimeSpan);
     }
 
     /// <inheritdoc/>

@@ -15,7 +15,7 @@ internal sealed record Call(HttpMethod Method, string Target)
 
     /// <summary>
     /// Builds the target from the remaining timeout, for calls that wait on the node; null always uses
-    /// <see cref="Target"/>.
+    /// <see cref="Target"/>. Such a call is sent again whenever its token is renewed.
     /// </summary>
     internal Func<TimeSpan, string>? TargetWithin { get; init; }
 

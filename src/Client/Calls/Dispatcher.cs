@@ -170,6 +170,12 @@ internal sealed class Dispatcher(
             // 4. Record the failure, switch to another node, and back off.
             failures.Record(endpoint, attempt, RetryPolicy.MayHaveApplied(call.Kind, attempt));
             call = failures.MayBeApplied && call.IsRepeat != true ? call with { IsRepeat = true } : call;
+            if (attempt is Attempt.Lost { HasOldToken: true })
+            {
+                // No pause, because a node keeps a waiter's position for only a second after its request has ended.
+                continue;
+            }
+
             if (!RetryPolicy.IsRateLimited(attempt))
             {
                 _selector.Avoid(endpoint);
@@ -265,7 +271,8 @@ internal sealed class Dispatcher(
 
     private async Task<Attempt> TryAsync(Call call, Uri endpoint, AttemptLimits limits, CancellationToken cancellation)
     {
-        using var timer = new AttemptTimer(monitor, endpoint, limits, cancellation);
+        var tokenWatch = call.TargetWithin is null ? null : transport.WatchToken();
+        using var timer = new AttemptTimer(monitor, endpoint, limits, cancellation, tokenWatch);
         var body = call.Body is { } bytes ? new TrackedContent(bytes, timer) : null;
         try
         {
@@ -277,6 +284,11 @@ internal sealed class Dispatcher(
         catch (OperationCanceledException stopped)
         {
             cancellation.ThrowIfCancellationRequested();
+            if (timer.HasOldToken)
+            {
+                return new Attempt.Lost(timer.Reason, stopped) { HasOldToken = true };
+            }
+
             // Only HTTP/1.1 sends headers and body together, so only there does an unread body prove that nothing was
             // sent.
             return body is { HasStarted: false } && !options.Http2

@@ -47,8 +47,8 @@ public sealed record ChangeEvent(
     public bool IsProgress => Changes.IsEmpty;
 
     /// <summary>
-    /// Whether the snapshot starts with this event. If the feed is interrupted during the snapshot, the snapshot
-    /// restarts at a later revision, and the caller must discard the rows received so far.
+    /// Whether the snapshot starts with this event. An interrupted snapshot that can't be resumed restarts at a later
+    /// revision, and the caller must then discard the rows received so far.
     /// </summary>
     public bool BeginsSnapshot { get; init; }
 

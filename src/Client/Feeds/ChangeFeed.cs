@@ -1,8 +1,11 @@
+using System.Globalization;
+using System.Net;
+
 namespace RaftCluster.Client;
 
 /// <summary>
 /// A stream of the cluster's committed transactions, in order and exactly once. It reconnects to other nodes as needed,
-/// without repeating or skipping a transaction. Only an interrupted initial snapshot is sent again, marked by
+/// without repeating or skipping a transaction. Only an initial snapshot that can't be resumed is sent again, marked by
 /// <see cref="ChangeEvent.BeginsSnapshot"/>. The feed ends on cancellation or with an exception, and supports one
 /// reader at a time.
 /// </summary>
@@ -14,6 +17,9 @@ namespace RaftCluster.Client;
 /// </remarks>
 public class ChangeFeed : IAsyncEnumerable<ChangeEvent>
 {
+    /// <summary>A node or proxy may close the connection over a longer URL, instead of rejecting it.</summary>
+    private const int MaxResumeLength = 4096;
+
     private readonly Dispatcher _dispatcher;
     private readonly FeedQuery _query;
     private string? _history;
@@ -53,18 +59,27 @@ public class ChangeFeed : IAsyncEnumerable<ChangeEvent>
     {
         var outage = new FeedOutage(_dispatcher, _query.Patience);
         var hasStarted = false;
+        // The position of the snapshot's last delivered row, after which the next connection continues.
+        string? resume = null;
         // Each iteration connects to one node, and reads its feed until the node closes it or the connection fails.
         while (true)
         {
             cancellationToken.ThrowIfCancellationRequested();
             var endpoint = _dispatcher.Selector.Choose(prefersLeader: false);
+            resume = Next is null ? resume : null;
             var (feed, failed) = await FeedConnection.OpenAsync(
                 _dispatcher,
                 endpoint,
-                _query.Target(Next ?? _query.From),
+                _query.Target(Next ?? _query.From, resume),
                 _history,
                 cancellationToken
             );
+            if (resume is not null && RejectsResume(failed))
+            {
+                resume = null;
+                continue;
+            }
+
             if (feed is not null)
             {
                 using (feed)
@@ -72,7 +87,7 @@ public class ChangeFeed : IAsyncEnumerable<ChangeEvent>
                     // Pin the feed to this history, because in another one the same revisions hold different changes.
                     _history = feed.Session ?? _history;
                     hasStarted = true;
-                    var isFirst = true;
+                    var isFirst = resume is null;
                     while (true)
                     {
                         (var line, failed) = await feed.NextAsync(cancellationToken);
@@ -84,6 +99,7 @@ public class ChangeFeed : IAsyncEnumerable<ChangeEvent>
                         outage.Reset();
                         if (line is FeedLine.Event { Change: var change } && TryAccept(change))
                         {
+                            resume = change.IsSnapshot ? PositionAfter(change) : null;
                             yield return change with
                             {
                                 BeginsSnapshot = isFirst && change.IsSnapshot,
@@ -119,6 +135,30 @@ public class ChangeFeed : IAsyncEnumerable<ChangeEvent>
             }
         }
     }
+
+    /// <summary>The value of <c>resume</c> after an event of the snapshot; null if its last key is too long.</summary>
+    private static string? PositionAfter(ChangeEvent rows)
+    {
+        var last = rows.Changes[^1];
+        var position = KeyText.Escape(
+            string.Create(CultureInfo.InvariantCulture, $"{rows.Revision}/{last.Table}/{last.Key}")
+        );
+        return position.Length <= MaxResumeLength ? position : null;
+    }
+
+    /// <summary>
+    /// Whether the snapshot must restart: its revision is compacted, the URL is too long, or the node is older than
+    /// 0.4.0.
+    /// </summary>
+    private static bool RejectsResume(Attempt? failed) =>
+        failed
+            is Attempt.Responded
+            {
+                Status: HttpStatusCode.BadRequest
+                    or HttpStatusCode.Gone
+                    or HttpStatusCode.RequestUriTooLong
+                    or HttpStatusCode.RequestHeaderFieldsTooLarge,
+            };
 
     /// <summary>Whether to deliver an event. Advances the cursor past a delivered transaction.</summary>
     private bool TryAccept(ChangeEvent change)

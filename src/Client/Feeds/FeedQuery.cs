@@ -38,12 +38,17 @@ public sealed record FeedQuery
     /// </summary>
     public bool WithProgress { get; init; }
 
-    internal string Target(long? from)
+    internal string Target(long? from, string? resume = null)
     {
         var parameters = new List<string>();
         if (from is { } revision)
         {
             parameters.Add(string.Create(CultureInfo.InvariantCulture, $"from={revision}"));
+        }
+
+        if (resume is not null)
+        {
+            parameters.Add($"resume={resume}");
         }
 
         if (Table is not null)

@@ -19,6 +19,7 @@ internal sealed class Transport : IDisposable
     private const int UnsentLimit = 64 << 10;
 
     private readonly HttpMessageInvoker? _blocking;
+    private readonly TokenSource? _tokens;
     private volatile bool _hasBlocked;
 
     /// <exception cref="IOException">A file that the options name can't be read.</exception>
@@ -33,12 +34,12 @@ internal sealed class Transport : IDisposable
             blocking = options.Http2 ? null : new BlockingHandler(sockets.SslOptions, options.ConnectTimeout);
         }
 
-        var token = TokenRefreshHandler.Of(options);
+        _tokens = TokenSource.Of(options);
         Http = new HttpMessageInvoker(WithToken(handler), disposeHandler: options.Handler is null);
         _blocking = blocking is null ? null : new HttpMessageInvoker(WithToken(blocking));
 
         HttpMessageHandler WithToken(HttpMessageHandler inner) =>
-            token is null ? inner : new TokenRefreshHandler(inner, token);
+            _tokens is null ? inner : new TokenRefreshHandler(inner, _tokens);
     }
 
     internal HttpMessageInvoker Http { get; }
@@ -48,9 +49,17 @@ internal sealed class Transport : IDisposable
     /// </summary>
     internal bool HasBlocked => _hasBlocked;
 
+    /// <summary>Creates a watch for the token of one request; null if no change of it can be detected.</summary>
+    internal TokenWatch? WatchToken() => _tokens?.Peek is { } peek ? new TokenWatch(peek) : null;
+
     /// <summary>Sends a request whose response will be read completely. Inside a blocking call it blocks.</summary>
     internal Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, Uri endpoint, AttemptTimer timer)
     {
+        if (timer.TokenWatch is { } watch)
+        {
+            request.Options.Set(TokenWatch.Key, watch);
+        }
+
         // Blocking connections can't go through a proxy. The hint is empty unless one applies.
         if (!BlockingCalls.IsEnabled || _blocking is null || OutsideProxy.ErrorHint(endpoint).Length > 0)
         {
