@@ -34,6 +34,10 @@ internal static class Measures
             out moment
         );
 
+    /// <summary>Formats a moment for a message: in UTC, to the second, and in <see cref="MomentForm"/>.</summary>
+    public static string FormatMoment(DateTimeOffset moment) =>
+        string.Create(CultureInfo.InvariantCulture, $"{moment.UtcDateTime:s}Z");
+
     /// <summary>Parses a duration. The unit is required.</summary>
     /// <param name="text">What was written.</param>
     /// <param name="time">The time, to the tick.</param>

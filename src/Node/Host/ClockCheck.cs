@@ -2,6 +2,7 @@ using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Transport;
 using RaftCluster.Node.Operations.Supervision;
 using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Shared;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Host;
@@ -51,18 +52,28 @@ internal static partial class ClockCheck
                     )
                 )
                 {
-                    LogHistoryAhead(log, options.Node, Format(history), Format(time.GetUtcNow()));
+                    LogHistoryAhead(
+                        log,
+                        options.Node,
+                        Measures.FormatMoment(history),
+                        Measures.FormatMoment(time.GetUtcNow())
+                    );
                     return true;
                 }
 
                 if (polls == 0)
                 {
-                    LogWaitsForClock(log, options.Node, Format(time.GetUtcNow()), Format(history));
+                    LogWaitsForClock(
+                        log,
+                        options.Node,
+                        Measures.FormatMoment(time.GetUtcNow()),
+                        Measures.FormatMoment(history)
+                    );
                 }
 
                 supervisor.SetStatus(
-                    $"waits for this machine's clock, which says {Format(time.GetUtcNow())}, "
-                        + $"to reach its history, {Format(history)}"
+                    $"waits for this machine's clock, which says {Measures.FormatMoment(time.GetUtcNow())}, "
+                        + $"to reach its history, {Measures.FormatMoment(history)}"
                 );
                 await Task.Delay(_pollInterval, time, stop.Token);
             }
@@ -74,9 +85,6 @@ internal static partial class ClockCheck
             return false;
         }
     }
-
-    private static string Format(DateTimeOffset at) =>
-        at.ToString("u", System.Globalization.CultureInfo.InvariantCulture);
 
     [LoggerMessage(
         6,

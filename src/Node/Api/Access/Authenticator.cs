@@ -1,9 +1,9 @@
 using System.Collections.Concurrent;
-using System.Globalization;
 using System.Text;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Platform.Security;
+using RaftCluster.Shared;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
@@ -235,7 +235,7 @@ internal sealed class Authenticator(
     private static Problem Expired(TokenRow row) =>
         new(
             ProblemCode.Unauthenticated,
-            string.Create(CultureInfo.InvariantCulture, $"the token expired at {row.Expires!.Value.UtcDateTime:s}Z"),
+            $"the token expired at {Measures.FormatMoment(row.Expires!.Value)}",
             "Authorization"
         );
 

@@ -1,9 +1,9 @@
 using System.Collections.Concurrent;
-using System.Globalization;
 using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 using System.Text;
 using RaftCluster.Node.Consensus;
+using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Api;
 
@@ -83,12 +83,14 @@ internal sealed class JwtCallers(IssuerDirectory issuers, IClusterStatus cluster
         var caller = known.Caller;
         if (now >= caller.Expires)
         {
-            return RejectFinally($"the JWT expired at {Format(caller.Expires.Value)}");
+            return RejectFinally($"the JWT expired at {Measures.FormatMoment(caller.Expires.Value)}");
         }
 
         if (now + _leeway < known.NotBefore)
         {
-            return RejectFinally($"the JWT counts as expired until its nbf, {Format(known.NotBefore.Value)}");
+            return RejectFinally(
+                $"the JWT counts as expired until its nbf, {Measures.FormatMoment(known.NotBefore.Value)}"
+            );
         }
 
         // Quotas, limits, subscriptions and the audit log know a caller only by its name.
@@ -118,7 +120,8 @@ internal sealed class JwtCallers(IssuerDirectory issuers, IClusterStatus cluster
             return Reject($"the JWT's issuer {Jwt.Quote(jwt.Claims.Text("iss"))} is not defined in this cluster");
         }
 
-        if ((CheckSignature(jwt, algorithm, issuer) ?? CheckClaims(jwt, issuer)) is { } rejection)
+        // The times come first, because the library reports one that it can't read like a wrong signature.
+        if ((CheckTimes(jwt) ?? CheckSignature(jwt, algorithm, issuer) ?? CheckClaims(jwt, issuer)) is { } rejection)
         {
             return rejection;
         }
@@ -126,6 +129,15 @@ internal sealed class JwtCallers(IssuerDirectory issuers, IClusterStatus cluster
         var caller = JwtRights.CallerOf(issuer, jwt.Claims, jwt.TimeOf("exp")!.Value);
         verified = new(issuer.Revision, caller, jwt.TimeOf("nbf"));
         return null;
+    }
+
+    private static JwtVerdict? CheckTimes(Jwt jwt)
+    {
+        return jwt.TimeOf("exp") is null || IsMalformed("nbf") || IsMalformed("iat")
+            ? RejectFinally("the JWT counts as expired: it needs exp, and exp, nbf and iat must be numbers")
+            : null;
+
+        bool IsMalformed(string claim) => jwt.Claims.Member(claim) is not null && jwt.TimeOf(claim) is null;
     }
 
     private static JwtVerdict? CheckSignature(Jwt jwt, string algorithm, Issuer issuer)
@@ -157,11 +169,6 @@ internal sealed class JwtCallers(IssuerDirectory issuers, IClusterStatus cluster
         if (!jwt.IsFor(issuer.Definition.Audience))
         {
             return Reject($"the JWT's audience is not '{issuer.Definition.Audience}'");
-        }
-
-        if (jwt.TimeOf("exp") is null || (jwt.Claims.Member("nbf") is not null && jwt.TimeOf("nbf") is null))
-        {
-            return RejectFinally("the JWT counts as expired: it needs exp, and exp and nbf must be numbers");
         }
 
         if (jwt.Claims.Text("sub") is not { Length: > 0 and <= MaxSubjectLength } sub || sub.Any(char.IsControl))
@@ -197,9 +204,6 @@ internal sealed class JwtCallers(IssuerDirectory issuers, IClusterStatus cluster
         new(null, new Problem(ProblemCode.Unauthenticated, detail, "Authorization"));
 
     private static JwtVerdict RejectFinally(string detail) => Reject(detail) with { IsFinal = true };
-
-    private static string Format(DateTimeOffset time) =>
-        string.Create(CultureInfo.InvariantCulture, $"{time.UtcDateTime:s}Z");
 
     /// <summary>A JWT that the given revision of its issuer accepts.</summary>
     private sealed record Verified(long Revision, Caller Caller, DateTimeOffset? NotBefore)
