@@ -91,6 +91,7 @@ public sealed partial class ApiPageTests
                         or nameof(HeaderNames.ForwardedBy)
                         or nameof(HeaderNames.FromSite)
                         or nameof(HeaderNames.Caller)
+                        or nameof(HeaderNames.Cost)
                         or nameof(HeaderNames.ForwardRejected)
                     )
             )

@@ -46,6 +46,12 @@ internal static class HeaderNames
     /// <summary>Between nodes: the node that forwarded a request. The receiver rejects it unless it leads.</summary>
     public const string ForwardedBy = "Raft-Forwarded-By";
 
+    /// <summary>
+    /// Between nodes: the bytes of rows that a forwarded write compared and rewrote, as two numbers. The node that
+    /// forwarded it charges them to the caller.
+    /// </summary>
+    public const string Cost = "Raft-Cost";
+
     /// <summary>Between sites: the site that sends a request to the home of its rows.</summary>
     public const string FromSite = "Raft-From-Site";
 

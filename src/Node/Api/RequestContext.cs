@@ -139,6 +139,13 @@ internal abstract class RequestContext
         return hasWaited;
     }
 
+    /// <summary>Charges the caller for the bytes of rows that its write compares and rewrites.</summary>
+    public virtual void ChargeRows(long compared, long rewritten)
+    {
+        Account?.Charge(Limit.ReadBytes, compared);
+        Account?.Charge(Limit.WriteBytes, rewritten);
+    }
+
     /// <summary>Sends an error to the caller.</summary>
     public virtual ValueTask RejectAsync(Problem problem) => RespondAsync(new Result.Rejected(problem));
 

@@ -1,4 +1,5 @@
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Platform.Budgets;
 
 namespace RaftCluster.Node.Api;
 

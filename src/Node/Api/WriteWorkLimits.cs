@@ -78,8 +78,7 @@ internal static class WriteWorkLimits
 
         await pace.EndAsync();
         request.Work = (work.Total * BytesPerRow) + work.RewrittenBytes + (work.ReadBytes / ReadBytesPerByte);
-        request.Account?.Charge(Limit.ReadBytes, work.ComparedBytes);
-        request.Account?.Charge(Limit.WriteBytes, problem is null ? work.RewrittenBytes : 0);
+        request.ChargeRows(work.ComparedBytes, problem is null ? work.RewrittenBytes : 0);
         return problem;
     }
 

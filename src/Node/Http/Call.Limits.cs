@@ -11,6 +11,9 @@ internal sealed partial class Call
     private RequestKind _kind;
     private bool _isBodyCharged;
 
+    // The cost that the response reports to the node that forwarded the request; null unless that node charges it.
+    private (long Compared, long Rewritten)? _reportedCost;
+
     /// <inheritdoc/>
     public override CallerAccount? Account => _account;
 
@@ -25,6 +28,7 @@ internal sealed partial class Call
         // The node that the client reached has charged it. Any client can send the header, so it needs proof.
         if (Request.Headers.ContainsKey(HeaderNames.ForwardedBy) && api.Options.Security.IsFromNode(Request))
         {
+            _reportedCost = (0, 0);
             return null;
         }
 
@@ -48,6 +52,23 @@ internal sealed partial class Call
         {
             _isBodyCharged = true;
             _account?.Charge(Limit.WriteBytes, length);
+        }
+    }
+
+    /// <inheritdoc/>
+    /// <remarks>A forwarded write's account is at the node that forwarded it, so the response reports this.</remarks>
+    public override void ChargeRows(long compared, long rewritten)
+    {
+        base.ChargeRows(compared, rewritten);
+        _reportedCost = _reportedCost is { } sum ? (sum.Compared + compared, sum.Rewritten + rewritten) : null;
+    }
+
+    /// <summary>Charges what the leader reports in <see cref="HeaderNames.Cost"/>.</summary>
+    public void ChargeReportedCost(string cost)
+    {
+        if (cost.Split(' ') is [var compared, var rewritten])
+        {
+            ChargeRows(Numbers.Read(compared, 0, long.MaxValue) ?? 0, Numbers.Read(rewritten, 0, long.MaxValue) ?? 0);
         }
     }
 
@@ -79,5 +100,13 @@ internal sealed partial class Call
 
         _account = null;
         account.Leave();
+    }
+
+    private void SetCostHeader()
+    {
+        if (_reportedCost is var (compared, rewritten) && compared + rewritten > 0)
+        {
+            Response.Headers[HeaderNames.Cost] = string.Create(CultureInfo.InvariantCulture, $"{compared} {rewritten}");
+        }
     }
 }

@@ -146,7 +146,15 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
     public override ValueTask<Forwarded> ForwardAsync(Member to, ReadOnlyMemory<byte> body, Deadline deadline) =>
         api.Forwarder.SendAsync(this, to, body, deadline);
 
-    public override Hash128 HashOf(ReadOnlySpan<byte> body) => Options.From?.Hash ?? RequestHash.Of(this, body);
+    /// <inheritdoc/>
+    /// <remarks>
+    /// Only another site may specify the hash. A client could otherwise get the stored outcome of a request that it may
+    /// not make, by sending one that it may.
+    /// </remarks>
+    public override Hash128 HashOf(ReadOnlySpan<byte> body) =>
+        Options.From?.Hash is { } hash && Caller is null or { Right: Right.Admin } or { IsSite: true }
+            ? hash
+            : RequestHash.Of(this, body);
 
     /// <summary>Whether the options were read. They are not if they or the path were rejected.</summary>
     public bool HasOptions => _options is not null;
@@ -199,6 +207,7 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
     {
         Response.StatusCode = status;
         api.Headers.Set(Response.Headers, revision, _options?.Session ?? SentToken(), IsFresh);
+        SetCostHeader();
         if (IsReplayed)
         {
             Response.Headers[HeaderNames.Replayed] = "true";

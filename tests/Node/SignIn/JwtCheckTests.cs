@@ -1,4 +1,5 @@
 using RaftCluster.Node.Api;
+using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Features.Documents;
 using RaftCluster.Tests.Node.Http;
 
@@ -43,6 +44,9 @@ public sealed class JwtCheckTests : SignInFixture
             ("audience", Jwt("{'aud':null}")),
             ("expired", Jwt($"{{'exp':{Now}}}")),
             ("expired", Jwt("{'exp':null}")),
+            ("expired", Jwt("{'exp':'soon'}")),
+            ("expired", Jwt("{'nbf':[]}")),
+            ("expired", Jwt("{'iat':'today'}")),
             ("expired", Jwt($"{{'exp':'{Now + 60}'}}")),
             ("expired", Jwt($"{{'nbf':{Now + 61}}}")),
             ("signature", other.Sign(Claims())),
@@ -113,6 +117,21 @@ public sealed class JwtCheckTests : SignInFixture
 
         Assert.Equal(closeCode, await editor.ClosedAsync());
         Assert.Equal("unauthenticated", (await feed.NextChangeAsync())?.Data.GetProperty("reason").GetString());
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Long_poll_ends_with_the_jwt(bool isDenied)
+    {
+        await DefineAsync();
+        var polling = SendAsync("GET /v1/changes?table=notes&prefix=ada/&wait=30m", Jwt(), "Accept: application/json");
+        await Eventually.HoldsAsync("the poll waits", () => Follower.Feeds.Readers > 0);
+
+        Advance(TimeSpan.FromSeconds(isDenied ? 0 : 60));
+        await (isDenied ? DefineAsync("{'deny':['ada']}") : Task.CompletedTask);
+
+        Assert.Equal(401, (await polling).Status);
     }
 
     /// <summary>etcd-io/etcd#21909</summary>

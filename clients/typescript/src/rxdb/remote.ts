@@ -148,7 +148,10 @@ export class Remote {
     const reply = await this.#dispatcher.send(call)
     const session = reply.headers.get('Raft-Session')
     if (reply.status === 204) return { events: [], next: Number(reply.headers.get('Raft-Next')), session }
-    return { ...jsonOf(reply, call) as Batch, session }
+    const batch = { ...jsonOf(reply, call) as Batch, session }
+
+    // A node ends a batch early at a limit of its caller. Only 204 says that nothing more is there.
+    return position.next && batch.events.length === 0 ? this.#batch({ next: batch.next, session }) : batch
   }
 
   #feed({ next, session }: Checkpoint, wait: number): Call {

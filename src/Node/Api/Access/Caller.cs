@@ -1,7 +1,7 @@
 using System.Collections.Immutable;
-using System.Globalization;
 using System.Security.Cryptography;
 using System.Text;
+using RaftCluster.Shared;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
@@ -21,6 +21,9 @@ internal sealed record Caller(string Name, Right Right, ImmutableArray<Scope> On
     /// namespace is derived from the scopes.
     /// </summary>
     public string? OutcomeOwner { get; init; }
+
+    /// <summary>Whether it is another site, which forwards its clients' requests to the home of their rows.</summary>
+    public bool IsSite { get; init; }
 
     /// <summary>When its token expires; null for never.</summary>
     public DateTimeOffset? Expires { get; init; }
@@ -121,10 +124,7 @@ internal sealed record Caller(string Name, Right Right, ImmutableArray<Scope> On
             ? null
             : new Problem(
                 ProblemCode.Forbidden,
-                string.Create(
-                    CultureInfo.InvariantCulture,
-                    $"the token '{Name}' ends at {end.UtcDateTime:s}Z, so it makes only tokens that end by then"
-                ),
+                $"the token '{Name}' ends at {Measures.FormatMoment(end)}, so it makes only tokens that end by then",
                 "expires"
             );
 

@@ -2,6 +2,7 @@ using System.Buffers.Text;
 using System.Collections.Concurrent;
 using System.Security.Cryptography;
 using System.Text;
+using RaftCluster.Node.Platform.Budgets;
 using RaftCluster.Node.Platform.Security;
 
 namespace RaftCluster.Node.Api;

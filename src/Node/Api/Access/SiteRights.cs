@@ -28,6 +28,7 @@ internal static class SiteRights
             ? site.LimitedTo(Right.Write, [.. shared.Select(static table => new Scope(table.Name, ""))]) with
             {
                 OutcomeOwner = $"$site {site.Name}",
+                IsSite = true,
             }
             : null;
     }
@@ -40,7 +41,10 @@ internal static class SiteRights
             request.Node.Definitions.Find(rows, table, rows.Position.Revision)?.Definition.Sites.Contains(site.Name)
                 == true
             && SiteRow.Read(rows, site.Name) is not null
-            ? site.LimitedTo(Right.Write, [new Scope(table, "")])
+            ? site.LimitedTo(Right.Write, [new Scope(table, "")]) with
+            {
+                IsSite = true,
+            }
             : null;
     }
 }

@@ -102,14 +102,15 @@ internal sealed record FeedQuery(long? From, string FromField, ChangeFilter Filt
     }
 
     /// <summary>Opens the feed, for a reader that has acquired a slot with <see cref="Enter"/>.</summary>
-    /// <param name="node">The node.</param>
+    /// <param name="request">The request.</param>
     /// <param name="revision">The revision that <see cref="Check"/> returned.</param>
-    public Feed Open(NodeServices node, long revision)
+    public Feed Open(RequestContext request, long revision)
     {
+        var node = request.Node;
         var envelope = IsDebezium ? new DebeziumJson(node.Options.Cluster) : null;
         return From == 0
-            ? Feed.FromRows(node.Feeds, Filter, envelope, ResumeAt)
-            : Feed.From(node.Feeds, Filter, FirstRevision(node.Store, revision), envelope);
+            ? Feed.FromRows(node.Feeds, request.BudgetOwner, Filter, envelope, ResumeAt)
+            : Feed.From(node.Feeds, request.BudgetOwner, Filter, FirstRevision(node.Store, revision), envelope);
     }
 
     /// <summary>

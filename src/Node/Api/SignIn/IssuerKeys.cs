@@ -1,5 +1,6 @@
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Consistency;
+using RaftCluster.Node.Platform.Budgets;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;

@@ -58,6 +58,9 @@ internal sealed class ChangeCursor : IDisposable
     /// <summary>The range of keys that its reader can want. The other keys of a deleted range are skipped.</summary>
     public KeyRange Keys { get; init; }
 
+    /// <summary>The caller in whose turns it scans the change log; null for none.</summary>
+    public string? Owner { get; init; }
+
     /// <summary>The first revision that was not yielded completely.</summary>
     public long Next { get; private set; }
 
@@ -133,7 +136,7 @@ internal sealed class ChangeCursor : IDisposable
     {
         // Leave the thread that woke this reader, because it has others to wake.
         await Task.Yield();
-        using (await _hub.AcquirePermitAsync(cancellation))
+        using (await _hub.AcquirePermitAsync(Owner, cancellation))
         {
             return ReadBehind(receiver);
         }

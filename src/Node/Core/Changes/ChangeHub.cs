@@ -1,5 +1,6 @@
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Tables;
+using RaftCluster.Node.Platform.Budgets;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
 
@@ -25,7 +26,7 @@ internal sealed partial class ChangeHub : IAsyncDisposable
     private readonly List<Subscriber> _found = [];
     private readonly List<Subscriber> _toWake = [];
     private readonly RenderedEvent.Renderer _renderer;
-    private readonly SemaphoreSlim _readPermits = new(Math.Max(1, Environment.ProcessorCount / 2));
+    private readonly FairQueue<string> _readPermits = new(Math.Max(1, Environment.ProcessorCount / 2));
     private readonly Task _running;
     private TaskCompletionSource _joined = New();
 
@@ -95,6 +96,9 @@ internal sealed partial class ChangeHub : IAsyncDisposable
     /// <summary>The revision up to which the hub has marked all interested readers. It never decreases.</summary>
     public long Reached => Volatile.Read(ref _reached);
 
+    /// <summary>The number of readers that wait for a permit.</summary>
+    public int WaitingReaders => _readPermits.Waiting;
+
     /// <summary>Whether the node stops: all readers are to end.</summary>
     public bool IsStopping => _stop.IsCancellationRequested;
 
@@ -106,12 +110,14 @@ internal sealed partial class ChangeHub : IAsyncDisposable
 
     /// <summary>
     /// Waits for a permit to read a slice from the store. The permits limit the readers that are behind, so that they
-    /// never take all processors from the writers.
+    /// never take all processors from the writers. Callers take turns, however many readers each has.
     /// </summary>
-    public async ValueTask<ReadPermit> AcquirePermitAsync(CancellationToken cancellation)
+    /// <param name="owner">The reader's caller. All readers without one count as one caller.</param>
+    /// <param name="cancellation">Cancelled when the reader is gone.</param>
+    public ValueTask<FairQueue<string>.Permit> AcquirePermitAsync(string? owner, CancellationToken cancellation)
     {
-        await _readPermits.WaitAsync(cancellation);
-        return new ReadPermit(_readPermits);
+        cancellation.ThrowIfCancellationRequested();
+        return _readPermits.AcquireAsync(owner ?? "", cost: 1, cancellation);
     }
 
     /// <summary>Registers a reader, which is notified of relevant revisions from now on.</summary>
@@ -168,7 +174,6 @@ internal sealed partial class ChangeHub : IAsyncDisposable
         await _running;
         Dropped.Dispose();
         _renderer.Dispose();
-        _readPermits.Dispose();
         _stop.Dispose();
     }
 
@@ -382,12 +387,5 @@ internal sealed partial class ChangeHub : IAsyncDisposable
         _lastMarked = reached;
         Volatile.Write(ref _reached, reached);
         Recent.Restart(reached + 1);
-    }
-
-    /// <summary>A permit to read one slice. Dispose of it when the slice is read.</summary>
-    internal readonly struct ReadPermit(SemaphoreSlim slices) : IDisposable
-    {
-        /// <inheritdoc/>
-        public void Dispose() => slices.Release();
     }
 }

@@ -27,6 +27,7 @@ internal sealed class Feed : IDisposable
 
     private Feed(
         ChangeHub hub,
+        string? owner,
         ChangeFilter filter,
         long next,
         bool withRows,
@@ -39,7 +40,7 @@ internal sealed class Feed : IDisposable
         _hub = hub;
         _rows = withRows ? new SnapshotRows(filter, shaper, enveloped) { ResumeAt = resumeAt } : null;
         _events = enveloped ?? (IFeedEvents)new FeedEvents(filter, shaper);
-        _cursor = new ChangeCursor(hub, filter, next, takesEvents: _events is IEventReceiver);
+        _cursor = new ChangeCursor(hub, filter, next, takesEvents: _events is IEventReceiver) { Owner = owner };
         hub.Add(this);
     }
 
@@ -93,16 +94,22 @@ internal sealed class Feed : IDisposable
     public long OldestRevision => _rows is null ? _cursor.OldestRevision : _oldestOfRows;
 
     /// <summary>Begins at a revision, which may be in the future.</summary>
-    public static Feed From(ChangeHub hub, ChangeFilter filter, long revision, DebeziumJson? envelope = null) =>
-        new(hub, filter, revision, withRows: false, envelope);
+    public static Feed From(
+        ChangeHub hub,
+        string? owner,
+        ChangeFilter filter,
+        long revision,
+        DebeziumJson? envelope = null
+    ) => new(hub, owner, filter, revision, withRows: false, envelope);
 
     /// <summary>Begins with every row as it is now, or with the rest of the rows of an interrupted feed.</summary>
     public static Feed FromRows(
         ChangeHub hub,
+        string? owner,
         ChangeFilter filter,
         DebeziumJson? envelope = null,
         SnapshotPosition? resumeAt = null
-    ) => new(hub, filter, next: 0, withRows: true, envelope, resumeAt);
+    ) => new(hub, owner, filter, next: 0, withRows: true, envelope, resumeAt);
 
     /// <summary>Writes some events.</summary>
     /// <param name="output">The output.</param>
@@ -135,7 +142,7 @@ internal sealed class Feed : IDisposable
     )
     {
         await Task.Yield();
-        using var permit = await _hub.AcquirePermitAsync(cancellation);
+        using var permit = await _hub.AcquirePermitAsync(_cursor.Owner, cancellation);
         using var view = _hub.Store.Read();
         if (!rows.Begin(view))
         {

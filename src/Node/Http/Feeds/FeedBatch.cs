@@ -6,7 +6,8 @@ namespace RaftCluster.Node.Http.Feeds;
 
 /// <summary>
 /// Serves the change feed as a long poll: one JSON batch with the events that exist, or the first that arrive within
-/// the wait. If all rows were requested first, they form one batch.
+/// the wait. If all rows were requested first, they form one batch. A scan that exhausts its caller's limit ends the
+/// batch even without an event, so that the reader keeps its progress although its token or its timeout may end.
 /// </summary>
 internal sealed class FeedBatch(Call call, Feed feed, FeedWriter writer, string fromField)
 {
@@ -24,8 +25,18 @@ internal sealed class FeedBatch(Call call, Feed feed, FeedWriter writer, string 
         await using var onTimeout = deadline.Token.UnsafeRegister(static state => ((Feed)state!).Wake(), feed);
         await using var onDisconnect = call.Aborted.UnsafeRegister(static state => ((Feed)state!).Wake(), feed);
 
+        // The token is checked after each wait, so this ends the poll soon after its token.
+        var interval = _hub.Limits.ProgressInterval;
+        await using var tokenTimer = _hub.Time.CreateTimer(
+            static state => ((Feed)state!).Wake(),
+            feed,
+            interval,
+            interval
+        );
+
         // Next is the next revision to send. It is 0 while the initial rows (from=0) are being sent.
-        var hasInitialRows = feed.Next == 0;
+        var first = feed.Next;
+        var hasInitialRows = first == 0;
         while (!call.Aborted.IsCancellationRequested)
         {
             var written = writer.Written;
@@ -45,15 +56,17 @@ internal sealed class FeedBatch(Call call, Feed feed, FeedWriter writer, string 
             }
 
             // A batch can end only between events. The initial rows are a complete batch, even if there are none; any
-            // other batch needs an event.
+            // other batch needs an event, or a scan that has advanced and would now have to wait.
+            var isInDebt = call.Account?.DebtOf(Limit.ReadBytes) > TimeSpan.Zero;
+            var isScanSlowed = isInDebt && step == FeedStep.More && feed.Next > first;
             var isAtEventBoundary = !feed.IsInsideTransaction && feed.Next > 0;
             var mayEnd =
                 hasInitialRows
                 || step is FeedStep.AtEnd or FeedStep.Compacted
                 || writer.Written >= MaxBatchBytes
                 || writer.LacksMemory
-                || call.Account?.DebtOf(Limit.ReadBytes) > TimeSpan.Zero;
-            if (isAtEventBoundary && mayEnd && (hasInitialRows || writer.Events > 0))
+                || isInDebt;
+            if (isAtEventBoundary && mayEnd && (hasInitialRows || writer.Events > 0 || isScanSlowed))
             {
                 writer.EndBatch(feed.Next);
 
@@ -77,9 +90,8 @@ internal sealed class FeedBatch(Call call, Feed feed, FeedWriter writer, string 
 
                 writer.ReleaseMemory();
                 await feed.WaitAsync();
-                if (!call.Route!.IsStillAuthorized(call))
+                if (!await CheckTokenAsync())
                 {
-                    await call.RejectAsync(Authenticator.NoLongerAuthorized);
                     return;
                 }
             }
@@ -100,16 +112,30 @@ internal sealed class FeedBatch(Call call, Feed feed, FeedWriter writer, string 
         }
 
         writer.ReleaseMemory();
-        var hasWaited = await call.WaitForBalanceAsync(Limit.ReadBytes);
+        var hasWaited = false;
+        while (await call.PauseAsync(Limit.ReadBytes))
+        {
+            hasWaited = true;
+            if (!await CheckTokenAsync())
+            {
+                return false;
+            }
+        }
+
         if (!writer.LacksMemory && !hasWaited)
         {
             return true;
         }
 
         var hasMemory = !writer.LacksMemory || await writer.WaitForMemoryAsync(_hub, call.Aborted);
-        if (_hub.IsStopping || !call.Route!.IsStillAuthorized(call))
+        if (_hub.IsStopping)
         {
             call.Abort();
+            return false;
+        }
+
+        if (!await CheckTokenAsync())
+        {
             return false;
         }
 
@@ -125,6 +151,27 @@ internal sealed class FeedBatch(Call call, Feed feed, FeedWriter writer, string 
                 Retryable = true,
             }
         );
+        return false;
+    }
+
+    /// <summary>Ends the poll if its token is no longer valid for it.</summary>
+    /// <returns>Whether the batch continues.</returns>
+    private async ValueTask<bool> CheckTokenAsync()
+    {
+        if (call.IsStillAuthorized)
+        {
+            return true;
+        }
+
+        if (writer.Written > 0)
+        {
+            call.Abort();
+        }
+        else
+        {
+            await call.RejectAsync(Authenticator.NoLongerAuthorized);
+        }
+
         return false;
     }
 

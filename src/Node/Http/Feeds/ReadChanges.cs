@@ -64,7 +64,7 @@ internal static class ReadChanges
         var hub = call.Api.Feeds;
         try
         {
-            using var feed = query.Open(call.Api, revision);
+            using var feed = query.Open(call, revision);
             SetHeaders(call, form, revision);
             using var budget = new ResponseSlice(call.Api.Budgets.FeedEvents, call.BudgetOwner);
             var writer = new FeedWriter(call.Response.BodyWriter, form, hub.CursorSuffix, budget)

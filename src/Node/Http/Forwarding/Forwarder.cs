@@ -423,7 +423,11 @@ internal sealed class Forwarder : IDisposable
         var headers = call.Response.Headers;
         foreach (var (name, values) in response.Headers.NonValidated)
         {
-            if (!IsHopByHop(name))
+            if (name.Equals(HeaderNames.Cost, StringComparison.OrdinalIgnoreCase))
+            {
+                call.ChargeReportedCost(values.ToString());
+            }
+            else if (!IsHopByHop(name))
             {
                 headers[name] = values.Count == 1 ? values.ToString() : new StringValues([.. values]);
             }

@@ -23,6 +23,29 @@ public sealed class HiddenCostTests : LimitedPair
         Assert.Equal(429, (await Leader.SendAsync(request, token)).Status);
     }
 
+    [Theory]
+    [InlineData("readBytes", "POST /v1/txn {'if':[{'key':'a','value':'y'}],'then':[{'op':'delete','key':'b'}]}")]
+    [InlineData(
+        "readBytes",
+        "POST /v3/kv/txn {'compare':[{'key':'YQ==','range_end':'Yg==','target':'VALUE'}],"
+            + "'success':[{'request_put':{'key':'Yg=='}}]}"
+    )]
+    [InlineData("writeBytes", "POST /v1/txn {'then':[{'op':'append','key':'a','value':'y'}]}")]
+    [InlineData("writeBytes", "POST /v1/batch {'items':[{'op':'append','key':'a','value':'y'}]}")]
+    [InlineData("writeBytes", "PATCH /v1/tables/kv/rows/a {'b':1}")]
+    public async Task Forwarded_write_is_charged_once_at_the_node_that_it_reached(string limit, string request)
+    {
+        await Leader.DoAsync($"PUT /v1/kv/a {{'a':'{new string('x', 5000)}'}}");
+        var token = await TokenAsync($"'{limit}':1000");
+        await Follower.DoAsync("GET /v1/kv/a");
+
+        var response = await Follower.DoAsync(request, token);
+
+        Assert.Null(response["Raft-Cost"]);
+        Assert.InRange(await UsageAsync(Follower, limit), 5000, 5500);
+        Assert.Equal(0, await UsageAsync(Leader, limit));
+    }
+
     [Fact]
     public async Task Feed_is_charged_for_the_changes_that_it_skips()
     {

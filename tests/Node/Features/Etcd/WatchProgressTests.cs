@@ -36,7 +36,7 @@ public sealed class WatchProgressTests
             var turns = new List<IDisposable>();
             while (turns.Count < Math.Max(1, Environment.ProcessorCount / 2))
             {
-                turns.Add(await follower.Feeds.AcquirePermitAsync(TestContext.Current.CancellationToken));
+                turns.Add(await follower.Feeds.AcquirePermitAsync(null, TestContext.Current.CancellationToken));
             }
 
             follower.Consensus.Reconnect();

@@ -18,6 +18,7 @@ internal sealed class OpenRoom
     private readonly Room _room;
     private readonly RoomMemory _memory;
     private readonly long _term;
+    private readonly string? _owner;
 
     /// <summary>Editors that wait until the room has read all that was committed before they connected.</summary>
     private readonly List<(Editor Editor, long Revision, TaskCompletionSource Done)> _joining = [];
@@ -33,6 +34,7 @@ internal sealed class OpenRoom
         _rooms = rooms;
         Name = name;
         _term = term;
+        _owner = owner;
         _memory = new RoomMemory(rooms.Budgets.DocumentRooms.Open(owner), rooms.Budgets.EditorMessages);
         _room = new Room(rooms.Meters, foldsEarly: Random.Shared.Next(FoldScheduler.MaxEarly + 1), _memory);
     }
@@ -159,12 +161,12 @@ internal sealed class OpenRoom
     {
         var changes = new RoomChanges(Hub, Name, Apply);
         var revision = Hub.Store.Applied.Revision;
-        if (!await changes.LoadAsync(revision, CancellationToken.None))
+        if (!await changes.LoadAsync(revision, _owner, CancellationToken.None))
         {
             return CloseReason.Compacted;
         }
 
-        using var cursor = new ChangeCursor(Hub, changes.Filter, revision + 1);
+        using var cursor = new ChangeCursor(Hub, changes.Filter, revision + 1) { Owner = _owner };
         Volatile.Write(ref _cursor, cursor);
         var opened = Hub.Time.GetTimestamp();
         var ticks = 0;

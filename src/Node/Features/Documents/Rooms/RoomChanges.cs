@@ -37,13 +37,13 @@ internal sealed class RoomChanges(ChangeHub hub, DocumentName name, Action<long,
 
     /// <summary>Reads the rows as of a revision, one slice for each permit from the hub.</summary>
     /// <returns>False when that revision was compacted meanwhile.</returns>
-    public async Task<bool> LoadAsync(long revision, CancellationToken cancellation)
+    public async Task<bool> LoadAsync(long revision, string? owner, CancellationToken cancellation)
     {
         var rest = KeyRange.Prefix(_prefix);
         do
         {
             await Task.Yield();
-            using var permit = await hub.AcquirePermitAsync(cancellation);
+            using var permit = await hub.AcquirePermitAsync(owner, cancellation);
             using var view = hub.Store.Read();
             if (revision < view.OldestRevision)
             {

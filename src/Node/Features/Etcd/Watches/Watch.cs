@@ -28,7 +28,15 @@ internal sealed class Watch : IDisposable
     /// <param name="request">What is watched.</param>
     /// <param name="start">The first revision that is of interest.</param>
     /// <param name="wake">Called when there are changes for it.</param>
-    public Watch(ChangeHub hub, long id, WatchCreateRequest request, long start, Action<Watch> wake)
+    /// <param name="owner">The caller in whose turns it scans the history; null for an internal watch.</param>
+    public Watch(
+        ChangeHub hub,
+        long id,
+        WatchCreateRequest request,
+        long start,
+        Action<Watch> wake,
+        string? owner = null
+    )
     {
         Id = id;
         Start = start;
@@ -49,7 +57,7 @@ internal sealed class Watch : IDisposable
 
         _filtersAll = operations.Count == 0;
         var filter = new ChangeFilter(TableNames.KeyValue, PrefixOf(Keys), [.. operations]);
-        Cursor = new ChangeCursor(hub, filter, start, wake: () => wake(this)) { Keys = Keys };
+        Cursor = new ChangeCursor(hub, filter, start, wake: () => wake(this)) { Keys = Keys, Owner = owner };
     }
 
     /// <summary>Its reservation, which is released with it; null if its stream's reservation covers it.</summary>

@@ -334,7 +334,11 @@ internal sealed partial class WatchStream(
         }
 
         var start = request.StartRevision > 0 ? request.StartRevision : revision + 1;
-        var watch = new Watch(_hub, id, request, start, MakeDue) { SentAt = _hub.Time.GetTimestamp(), Memory = memory };
+        var watch = new Watch(_hub, id, request, start, MakeDue, call.BudgetOwner)
+        {
+            SentAt = _hub.Time.GetTimestamp(),
+            Memory = memory,
+        };
         _watches.Add(id, watch);
         api.Get<EtcdMeters>().AddWatches(1);
         await stream.WriteAsync(

@@ -1,4 +1,4 @@
-using RaftCluster.Node.Api;
+using RaftCluster.Node.Platform.Budgets;
 
 namespace RaftCluster.Node.Features.Etcd.Wire;
 

@@ -49,12 +49,14 @@ internal sealed class EventReader : IChangeReceiver, IDisposable
     private KeyRange _remainingKeys;
 
     /// <param name="definition">The subscription.</param>
+    /// <param name="owner">The owner in whose turns it scans the history.</param>
     /// <param name="saved">Its saved progress.</param>
     /// <param name="node">The node's changes and definitions.</param>
     /// <param name="sink">Receives the events.</param>
     /// <param name="wake">Called when there may be more.</param>
     public EventReader(
         SubscriptionDefinition definition,
+        string owner,
         SubscriptionProgress saved,
         SubscriptionServices node,
         IEventSink sink,
@@ -74,6 +76,7 @@ internal sealed class EventReader : IChangeReceiver, IDisposable
         var filter = new ChangeFilter(definition.Table, definition.PrefixBytes(), definition.On.AsSpan());
         _cursor = new ChangeCursor(hub, filter, _nextInitialRow is null ? saved.Next : saved.Next + 1, wake: wake)
         {
+            Owner = owner,
             // The cursor must count from the first key of a removed range, not from the prefix, because an event's
             // index includes the rows before the prefix.
             Keys = _remainingKeys with

@@ -41,7 +41,14 @@ internal sealed class LaneRefill(Subscription subscription, SubscriptionServices
                 return false;
             }
 
-            _reader = new EventReader(subscription.Definition, new SubscriptionProgress(0, from), services, this, wake);
+            _reader = new EventReader(
+                subscription.Definition,
+                subscription.BudgetOwner,
+                new SubscriptionProgress(0, from),
+                services,
+                this,
+                wake
+            );
         }
 
         // When this refill has ended, other lanes may wait for the next one.

@@ -80,7 +80,7 @@ internal sealed partial class Subscription : IEventSink
     // read to its end, and then sleeps until it is needed.
     private async Task ReadAsync()
     {
-        using var reader = new EventReader(Definition, _start, _services, this, _readNeeded.Raise);
+        using var reader = new EventReader(Definition, BudgetOwner, _start, _services, this, _readNeeded.Raise);
         using var refill = new LaneRefill(this, _services, _readNeeded.Raise);
         while (true)
         {

@@ -166,7 +166,7 @@ internal sealed partial class Subscription : IDeliveries
     /// <summary>
     /// The owner whose share of memory its events count against. A token gains nothing by having more subscriptions.
     /// </summary>
-    private string BudgetOwner => Owner.HasQuota ? $"token {Owner.Token}" : Name;
+    public string BudgetOwner => Owner.HasQuota ? $"token {Owner.Token}" : Name;
 
     /// <summary>
     /// Claims the ready events for which there is memory; null for none. A worker's claim is valid once it is saved.

@@ -1,4 +1,4 @@
-namespace RaftCluster.Node.Api;
+namespace RaftCluster.Node.Platform.Budgets;
 
 /// <summary>
 /// Limits the total cost of running work, and shares the capacity fairly between lanes, such as one for each caller

@@ -1,6 +1,6 @@
-using RaftCluster.Node.Api;
+using RaftCluster.Node.Platform.Budgets;
 
-namespace RaftCluster.Tests.Node.Api;
+namespace RaftCluster.Tests.Node.Platform.Budgets;
 
 public sealed class FairQueueTests
 {
