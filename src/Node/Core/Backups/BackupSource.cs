@@ -27,6 +27,7 @@ public sealed class BackupSource(
 
     private readonly SemaphoreSlim _slots = new(MaxConcurrent);
     private readonly Lock _reportGate = new();
+    private string? _finalHistoryId;
 
     /// <summary>The status of this node's scheduled backups; null if it has no schedule.</summary>
     internal BackupReport? Report { get; set; }
@@ -35,8 +36,10 @@ public sealed class BackupSource(
     internal long Revision => store.Applied.Revision;
 
     /// <summary>The history id; null while it may still change, as in a cluster that has just begun.</summary>
+    /// <remarks>It is remembered, so that a later change of members does not hide it.</remarks>
     internal string? FinalHistoryId =>
-        consensus.Status is { StateVersion: > ConsensusOptions.FirstVersion, IsConfigurationCommitted: true }
+        _finalHistoryId ??= consensus.Status
+            is { StateVersion: > ConsensusOptions.FirstVersion, IsConfigurationCommitted: true }
             ? consensus.HistoryId.ToString("x16", CultureInfo.InvariantCulture)
             : null;
 

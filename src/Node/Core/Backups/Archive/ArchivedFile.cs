@@ -38,6 +38,9 @@ internal sealed partial record ArchivedFile(
     /// <summary>Whether its header was needed to know its history, and could not be read.</summary>
     public bool IsUnreadable { get; init; }
 
+    /// <summary>Its history id, from <see cref="HistoryIds"/>; null in a bucket or a history's subfolder.</summary>
+    public string? HistoryId { get; init; }
+
     /// <summary>Parses the name at the end of an address; null if it is not the name of a backup.</summary>
     public static ArchivedFile? Parse(string address, string history, long bytes)
     {

@@ -50,11 +50,20 @@ internal sealed class ArchivedHistory
     /// <summary>What can be restored, in order.</summary>
     public List<RestorableRange> Ranges { get; } = [];
 
-    /// <summary>Groups the files of an archive by history.</summary>
+    /// <summary>
+    /// Groups the files of an archive by history. Where several clusters have used one name, their ids extend it.
+    /// </summary>
     public static List<ArchivedHistory> Of(IEnumerable<ArchivedFile> files) =>
         [
             .. files
                 .GroupBy(file => file.History)
+                .SelectMany(sameName =>
+                {
+                    var isShared = sameName.Select(file => file.HistoryId).OfType<string>().Distinct().Count() > 1;
+                    return sameName.GroupBy(file =>
+                        isShared && file.HistoryId is { } id ? $"{file.History}-{id}" : file.History
+                    );
+                })
                 .OrderBy(group => group.Key, StringComparer.Ordinal)
                 .Select(group => new ArchivedHistory(group.Key, group)),
         ];

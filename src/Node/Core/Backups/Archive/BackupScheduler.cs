@@ -43,7 +43,9 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
     )
     {
         _source = source;
-        _archive = new NodeArchive(source, store, schedule.IsArchive, consensus, time, log);
+        // The node can't read the history id in an encrypted file.
+        var recordsOwner = schedule.IsArchive || schedule.Encryption is not null;
+        _archive = new NodeArchive(source, store, recordsOwner, consensus, time, log);
         _schedule = schedule;
         _audit = audit;
         _time = time;
@@ -82,7 +84,9 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
         {
             try
             {
-                if (_wakeUps.Reader.TryRead(out _) || needsListing || _archive.CanRecordOwner)
+                // An increment must not build on files that are gone, or that have turned out to be foreign.
+                needsListing |= TimeUntilNext() == TimeSpan.Zero || _archive.CanRecordOwner;
+                if (_wakeUps.Reader.TryRead(out _) || needsListing)
                 {
                     await _archive.RefreshAsync(token).ConfigureAwait(false);
                 }

@@ -31,6 +31,8 @@ internal sealed class FolderStore(string folder) : IBackupStore
                     .Where(file => !file.IsEncrypted)
                     .GroupBy(file => file.Prefix)
                     .SelectMany(WithHistories)
+                    .GroupBy(file => file.History)
+                    .SelectMany(same => HistoryIds.Assign([.. same], file => WithHistoryOfHeader(file).HistoryId))
             );
         return Task.FromResult(files.Where(file => history is null || file.History == history).ToList());
     }
@@ -188,7 +190,11 @@ internal sealed class FolderStore(string folder) : IBackupStore
         try
         {
             using var reader = BackupReader.Open(file.Address);
-            return file with { History = BackupOwner.Of(reader.Header).History };
+            return file with
+            {
+                History = BackupOwner.Of(reader.Header).History,
+                HistoryId = HistoryIds.Of(reader.Header),
+            };
         }
         catch (Exception unreadable)
             when (unreadable is BackupException or FileNotFoundException or UnauthorizedAccessException)

@@ -32,7 +32,7 @@ internal sealed partial class NodeArchive(
 
     private readonly BackupOwner _owner = source.Owner;
     private readonly ConcurrentDictionary<string, bool> _beingWritten = [];
-    private ArchivedFile? _foreignFile;
+    private readonly HashSet<string> _foreignFiles = [];
     private volatile bool _isWritable;
     private volatile bool _hasMarker;
 
@@ -42,7 +42,7 @@ internal sealed partial class NodeArchive(
     /// <summary>What the node has there.</summary>
     public ArchiveLedger Ledger { get; } = new();
 
-    /// <summary>Whether the store was listed, and has no other cluster's files under this history's name.</summary>
+    /// <summary>Whether the store was listed, and is not the archive of another cluster.</summary>
     public bool IsWritable => _isWritable;
 
     /// <summary>Whether the store should have this cluster's <see cref="OwnerMarker"/>, and has none yet.</summary>
@@ -68,8 +68,8 @@ internal sealed partial class NodeArchive(
     }
 
     /// <summary>Removes unfinished files, lists the history, and updates the ledger.</summary>
-    /// <returns>The files of all nodes, from the oldest to the newest.</returns>
-    /// <exception cref="IOException">The store failed, or has files of another cluster under this name.</exception>
+    /// <returns>The files of all nodes of this cluster, from the oldest to the newest.</returns>
+    /// <exception cref="IOException">The store failed, or is the archive of another cluster.</exception>
     public async Task<List<ArchivedFile>> RefreshAsync(CancellationToken token)
     {
         await store
@@ -78,7 +78,7 @@ internal sealed partial class NodeArchive(
         Ledger.BeginListing();
         var listed = await store.ListAsync(_owner.History, token).ConfigureAwait(false);
         var files = ArchivedFile.InOrder(listed.Where(file => !file.IsUnreadable));
-        await CheckOwnerAsync(files, token).ConfigureAwait(false);
+        await ExcludeForeignAsync(files, token).ConfigureAwait(false);
         Ledger.EndListing(files.FindAll(file => file.Prefix == _owner.Prefix));
         _isWritable = true;
         return files;
@@ -178,23 +178,34 @@ internal sealed partial class NodeArchive(
     }
 
     /// <summary>
-    /// A cluster that starts again on empty disks has the same id as before. It must neither mix its files with the
-    /// earlier cluster's, nor remove those, because they may be all that is left.
+    /// A cluster that starts again on empty disks has the same cluster id as before. It must neither build on the
+    /// earlier cluster's files, nor remove them, because they may be all that is left. It works beside them where
+    /// headers tell the two apart. A store that records its owner has only names for that, and is refused.
     /// </summary>
-    private async Task CheckOwnerAsync(List<ArchivedFile> files, CancellationToken token)
+    private async Task ExcludeForeignAsync(List<ArchivedFile> files, CancellationToken token)
     {
         var markers = await store.ListMarkersAsync(_owner.History, token).ConfigureAwait(false);
         _hasMarker = markers.Contains(OwnerMarker.NameOf(consensus.HistoryId));
         var mustWrite = CanRecordOwner;
-        if (mustWrite || markers.Count > (_hasMarker ? 1 : 0))
+        if (
+            mustWrite
+            || markers.Count > (_hasMarker ? 1 : 0)
+            || files.Exists(file => IsAhead(file) || HasOtherId(file))
+        )
         {
-            // The history id comes with the log, so this replica may not have it yet.
+            // The history id and the revisions come with the log, so this replica may not have them yet.
             await WaitForReadIndexAsync(token).ConfigureAwait(false);
         }
 
         var own = OwnerMarker.NameOf(consensus.HistoryId);
         foreach (var other in markers.Where(marker => marker != own))
         {
+            if (!recordsOwner)
+            {
+                files.RemoveAll(file => file.HistoryId is null);
+                break;
+            }
+
             if (files.Count > 0)
             {
                 throw Refuse(files[^1]);
@@ -204,7 +215,8 @@ internal sealed partial class NodeArchive(
             await store.DeleteMarkerAsync(_owner.History, other, token).ConfigureAwait(false);
         }
 
-        await CheckRevisionsAsync(files, token).ConfigureAwait(false);
+        files.RemoveAll(HasOtherId);
+        ExcludeByRevision(files);
         if (mustWrite)
         {
             await store.WriteMarkerAsync(_owner.History, own, token).ConfigureAwait(false);
@@ -212,22 +224,35 @@ internal sealed partial class NodeArchive(
         }
     }
 
-    /// <summary>Without a marker, only a revision that this cluster has not reached shows a foreign file.</summary>
-    private async Task CheckRevisionsAsync(List<ArchivedFile> files, CancellationToken token)
+    /// <summary>If the ids are equal or unknown, only a revision that is not reached yet shows foreign files.</summary>
+    private void ExcludeByRevision(List<ArchivedFile> files)
     {
-        // The verdict stays while the file does, also after the new cluster has passed its revision.
-        _foreignFile = files.Find(file => file.Address == _foreignFile?.Address);
-        if (_foreignFile is null && files is [.., var newest] && newest.Revision > source.Revision)
+        // The verdict stays while the files do, also after the new cluster has passed their revisions.
+        var lastAhead = files
+            .Where(file => IsAhead(file) && !_foreignFiles.Contains(file.Address))
+            .MaxBy(file => file.CreatedAt);
+        _foreignFiles.UnionWith(
+            files.Where(file => file.CreatedAt <= lastAhead?.CreatedAt).Select(file => file.Address)
+        );
+        if (recordsOwner && files.FindLast(file => _foreignFiles.Contains(file.Address)) is { } foreign)
         {
-            await WaitForReadIndexAsync(token).ConfigureAwait(false);
-            _foreignFile = newest.Revision > source.Revision ? newest : null;
+            throw Refuse(foreign);
         }
 
-        if (_foreignFile is not null)
-        {
-            throw Refuse(_foreignFile);
-        }
+        files.RemoveAll(file => _foreignFiles.Contains(file.Address));
     }
+
+    private bool IsAhead(ArchivedFile file) => file.Revision > source.Revision;
+
+    /// <summary>
+    /// A file from before the cluster drew its id has another one. It still counts if the cluster owns the store, or if
+    /// this process wrote it.
+    /// </summary>
+    private bool HasOtherId(ArchivedFile file) =>
+        file.HistoryId is { } id
+        && !(recordsOwner && id == _owner.ClusterId)
+        && id != (source.FinalHistoryId ?? _owner.ClusterId)
+        && !Ledger.HasWritten(file);
 
     private IOException Refuse(ArchivedFile foreign)
     {

@@ -211,6 +211,66 @@ public sealed class FolderArchiveTests : IAsyncLifetime
         (await RestoreAsync()).Reaches(last);
     }
 
+    // The id 0 is a cluster that has drawn none, as in 0.3.0.
+    [Theory, InlineData(1UL, 2UL, 5), InlineData(0UL, 2UL, 5), InlineData(1UL, 2UL, 0), InlineData(0UL, 0UL, 0)]
+    public async Task Plain_folder_gets_backups_beside_those_of_an_earlier_cluster(ulong oldId, ulong newId, int puts)
+    {
+        var plain = new BackupSchedule(TimeSpan.FromMilliseconds(20), Keep: 1, Increments: 2);
+        await using var anew = await CreateAsync();
+        foreach (var (node, id) in new[] { (_node, oldId), (anew, newId) }.Where(each => each.Item2 != 0))
+        {
+            node.SetHistoryId(id);
+        }
+
+        await _node.Node.PutAsync("a", "1");
+        await _node.Node.PutAsync("b", "1");
+        _node.Start(_store, plain);
+        await _node.UntilAsync(report => report.Newest is not null);
+        await _node.StopAsync();
+        var earlier = Directory.GetFiles(Backups);
+        for (var key = 0; key < puts; key++)
+        {
+            await anew.Node.PutAsync($"early{key}", "1");
+        }
+
+        anew.Start(_store, plain);
+        await anew.UntilAsync(report => report.Newest is not null);
+        var first = anew.Report.Newest!;
+        for (var key = 0; key < 5; key++)
+        {
+            await anew.Node.PutAsync($"late{key}", "1");
+        }
+
+        var last = anew.Node.Store.Applied;
+        await anew.UntilAsync(report => report.Newest!.Revision == last.Revision && !File.Exists(first.Address));
+        await anew.StopAsync();
+        Assert.Null(anew.Report.Error);
+        Assert.All(earlier, file => Assert.True(File.Exists(file), file));
+        if (newId != 0)
+        {
+            var owner = _node.Node.Backups.Owner;
+            var oldName = $"{owner.History}-{_node.Node.Backups.FinalHistoryId ?? owner.ClusterId}";
+            (await RestoreAsync()).Fails(ExitCode.Usage, "choose one with --history");
+            (await RestoreAsync("--history", oldName)).Reaches(_node.Node.Store.Applied);
+            (await RestoreAsync("--history", $"{owner.History}-{newId:x16}")).Reaches(last);
+        }
+    }
+
+    [Theory, InlineData(true), InlineData(false)]
+    public async Task Backup_from_before_the_history_id_stays_in_the_history(bool hasSegments)
+    {
+        var schedule = Continuous with { IsArchive = hasSegments, ArchiveEvery = null };
+        _node.Start(_store, hasSegments ? Continuous : schedule);
+        await _node.UntilAsync(report => report.Newest is not null);
+        _node.SetHistoryId(1);
+        await (hasSegments ? _node.ArchiveAsync("a") : (Task)_node.Node.PutAsync("a", "1"));
+        await _node.StopAsync();
+        _node.Start(_store, schedule with { Every = TimeSpan.FromMilliseconds(20), Keep = 10_000 });
+        await _node.UntilAsync(report => report.Newest?.Revision == _node.Node.Store.Applied.Revision);
+        await _node.StopAsync();
+        (await RestoreAsync()).Reaches(_node.Node.Store.Applied);
+    }
+
     [Fact]
     public async Task Restore_that_stops_inside_a_foreign_segment_fails()
     {
