@@ -15,11 +15,17 @@ namespace RaftCluster.Node.Core.Backups.S3;
 /// </summary>
 internal sealed class S3Connection : IDisposable
 {
-    /// <summary>The size of a part of an upload. A larger request gets a timeout for each such part.</summary>
+    /// <summary>The size of a part of an upload.</summary>
     public const int PartBytes = 8 << 20;
 
     private const int MaxAttempts = 4;
-    private static readonly TimeSpan _requestTimeout = TimeSpan.FromSeconds(60);
+
+    // The last bytes of an upload leave the socket's buffer unseen. These two values bound the time for that.
+    private const int MaxBufferedBytes = 4 << 20;
+    private const int MinBytesPerSecond = 32 << 10;
+
+    /// <summary>How long a request may make no progress.</summary>
+    private static readonly TimeSpan _idleTimeout = TimeSpan.FromSeconds(60);
     private static readonly TimeSpan _firstRetryDelay = TimeSpan.FromMilliseconds(100);
 
     private readonly Lazy<AmazonS3Client> _client;
@@ -38,36 +44,48 @@ internal sealed class S3Connection : IDisposable
     /// <param name="address">The URL of the object or prefix, for error messages.</param>
     /// <param name="send">Sends the request and reads its response.</param>
     /// <param name="token">Cancels it.</param>
-    /// <param name="transferBytes">
-    /// The size of a piece of a long transfer. Only such a request is retried after a timeout, because its failure
-    /// would lose the whole transfer. Other callers report the timeout at once.
-    /// </param>
     /// <exception cref="FileNotFoundException">The object does not exist.</exception>
     /// <exception cref="IOException">Any other failure.</exception>
-    public async Task<T> SendAsync<T>(
+    public Task<T> SendAsync<T>(
         string address,
         Func<AmazonS3Client, CancellationToken, Task<T>> send,
-        CancellationToken token,
-        int? transferBytes = null
+        CancellationToken token
+    ) => TransferAsync(address, (client, _, stop) => send(client, stop), uploadBytes: 0, isPiece: false, token);
+
+    /// <summary>Like <see cref="SendAsync"/>, but the timeout starts again whenever bytes flow.</summary>
+    /// <param name="address">The URL of the object, for error messages.</param>
+    /// <param name="send">Sends the request and reads its response. It calls the action to report progress.</param>
+    /// <param name="uploadBytes">The length of the request's body.</param>
+    /// <param name="isPiece">
+    /// Whether it is a piece of a long transfer. Only such a request is retried after a timeout, because its failure
+    /// would lose the whole transfer. Other callers report the timeout at once.
+    /// </param>
+    /// <param name="token">Cancels it.</param>
+    public async Task<T> TransferAsync<T>(
+        string address,
+        Func<AmazonS3Client, Action, CancellationToken, Task<T>> send,
+        long uploadBytes,
+        bool isPiece,
+        CancellationToken token
     )
     {
-        var timeout = _requestTimeout * Math.Max(1, (transferBytes ?? 0) / PartBytes);
+        var timeout = _idleTimeout + TimeSpan.FromSeconds(Math.Min(uploadBytes, MaxBufferedBytes) / MinBytesPerSecond);
         for (var attempt = 1; ; attempt++)
         {
             using var limit = new TimeLimit(timeout, _time, token);
             try
             {
-                return await send(_client.Value, limit.Token).ConfigureAwait(false);
+                return await send(_client.Value, () => limit.CancelAfter(timeout), limit.Token).ConfigureAwait(false);
             }
             catch (Exception failure) when (failure is not OutOfMemoryException)
             {
                 // The SDK throws many types for a broken response, also those of XML and of number formats.
                 token.ThrowIfCancellationRequested();
                 var isTimeout = limit.IsCancellationRequested;
-                if (attempt == MaxAttempts || (isTimeout ? transferBytes is null : IsPermanent(failure)))
+                if (attempt == MaxAttempts || (isTimeout ? !isPiece : IsPermanent(failure)))
                 {
                     throw isTimeout
-                        ? new IOException($"{address}: no response within {Duration.Format(timeout)}")
+                        ? new IOException($"{address}: no progress for {Duration.Format(timeout)}")
                         : Translate(address, failure);
                 }
             }

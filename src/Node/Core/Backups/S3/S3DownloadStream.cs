@@ -101,15 +101,22 @@ internal sealed class S3DownloadStream : Stream
         var count = (int)Math.Min(RangeBytes, _length - offset);
         return count == 0
             ? Task.FromResult<byte[]>([])
-            : _connection.SendAsync(
+            : _connection.TransferAsync(
                 $"{_source}",
-                (client, stop) => ReadRangeAsync(client, offset, count, stop),
-                _closed.Token,
-                count
+                (client, onProgress, stop) => ReadRangeAsync(client, offset, count, onProgress, stop),
+                uploadBytes: 0,
+                isPiece: true,
+                _closed.Token
             );
     }
 
-    private async Task<byte[]> ReadRangeAsync(AmazonS3Client client, long offset, int count, CancellationToken token)
+    private async Task<byte[]> ReadRangeAsync(
+        AmazonS3Client client,
+        long offset,
+        int count,
+        Action onProgress,
+        CancellationToken token
+    )
     {
         var request = new GetObjectRequest
         {
@@ -119,7 +126,14 @@ internal sealed class S3DownloadStream : Stream
         };
         using var response = await client.GetObjectAsync(request, token).ConfigureAwait(false);
         var bytes = new byte[count];
-        await response.ResponseStream.ReadExactlyAsync(bytes, token).ConfigureAwait(false);
+        for (var at = 0; at < count; )
+        {
+            onProgress();
+            at += await response
+                .ResponseStream.ReadAtLeastAsync(bytes.AsMemory(at), minimumBytes: 1, cancellationToken: token)
+                .ConfigureAwait(false);
+        }
+
         return bytes;
     }
 }

@@ -98,7 +98,13 @@ internal sealed class S3UploadStream(S3Connection connection, S3Url target, long
         try
         {
             await connection
-                .SendAsync($"{target}", (client, stop) => client.CompleteMultipartUploadAsync(request, stop), token, 0)
+                .TransferAsync(
+                    $"{target}",
+                    (client, _, stop) => client.CompleteMultipartUploadAsync(request, stop),
+                    uploadBytes: 0,
+                    isPiece: true,
+                    token
+                )
                 .ConfigureAwait(false);
         }
         catch (S3RejectedException)
@@ -137,21 +143,23 @@ internal sealed class S3UploadStream(S3Connection connection, S3Url target, long
     }
 
     private Task<PutObjectResponse> SendWholeAsync(CancellationToken token) =>
-        connection.SendAsync(
+        connection.TransferAsync(
             $"{target}",
-            (client, stop) =>
+            (client, onProgress, stop) =>
                 client.PutObjectAsync(
                     new PutObjectRequest
                     {
                         BucketName = target.Bucket,
                         Key = target.Key,
-                        InputStream = BufferedBytes(),
+                        InputStream = new RequestBody(_buffer, onProgress),
                         MD5Digest = BufferedMd5(),
                         UseChunkEncoding = false,
                         DisableDefaultChecksumValidation = true,
                     },
                     stop
                 ),
+            _buffer.Length,
+            isPiece: false,
             token
         );
 
@@ -168,9 +176,9 @@ internal sealed class S3UploadStream(S3Connection connection, S3Url target, long
         ).UploadId;
         var number = _parts.Count + 1;
         var part = await connection
-            .SendAsync(
+            .TransferAsync(
                 $"{target}",
-                (client, stop) =>
+                (client, onProgress, stop) =>
                     client.UploadPartAsync(
                         new UploadPartRequest
                         {
@@ -178,15 +186,16 @@ internal sealed class S3UploadStream(S3Connection connection, S3Url target, long
                             Key = target.Key,
                             UploadId = _uploadId,
                             PartNumber = number,
-                            InputStream = BufferedBytes(),
+                            InputStream = new RequestBody(_buffer, onProgress),
                             MD5Digest = BufferedMd5(),
                             UseChunkEncoding = false,
                             DisableDefaultChecksumValidation = true,
                         },
                         stop
                     ),
-                token,
-                (int)_buffer.Length
+                _buffer.Length,
+                isPiece: true,
+                token
             )
             .ConfigureAwait(false);
         _parts.Add(new PartETag(number, part.ETag));
@@ -212,8 +221,6 @@ internal sealed class S3UploadStream(S3Connection connection, S3Url target, long
         }
     }
 
-    private MemoryStream BufferedBytes() => new(_buffer.GetBuffer(), 0, (int)_buffer.Length, writable: false);
-
     [SuppressMessage(
         "Security",
         "CA5351",
@@ -221,4 +228,16 @@ internal sealed class S3UploadStream(S3Connection connection, S3Url target, long
     )]
     private string BufferedMd5() =>
         Convert.ToBase64String(MD5.HashData(_buffer.GetBuffer().AsSpan(0, (int)_buffer.Length)));
+
+    /// <summary>Reports each read as progress: the HTTP client reads more when the socket has accepted the rest.</summary>
+    private sealed class RequestBody(MemoryStream bytes, Action onProgress)
+        : MemoryStream(bytes.GetBuffer(), 0, (int)bytes.Length, writable: false)
+    {
+        // In a derived class, all other ways to read end up here.
+        public override int Read(byte[] buffer, int offset, int count)
+        {
+            onProgress();
+            return base.Read(buffer, offset, count);
+        }
+    }
 }

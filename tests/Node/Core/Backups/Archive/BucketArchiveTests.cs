@@ -83,10 +83,10 @@ public sealed class BucketArchiveTests(S3Servers servers) : IClassFixture<S3Serv
         var seen = new HashSet<string>();
         Proxy.Fault = request =>
         {
-            // Each request takes most of its timeout, and the first attempt at the second part takes all of it.
+            // The requests together exceed a timeout, and so does the first attempt at the second part alone.
             var isFirst = seen.Add(request.Method + request.Target);
             var stalls = isFirst && request.Is("PUT", "partNumber=2");
-            time.Advance(TimeSpan.FromSeconds(stalls ? 61 : 40));
+            time.Advance(TimeSpan.FromSeconds(stalls ? 200 : 40));
             var completes = isFirst && request.Is("POST", "uploadId");
             return stalls ? ProxyFault.Stall : (completes ? ProxyFault.LoseResponse : ProxyFault.None);
         };

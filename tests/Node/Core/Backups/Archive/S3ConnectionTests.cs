@@ -1,0 +1,51 @@
+using Microsoft.Extensions.Logging.Abstractions;
+using RaftCluster.Node.Core.Backups.S3;
+using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Tests.Node.Core.Leases;
+using RaftCluster.Tests.StateMachine;
+
+namespace RaftCluster.Tests.Node.Core.Backups.Archive;
+
+/// <summary>What a connection to S3 decides by itself. No request leaves the process.</summary>
+public sealed class S3ConnectionTests : IDisposable
+{
+    private readonly TemporaryFolder _folder = new();
+    private readonly ManualTime _time = new();
+
+    public void Dispose() => _folder.Dispose();
+
+    [Theory, InlineData(0, 59, true), InlineData(0, 61, false)]
+    [InlineData(8 << 20, 180, true), InlineData(8 << 20, 190, false)]
+    public async Task Request_times_out_only_without_progress(int uploadBytes, int pauseSeconds, bool succeeds)
+    {
+        File.WriteAllText(_folder.Sub("s3"), "[default]\naws_access_key_id=a\naws_secret_access_key=b\n");
+        using var connection = Connect(_folder.Sub("s3"));
+        var transfer = connection.TransferAsync(
+            "s3://vault/object",
+            (_, onProgress, stop) =>
+            {
+                for (var step = 0; step < 10; step++)
+                {
+                    _time.Advance(TimeSpan.FromSeconds(pauseSeconds));
+                    stop.ThrowIfCancellationRequested();
+                    onProgress();
+                }
+
+                return Task.FromResult(true);
+            },
+            uploadBytes,
+            isPiece: false,
+            TestContext.Current.CancellationToken
+        );
+        var failure = await Record.ExceptionAsync(() => transfer);
+        Assert.Equal(succeeds, failure is null);
+        Assert.True(succeeds || failure!.Message.Contains("no progress for", StringComparison.Ordinal));
+    }
+
+    private S3Connection Connect(string credentials) =>
+        new(
+            new S3Options(new Uri("http://127.0.0.1:1"), S3Options.DefaultRegion, credentials),
+            _time,
+            NullLogger.Instance
+        );
+}
