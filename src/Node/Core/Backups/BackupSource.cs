@@ -35,6 +35,9 @@ public sealed class BackupSource(
     /// <summary>The revision that this replica has applied.</summary>
     internal long Revision => store.Applied.Revision;
 
+    /// <summary>The index of the last log entry that this replica has applied.</summary>
+    internal long Index => store.Applied.Index;
+
     /// <summary>The history id; null while it may still change, as in a cluster that has just begun.</summary>
     /// <remarks>It is remembered, so that a later change of members does not hide it.</remarks>
     internal string? FinalHistoryId =>

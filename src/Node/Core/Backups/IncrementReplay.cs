@@ -13,6 +13,9 @@ internal sealed class IncrementReplay(BackupReader source, HistoryReplay? target
     private byte[] _piece = [];
     private int _at;
 
+    /// <summary>Some entries make no revision, so another node's file may end at an earlier entry.</summary>
+    private bool IsBehindTarget => source.Header.Index < target?.Position.Index;
+
     /// <summary>Reads the whole increment, and applies it up to the target revision or time.</summary>
     /// <exception cref="BackupException">
     /// The increment is damaged, or does not continue the store's history.
@@ -49,7 +52,12 @@ internal sealed class IncrementReplay(BackupReader source, HistoryReplay? target
                     var part = (ProgressPart)Byte();
                     var name = Key();
                     var record = Bytes(UInt32());
-                    target?.StoreProgress(name, part, ProgressRecord.Read(record), isAtEnd: isWithinTarget);
+                    target?.StoreProgress(
+                        name,
+                        part,
+                        ProgressRecord.Read(record),
+                        isAtEnd: isWithinTarget && !IsBehindTarget
+                    );
                     break;
                 case IncrementEncoder.FirstOutcome:
                     var first = new StoredOutcomeRecord(Int64(), Key(), default);
@@ -83,11 +91,15 @@ internal sealed class IncrementReplay(BackupReader source, HistoryReplay? target
             return;
         }
 
-        // Some entries make no revision, so another node's file may have the same rows at an earlier entry.
         var current = target.Position;
-        var hasSameRows = current.Revision == header.Revision && current.StateHash == header.Position.StateHash;
+        if (IsBehindTarget && current.Revision == header.Revision && current.StateHash == header.Position.StateHash)
+        {
+            target.End(current, header.OldestRevision);
+            return;
+        }
+
         target.ForgetBefore(first);
-        target.End(hasSameRows && header.Index < current.Index ? current : header.Position, header.OldestRevision);
+        target.End(header.Position, header.OldestRevision);
     }
 
     private void Transaction(in RecordedTransaction transaction, bool applies)

@@ -12,7 +12,8 @@ internal sealed class ArchiveLedger
     private RevisionSpans _spans = new([]);
     private RevisionSpans _addedDuringListing = new([]);
     private long? _lastSegment;
-    private long? _pendingFull;
+    private BackupHeader? _pendingFull;
+    private long? _lastIndex;
 
     /// <summary>The newest full backup or increment; null for none.</summary>
     public ArchivedFile? Newest
@@ -54,12 +55,12 @@ internal sealed class ArchiveLedger
         }
     }
 
-    /// <summary>Records the revision of the full backup that is being written; null when that has ended.</summary>
-    public void SetPendingFull(long? revision)
+    /// <summary>Records the full backup that is being written; null when that has ended.</summary>
+    public void SetPendingFull(BackupHeader? header)
     {
         lock (_gate)
         {
-            _pendingFull = revision;
+            _pendingFull = header;
         }
     }
 
@@ -75,17 +76,30 @@ internal sealed class ArchiveLedger
             [
                 _lastSegment < archived ? _lastSegment : null,
                 archived,
-                _pendingFull is { } pending ? _spans.ReachFrom(pending) : null,
+                _pendingFull is { } pending ? _spans.ReachFrom(pending.Revision) : null,
             ];
             return Array.Find(candidates, candidate => candidate is { } since && isInHistory(since));
         }
     }
 
-    /// <summary>Records a file that the node has written.</summary>
-    public void Add(ArchivedFile file)
+    /// <summary>
+    /// Whether a file has the state after a log entry, or the first full backup will have it. Names have no index, so
+    /// only the files of this process count.
+    /// </summary>
+    public bool HasEntry(long index)
     {
         lock (_gate)
         {
+            return index <= _lastIndex || (ArchivedRevision is null && index <= _pendingFull?.Index);
+        }
+    }
+
+    /// <summary>Records a file that the node has written, and the index of the last log entry in it.</summary>
+    public void Add(ArchivedFile file, long index)
+    {
+        lock (_gate)
+        {
+            _lastIndex = Math.Max(index, _lastIndex ?? 0);
             _spans.Add(file);
             _addedDuringListing.Add(file);
             if (file.IsSegment)

@@ -108,6 +108,15 @@ internal sealed class ArchivedHistory
         }
 
         Extend(plan, _files, end, IsWithinTarget);
+
+        // The newest segment has the newest progress of subscriptions, even if it adds no revision.
+        var segment = _files.FindLast(file => file.IsSegment && IsWithinTarget(file));
+        var before = plan.FindLastIndex(file => file.Revision == segment?.Revision);
+        if (before >= 0 && plan[before].CreatedAt < segment!.CreatedAt)
+        {
+            plan.Insert(before + 1, segment);
+        }
+
         return plan;
     }
 

@@ -243,7 +243,7 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
             // Make a full backup if one is due, or if the history does not allow an increment.
             using var backup =
                 increment ?? await _source.PrepareFullAsync(token, default, caughtUpAt).ConfigureAwait(false);
-            _archive.Ledger.SetPendingFull(increment is null ? backup.Header.Revision : null);
+            _archive.Ledger.SetPendingFull(increment is null ? backup.Header : null);
             _source.UpdateReport(report => report with { Upload = backup });
             return await _archive.SaveAsync(backup, recipients, token).ConfigureAwait(false);
         }

@@ -95,7 +95,7 @@ internal sealed partial class NodeArchive(
         {
             var bytes = await store.WriteAsync(address, backup.ExpectedBytes, WriteAsync, token).ConfigureAwait(false);
             var file = ArchivedFile.Parse(address, _owner.History, bytes)!;
-            Ledger.Add(file);
+            Ledger.Add(file, backup.Header.Index);
             return file;
         }
         finally

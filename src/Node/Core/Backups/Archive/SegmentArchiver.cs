@@ -93,7 +93,9 @@ internal sealed partial class SegmentArchiver(
             return revision;
         }
 
-        using var segment = since < revision ? source.PrepareSegment(since, createdAt) : null;
+        // Some entries make no revision, such as those that settle a subscription's events.
+        var hasChanges = since < revision || !archive.Ledger.HasEntry(source.Index);
+        using var segment = hasChanges ? source.PrepareSegment(since, createdAt) : null;
         // The keys are read after the view is taken. So no revision after a full backup with new keys has old ones.
         var recipients = ReadRecipients();
         if (segment is not null)

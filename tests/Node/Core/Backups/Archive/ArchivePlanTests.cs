@@ -23,6 +23,10 @@ public sealed class ArchivePlanTests
     [InlineData("b1 b1+1 a1", null, "a1")]
     [InlineData("a1 a1+6", 3L, "a1 a1+6")]
     [InlineData("a9 a1 a1-3", null, "a9")]
+    [InlineData("a1 a1-3 a3-3 a3-3 a3-5 a5-5", null, "a1 a1-3 a3-5 a5-5")]
+    [InlineData("a1 a1-3 a3-3 a3-5", 3L, "a1 a1-3 a3-3")]
+    [InlineData("a1 a1-3 b2-3", null, "a1 a1-3 b2-3")]
+    [InlineData("a1 a1-1 a1", null, "a1")]
     public void Plan_leads_from_the_newest_full_backup_to_the_target(string files, long? revision, string plan) =>
         Assert.Equal(plan, Describe(HistoryOf(files).Plan(new RestoreTarget(revision), _ => true)));
 
@@ -77,7 +81,7 @@ public sealed class ArchivePlanTests
     {
         var files = Parse("a1 a1").ToList();
         var ledger = new ArchiveLedger();
-        ledger.Add(files[0]);
+        ledger.Add(files[0], index: 1);
         ledger.EndListing(files);
         Assert.Equal(files[0], ledger.Newest);
         Assert.Empty(BackupRetention.Expired(files, files[0], new(TimeSpan.FromHours(1), Keep: 1, 0)));

@@ -1,8 +1,11 @@
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.Node.Core.Backups.Archive;
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.StateMachine;
+using RaftCluster.StateMachine.Storage;
 using RaftCluster.Tests.Node.Core.Backups.Age;
+using RaftCluster.Tests.Node.Features.Subscriptions;
 using RaftCluster.Tests.StateMachine;
 using static RaftCluster.Tests.Node.Core.Backups.Archive.ArchivingNode;
 using ExitCode = RaftCluster.Node.ExitCode;
@@ -87,6 +90,28 @@ public sealed class FolderArchiveTests : IAsyncLifetime
         (await RestoreAsync()).Fails(code, segments[which]);
         Assert.False(Directory.Exists(Data));
         (await RestoreAsync("--to-revision", $"{first.Revision}")).Reaches(first);
+    }
+
+    [Fact]
+    public async Task Settled_events_are_archived_without_a_revision()
+    {
+        await _node.Node.SubscribeAsync();
+        await StartAsync();
+        var written = await _node.ArchiveAsync("a");
+        await _node.Node.DrainAsync(1);
+        var settledAt = TimeProvider.System.GetTimestamp();
+        await _node.UntilAsync(report => report.Segments!.CaughtUpAt > settledAt);
+        await _node.StopAsync();
+
+        (await RestoreAsync()).Reaches(written);
+        using var restored = RowStore.Open(Path.Combine(Data, StorePointer.First.Folder));
+        Assert.Equal(ProgressIn(_node.Node.Store), ProgressIn(restored));
+
+        static byte[] ProgressIn(IStateMachine store)
+        {
+            using var view = store.Read();
+            return view.ProgressOf("s", ProgressPart.Position)!.ToArray();
+        }
     }
 
     [Fact]
