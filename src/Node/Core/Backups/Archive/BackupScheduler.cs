@@ -18,6 +18,11 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
 
     private static readonly TimeSpan _pollInterval = TimeSpan.FromSeconds(5);
 
+    private static readonly TimeSpan _minListingInterval = TimeSpan.FromMinutes(1);
+
+    /// <summary>A request lists 1,000 files, so a large archive costs two requests a minute.</summary>
+    private static readonly TimeSpan _listingIntervalPerFile = TimeSpan.FromMilliseconds(30);
+
     private readonly BackupSource _source;
     private readonly NodeArchive _archive;
     private readonly BackupSchedule _schedule;
@@ -28,6 +33,8 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
     private readonly CancellationTokenSource _stopping = new();
     private readonly Task _running;
     private int _failedBackups;
+    private long _listedAt;
+    private int _listedFiles;
 
     /// <summary>
     /// Starts the tasks, and records each full backup and increment in the audit log, unless that is null.
@@ -84,16 +91,16 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
         {
             try
             {
-                // An increment must not build on files that are gone, or that have turned out to be foreign.
-                needsListing |= TimeUntilNext() == TimeSpan.Zero || _archive.CanRecordOwner;
+                needsListing |= TimeUntilListing() == TimeSpan.Zero || _archive.CanRecordOwner;
                 if (_wakeUps.Reader.TryRead(out _) || needsListing)
                 {
-                    await _archive.RefreshAsync(token).ConfigureAwait(false);
+                    _listedFiles = (await _archive.RefreshAsync(token).ConfigureAwait(false)).Count;
+                    _listedAt = _time.GetTimestamp();
                 }
 
                 await BackUpIfDueAsync(token).ConfigureAwait(false);
                 needsListing = false;
-                await WaitAsync(TimeUntilNext(), token).ConfigureAwait(false);
+                await WaitAsync(TimeUntilListing(), token).ConfigureAwait(false);
             }
             catch (Exception failed) when (_archive.CanRetry(failed))
             {
@@ -263,15 +270,34 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
         return age >= TimeSpan.Zero && age < _schedule.Every ? _schedule.Every - age.Value : TimeSpan.Zero;
     }
 
+    /// <summary>
+    /// The time until the store is listed again. That happens before each backup, which must not build on files that
+    /// are gone. An archive is also listed in between, because its lag would otherwise hide lost files.
+    /// </summary>
+    private TimeSpan TimeUntilListing()
+    {
+        if (!_schedule.IsArchive)
+        {
+            return TimeUntilNext();
+        }
+
+        var interval =
+            _schedule.ArchiveEvery * 30 is { } often && often < _minListingInterval ? often : _minListingInterval;
+        var left = new[] { interval, _listingIntervalPerFile * _listedFiles }.Max() - _time.GetElapsedTime(_listedAt);
+        return left < TimeSpan.Zero ? TimeSpan.Zero : new[] { left, TimeUntilNext() }.Min();
+    }
+
     private void ReportSuccess()
     {
         var newest = _archive.Ledger.Newest;
+        var archived = _archive.Ledger.ArchivedRevision;
         _source.UpdateReport(report =>
             report with
             {
                 Newest = newest,
                 Next = newest?.CreatedAt + _schedule.Every,
                 Error = null,
+                Segments = report.Segments is { } segments ? segments with { ArchivedRevision = archived } : null,
             }
         );
     }

@@ -25,6 +25,8 @@ internal sealed partial class NodeArchive(
     /// <summary>A locked bucket rejects every delete, so the node stops trying after this many.</summary>
     private const int MaxFailedDeletes = 16;
 
+    private const int MaxFailedUploads = 1000;
+
     /// <summary>
     /// How long a backup waits for this replica to catch up. A new replica may first need a snapshot.
     /// </summary>
@@ -32,6 +34,7 @@ internal sealed partial class NodeArchive(
 
     private readonly BackupOwner _owner = source.Owner;
     private readonly ConcurrentDictionary<string, bool> _beingWritten = [];
+    private readonly ConcurrentQueue<string> _failedUploads = [];
     private readonly HashSet<string> _foreignFiles = [];
     private volatile bool _isWritable;
     private volatile bool _hasMarker;
@@ -75,12 +78,25 @@ internal sealed partial class NodeArchive(
         await store
             .PrepareAsync(_owner, file => file.Prefix == _owner.Prefix && !_beingWritten.ContainsKey(file.Name), token)
             .ConfigureAwait(false);
+        var archived = Ledger.ArchivedRevision;
         Ledger.BeginListing();
         var listed = await store.ListAsync(_owner.History, token).ConfigureAwait(false);
-        var files = ArchivedFile.InOrder(listed.Where(file => !file.IsUnreadable));
+        // Some servers list an object of which they have only a part, during its upload or after that has failed.
+        var files = ArchivedFile.InOrder(
+            listed.Where(file => !file.IsUnreadable && !_beingWritten.ContainsKey(file.Name))
+        );
+        var failedUploads = _failedUploads.ToHashSet();
+        var doubtful = files.FindAll(file => failedUploads.Contains(file.Name));
+        files.RemoveAll(file => failedUploads.Contains(file.Name));
         await ExcludeForeignAsync(files, token).ConfigureAwait(false);
         Ledger.EndListing(files.FindAll(file => file.Prefix == _owner.Prefix));
         _isWritable = true;
+        if (archived > (Ledger.ArchivedRevision ?? -1))
+        {
+            LogLost(log, Location, archived.Value);
+        }
+
+        await RemoveAsync(doubtful, token).ConfigureAwait(false);
         return files;
     }
 
@@ -97,6 +113,16 @@ internal sealed partial class NodeArchive(
             var file = ArchivedFile.Parse(address, _owner.History, bytes)!;
             Ledger.Add(file, backup.Header.Index);
             return file;
+        }
+        catch (IOException)
+        {
+            _failedUploads.Enqueue(name);
+            if (_failedUploads.Count > MaxFailedUploads)
+            {
+                _failedUploads.TryDequeue(out _);
+            }
+
+            throw;
         }
         finally
         {
@@ -265,4 +291,11 @@ internal sealed partial class NodeArchive(
 
     [LoggerMessage(1703, LogLevel.Warning, "{Count} old backups stay in {Location} until the next full one: {Reason}")]
     private static partial void LogNotRemoved(ILogger log, int count, string location, string reason);
+
+    [LoggerMessage(
+        1708,
+        LogLevel.Warning,
+        "files have vanished from {Location}, so this node's no longer reach revision {Revision}: it saves that again"
+    )]
+    private static partial void LogLost(ILogger log, string location, long revision);
 }

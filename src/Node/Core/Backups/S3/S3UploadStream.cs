@@ -78,12 +78,7 @@ internal sealed class S3UploadStream(S3Connection connection, S3Url target, long
     {
         if (_uploadId is null)
         {
-            // A proxy may respond with 200 and a page of its own.
-            if (string.IsNullOrEmpty((await SendWholeAsync(token).ConfigureAwait(false)).ETag))
-            {
-                throw new IOException($"{target}: the response has no ETag, so it is not from a server of S3");
-            }
-
+            RequireETag((await SendWholeAsync(token).ConfigureAwait(false)).ETag);
             return;
         }
 
@@ -198,9 +193,15 @@ internal sealed class S3UploadStream(S3Connection connection, S3Url target, long
                 token
             )
             .ConfigureAwait(false);
-        _parts.Add(new PartETag(number, part.ETag));
+        _parts.Add(new PartETag(number, RequireETag(part.ETag)));
         _buffer.SetLength(0);
     }
+
+    /// <summary>A proxy may respond with 200 and a page of its own.</summary>
+    private string RequireETag(string? tag) =>
+        string.IsNullOrEmpty(tag)
+            ? throw new IOException($"{target}: the response has no ETag, so it is not from a server of S3")
+            : tag;
 
     private async Task<bool> ExistsAsync(CancellationToken token)
     {

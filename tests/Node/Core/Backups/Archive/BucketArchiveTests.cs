@@ -222,6 +222,37 @@ public sealed class BucketArchiveTests(S3Servers servers) : IClassFixture<S3Serv
         Assert.False(Directory.Exists(data));
     }
 
+    [Theory, InlineData(1), InlineData(S3Connection.PartBytes + 1)]
+    public async Task Page_of_a_proxy_is_no_stored_object(int bytes)
+    {
+        await ConnectAsync(S3Server.Rclone);
+        Proxy.Fault = request => request.Is("PUT") ? ProxyFault.LoginPage : ProxyFault.None;
+        var store = Store();
+        var failure = await Assert.ThrowsAsync<IOException>(() =>
+            store.WriteAsync(Address(store, 1), 0, to => to.WriteAsync(new byte[bytes], Token).AsTask(), Token)
+        );
+        Assert.Contains("no ETag", failure.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Object_whose_upload_failed_is_replaced()
+    {
+        await ConnectAsync(S3Server.Rclone);
+        var store = Store();
+        await using var node = await CreateAsync();
+        node.Start(store);
+        await node.CatchUpAsync();
+        string? failing = null;
+        Proxy.Fault = request =>
+            request.Is("PUT", ".raftsegment") && request.Target == (failing ??= request.Target)
+                ? ProxyFault.LoseResponse
+                : ProxyFault.None;
+        var last = await node.ArchiveAsync("a");
+        await Eventually.HoldsAsync("it is removed", () => Proxy.Requests.Any(each => each.Is("DELETE", failing!)));
+        await node.CatchUpAsync();
+        (await RestoreAsync("data")).Reaches(last);
+    }
+
     [Fact]
     public async Task Rejected_delete_is_a_warning_and_the_backup_counts()
     {

@@ -156,6 +156,18 @@ public sealed class FolderArchiveTests : IAsyncLifetime
         (await RestoreAsync()).Reaches(last);
     }
 
+    [Theory, InlineData("*.raftbackup"), InlineData("*.raftsegment")]
+    public async Task Idle_node_notices_and_replaces_files_that_vanish(string pattern)
+    {
+        await StartAsync();
+        var last = await _node.ArchiveAsync("a");
+        Array.ForEach(Directory.GetFiles(Backups, pattern), File.Delete);
+        await _node.UntilAsync(_ => Count(pattern) > 0);
+        await _node.StopAsync();
+        (await RestoreAsync()).Reaches(last);
+        Assert.Contains(_node.Log.Lines, line => line.Contains("have vanished", StringComparison.Ordinal));
+    }
+
     [Fact]
     public async Task Tables_without_a_leader_come_from_the_newest_file_that_has_them()
     {

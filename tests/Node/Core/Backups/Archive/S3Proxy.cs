@@ -22,6 +22,9 @@ internal enum ProxyFault
 
     /// <summary>It forwards the request, and then closes the connection.</summary>
     LoseResponse,
+
+    /// <summary>It responds with 200 and a page of its own.</summary>
+    LoginPage,
 }
 
 /// <summary>A request that the proxy has received.</summary>
@@ -82,6 +85,12 @@ internal sealed class S3Proxy : IAsyncDisposable
         if (fault == ProxyFault.Stall)
         {
             await Task.Delay(Timeout.Infinite, context.RequestAborted);
+        }
+
+        if (fault == ProxyFault.LoginPage)
+        {
+            await context.Response.WriteAsync("<html>Please sign in</html>");
+            return;
         }
 
         if (fault is ProxyFault.Unavailable or ProxyFault.Deny)
