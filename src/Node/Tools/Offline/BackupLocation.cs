@@ -38,7 +38,7 @@ internal sealed class BackupLocation : IDisposable
 
         if (!IsUrl(location))
         {
-            _store = new FolderStore(Path.GetFullPath(location));
+            _store = new FolderStore(Path.GetFullPath(location), _identities);
             return;
         }
 

@@ -1,4 +1,5 @@
 using RaftCluster.Node.Consensus.Log.Disk;
+using RaftCluster.Node.Core.Backups.Age;
 using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Core.Backups.Archive;
@@ -7,7 +8,11 @@ namespace RaftCluster.Node.Core.Backups.Archive;
 /// Backups in a folder. Clear files are stored in the folder itself, and their headers name their history. A node
 /// can't read an encrypted file, so those are stored in a subfolder that is named after the history.
 /// </summary>
-internal sealed class FolderStore(string folder) : IBackupStore
+/// <param name="folder">The folder.</param>
+/// <param name="identities">
+/// The keys for the headers of encrypted files that were copied into the folder itself; null to ignore such files.
+/// </param>
+internal sealed class FolderStore(string folder, AgeIdentities? identities = null) : IBackupStore
 {
     /// <inheritdoc/>
     public string Location => folder;
@@ -22,19 +27,32 @@ internal sealed class FolderStore(string folder) : IBackupStore
     public Task<List<ArchivedFile>> ListAsync(string? history, CancellationToken token)
     {
         var root = new DirectoryInfo(folder);
+        // In a history's own folder, an encrypted file needs no header.
+        var unplaced = FilesIn(root, history: "")
+            .Where(file => !file.IsEncrypted || (identities is not null && !ArchivedFile.IsHistoryName(root.Name)))
+            .ToList();
         var files = root.EnumerateDirectories()
             .Append(root)
             .Where(each => ArchivedFile.IsHistoryName(each.Name) && (history is null || each.Name == history))
             .SelectMany(each => FilesIn(each, each.Name).Where(file => each != root || file.IsEncrypted))
             .Concat(
-                FilesIn(root, history: "")
-                    .Where(file => !file.IsEncrypted)
+                unplaced
                     .GroupBy(file => file.Prefix)
                     .SelectMany(WithHistories)
                     .GroupBy(file => file.History)
                     .SelectMany(same => HistoryIds.Assign([.. same], file => WithHistoryOfHeader(file).HistoryId))
+            )
+            .ToList();
+        if (files.Count == 0 && unplaced.Find(file => file.IsEncrypted) is { } unread)
+        {
+            throw new BackupException(
+                $"{unread.Address} is encrypted and not in its history's subfolder, so only its key shows what it "
+                    + "restores: run verify or restore with that key as --identity",
+                ExitCode.Usage
             );
-        return Task.FromResult(files.Where(file => history is null || file.History == history).ToList());
+        }
+
+        return Task.FromResult(files.FindAll(file => history is null || file.History == history));
     }
 
     /// <inheritdoc/>
@@ -162,10 +180,10 @@ internal sealed class FolderStore(string folder) : IBackupStore
             .OfType<ArchivedFile>();
 
     /// <summary>
-    /// Finds the history of clear files with one prefix. Usually the full backups are all of one history. Then the
+    /// Finds the history of files with one prefix. Usually the full backups are all of one history. Then the
     /// other files belong to it too: their headers are not read, and a damaged one can't hide from a restore.
     /// </summary>
-    private static IEnumerable<ArchivedFile> WithHistories(IEnumerable<ArchivedFile> files)
+    private IEnumerable<ArchivedFile> WithHistories(IEnumerable<ArchivedFile> files)
     {
         var backups = files.Where(file => !file.IsSegment).Select(WithHistoryOfHeader).ToList();
         var segments = files.Where(file => file.IsSegment);
@@ -185,11 +203,11 @@ internal sealed class FolderStore(string folder) : IBackupStore
         );
     }
 
-    private static ArchivedFile WithHistoryOfHeader(ArchivedFile file)
+    private ArchivedFile WithHistoryOfHeader(ArchivedFile file)
     {
         try
         {
-            using var reader = BackupReader.Open(file.Address);
+            using var reader = BackupInput.Of(file.Address, identities).Open();
             return file with
             {
                 History = BackupOwner.Of(reader.Header).History,

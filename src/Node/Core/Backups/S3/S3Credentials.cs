@@ -19,7 +19,9 @@ internal sealed class S3Credentials : AWSCredentials
         }
         catch (Exception unusable) when (unusable is IOException or UnauthorizedAccessException or InvalidDataException)
         {
-            throw new BackupException($"--s3-credentials: {unusable.Message}", ExitCode.Usage);
+            // The value may be a secret that was given in the place of a path.
+            var reason = Path.Exists(path) ? unusable.Message : "no such file can be read; the value must be a path";
+            throw new BackupException($"--s3-credentials: {reason}", ExitCode.Usage);
         }
     }
 

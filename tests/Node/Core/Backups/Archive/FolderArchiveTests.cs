@@ -389,6 +389,22 @@ public sealed class FolderArchiveTests : IAsyncLifetime
         (await RestoreAsync(Identity(AgeFiles.PrivateKey))).Reaches(last);
     }
 
+    [Fact]
+    public async Task Encrypted_files_that_were_copied_flat_are_found_with_their_key()
+    {
+        await StartEncryptedAsync();
+        var last = await _node.ArchiveAsync("a");
+        await _node.StopAsync();
+        foreach (var file in Directory.GetFiles(Backups, "*.age", SearchOption.AllDirectories))
+        {
+            File.Move(file, Path.Combine(Backups, Path.GetFileName(file)));
+        }
+
+        (await RunAsync("list", Backups)).Fails(ExitCode.Usage, "--identity");
+        (await RestoreAsync(Identity(AgeFiles.OtherPrivateKey))).Fails(ExitCode.Usage, "--identity");
+        (await RestoreAsync(Identity(AgeFiles.PrivateKey))).Reaches(last);
+    }
+
     [Theory, InlineData(false), InlineData(true)]
     public async Task New_recipients_begin_with_a_full_backup(bool restarts)
     {

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging.Abstractions;
+using RaftCluster.Node.Core.Backups;
 using RaftCluster.Node.Core.Backups.S3;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Tests.Node.Core.Leases;
@@ -41,6 +42,14 @@ public sealed class S3ConnectionTests : IDisposable
         Assert.Equal(succeeds, failure is null);
         Assert.True(succeeds || failure!.Message.Contains("no progress for", StringComparison.Ordinal));
     }
+
+    [Fact]
+    public void Secret_in_the_place_of_the_path_is_not_printed() =>
+        Assert.DoesNotContain(
+            "SECRET",
+            Assert.Throws<BackupException>(() => Connect("id:SECRET")).Message,
+            StringComparison.Ordinal
+        );
 
     private S3Connection Connect(string credentials) =>
         new(
