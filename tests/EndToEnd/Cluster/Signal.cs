@@ -6,6 +6,7 @@ namespace RaftCluster.Tests.EndToEnd.Cluster;
 /// <summary>Linux's signals, by their numbers there.</summary>
 internal enum Signal
 {
+    Interrupt = 2,
     Kill = 9,
     User1 = 10,
     Terminate = 15,

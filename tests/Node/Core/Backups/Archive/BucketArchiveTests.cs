@@ -5,7 +5,9 @@ using RaftCluster.Node.Core.Backups.S3;
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.StateMachine.Storage;
+using RaftCluster.Tests.Cli;
 using RaftCluster.Tests.EndToEnd.Cluster;
+using RaftCluster.Tests.Node.Core.Backups.Age;
 using RaftCluster.Tests.Node.Core.Leases;
 using RaftCluster.Tests.StateMachine;
 using static RaftCluster.Tests.Node.Core.Backups.Archive.ArchivingNode;
@@ -199,27 +201,36 @@ public sealed class BucketArchiveTests(S3Servers servers) : IClassFixture<S3Serv
         Assert.Contains("of an earlier cluster", anew.Report.Error, StringComparison.Ordinal);
     }
 
-    [Fact]
-    public async Task Restore_that_a_signal_ends_leaves_nothing()
+    [Theory, InlineData("restore", false), InlineData("restore", true), InlineData("verify", false)]
+    [InlineData("verify", true)]
+    public async Task Raftctl_that_a_signal_ends_leaves_no_clear_rows(string verb, bool isCtrlC)
     {
-        Assert.SkipWhen(OperatingSystem.IsWindows(), "it needs signals");
+        Assert.SkipUnless(OperatingSystem.IsLinux(), "it needs signals, and GNU's env");
         await ConnectAsync(S3Server.Rclone);
+        File.WriteAllText(_folder.Sub("recipients"), AgeFiles.PublicKey);
+        File.WriteAllText(_folder.Sub("key"), AgeFiles.PrivateKey);
         await using var node = await CreateAsync();
-        node.Start(Store());
+        node.Start(Store(), Continuous with { Encryption = new(_folder.Sub("recipients"), _folder.Path) });
         await node.CatchUpAsync();
         await node.ArchiveAsync("a");
         Proxy.Fault = request => request.Is("GET", ".raftsegment") ? ProxyFault.Stall : ProxyFault.None;
-        var data = _folder.Sub("data");
-        using var restore = Process.Start(
-            NodeProcess.Program.With(["backup", "restore", _url, "--node", "r1", "--data", data, .. Reach])
-        )!;
+        var rows = Directory.CreateDirectory(_folder.Sub("rows")).FullName;
+        string[] target = verb == "restore" ? ["--node", "r1", "--data", rows] : ["--scratch", rows];
+        var start = UpRun.Raftctl(["backup", verb, _url, "--identity", _folder.Sub("key"), .. target, .. Reach]);
+        // Tests that a shell runs in the background would pass on an ignored SIGINT.
+        start.ArgumentList.Insert(0, start.FileName);
+        start.ArgumentList.Insert(0, "--default-signal=INT");
+        start.FileName = "env";
+        start.RedirectStandardOutput = start.RedirectStandardError = true;
+        using var raftctl = Process.Start(start)!;
         await Eventually.HoldsAsync(
             "it has rows",
-            () => Directory.Exists(data) && Directory.GetFiles(data, "CURRENT", SearchOption.AllDirectories).Length > 0
+            () => Directory.GetFiles(rows, "CURRENT", SearchOption.AllDirectories).Length > 0
         );
-        Signals.Send(restore.Id, Signal.Terminate);
-        await restore.WaitForExitAsync(Token);
-        Assert.False(Directory.Exists(data));
+        Signals.Send(raftctl.Id, isCtrlC ? Signal.Interrupt : Signal.Terminate);
+        // The node's program shares this output, so both have ended when it does.
+        await raftctl.StandardError.ReadToEndAsync(Token);
+        Assert.Empty(Directory.GetFileSystemEntries(rows));
     }
 
     [Theory, InlineData(1), InlineData(S3Connection.PartBytes + 1)]

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.Node.Core.Backups.Archive;
@@ -425,6 +426,32 @@ public sealed class FolderArchiveTests : IAsyncLifetime
         (await RestoreAsync(newKey, "--to-revision", $"{before.Revision}")).Fails(ExitCode.Usage, full.Address);
         (await RestoreAsync(newKey, oldKey, "--to-time", TimeText(before.Time))).Reaches(before);
         Assert.Equal(2, Count("*.raftbackup.age"));
+    }
+
+    /// <summary>A node of 0.4.0 wrote these files. They must never be written again.</summary>
+    [Fact]
+    public async Task Golden_encrypted_backup_and_segments_are_restored()
+    {
+        var archive = GoldenArchive();
+        var verified = await RunAsync(
+            "verify",
+            archive,
+            "--json",
+            "--scratch",
+            _folder.Path,
+            Identity(AgeFiles.PrivateKey)
+        );
+        Assert.Equal(
+            (0, 0, "HASH"),
+            (
+                verified.Json.GetProperty("segments").GetInt32(),
+                verified.Json.GetProperty("revision").GetInt32(),
+                verified.Json.GetProperty("stateHash").GetString()
+            )
+        );
+
+        static string GoldenArchive([CallerFilePath] string test = "") =>
+            Path.Combine(Path.GetDirectoryName(test)!, "..", "golden", "archive-0.4.0");
     }
 
     private static string TimeText(long microseconds) =>
