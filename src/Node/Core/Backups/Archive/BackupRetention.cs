@@ -26,13 +26,20 @@ internal static class BackupRetention
             return [];
         }
 
+        // A node that still writes would replace its newest full backup at once, and then remove this node's.
+        var newestOfActive = files
+            .Where(file => file.Prefix != made.Prefix)
+            .GroupBy(file => file.Prefix)
+            .Where(node => node.Any(file => made.CreatedAt - file.CreatedAt < schedule.Every))
+            .ToDictionary(node => node.Key, node => node.LastOrDefault(file => file.IsFull)?.Revision);
         return
         [
             .. files
                 .TakeWhile(file => file.Name != oldestRetained.Name)
                 .Where(file =>
                     file.Prefix == made.Prefix || (schedule.IsArchive && file.Revision < oldestRetained.Revision)
-                ),
+                )
+                .Where(file => !(file.Revision >= newestOfActive.GetValueOrDefault(file.Prefix))),
         ];
     }
 }

@@ -91,7 +91,7 @@ internal sealed partial class NodeArchive(
         await ExcludeForeignAsync(files, token).ConfigureAwait(false);
         Ledger.EndListing(files.FindAll(file => file.Prefix == _owner.Prefix));
         _isWritable = true;
-        if (archived > (Ledger.ArchivedRevision ?? -1))
+        if (recordsOwner && archived > (Ledger.ArchivedRevision ?? -1))
         {
             LogLost(log, Location, archived.Value);
         }

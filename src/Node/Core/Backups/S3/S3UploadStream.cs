@@ -230,7 +230,7 @@ internal sealed class S3UploadStream(S3Connection connection, S3Url target, long
     private string BufferedMd5() =>
         Convert.ToBase64String(MD5.HashData(_buffer.GetBuffer().AsSpan(0, (int)_buffer.Length)));
 
-    /// <summary>Reports each read as progress: the HTTP client reads more when the socket has accepted the rest.</summary>
+    /// <summary>Reports each read as progress, because the HTTP client reads only as fast as it sends.</summary>
     private sealed class RequestBody(MemoryStream bytes, Action onProgress)
         : MemoryStream(bytes.GetBuffer(), 0, (int)bytes.Length, writable: false)
     {

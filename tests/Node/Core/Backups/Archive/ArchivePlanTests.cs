@@ -77,6 +77,10 @@ public sealed class ArchivePlanTests
         );
 
     [Fact]
+    public void Retention_spares_the_newest_set_of_a_node_that_still_writes() =>
+        Assert.Equal("b1 a2", Expired("b1 a2 b3 b3-4 a5", new(TimeSpan.FromHours(1), Keep: 1, 0) { IsArchive = true }));
+
+    [Fact]
     public void Backup_after_the_clock_was_set_back_stays_the_newest()
     {
         var files = Parse("a1 a1").ToList();
