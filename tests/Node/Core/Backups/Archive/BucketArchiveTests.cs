@@ -259,7 +259,14 @@ public sealed class BucketArchiveTests(S3Servers servers) : IClassFixture<S3Serv
                 ? ProxyFault.LoseResponse
                 : ProxyFault.None;
         var last = await node.ArchiveAsync("a");
-        await Eventually.HoldsAsync("it is removed", () => Proxy.Requests.Any(each => each.Is("DELETE", failing!)));
+        await Eventually.HoldsAsync(
+            "it is removed",
+            TimeSpan.Zero,
+            async () =>
+                !(await store.ListAsync(null, Token)).Exists(file =>
+                    failing!.Contains(file.Name, StringComparison.Ordinal)
+                )
+        );
         await node.CatchUpAsync();
         (await RestoreAsync("data")).Reaches(last);
     }

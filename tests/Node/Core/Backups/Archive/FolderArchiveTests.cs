@@ -442,7 +442,7 @@ public sealed class FolderArchiveTests : IAsyncLifetime
             Identity(AgeFiles.PrivateKey)
         );
         Assert.Equal(
-            (0, 0, "HASH"),
+            (2, 3, "26a85569fda91811963e784dce8fc617"),
             (
                 verified.Json.GetProperty("segments").GetInt32(),
                 verified.Json.GetProperty("revision").GetInt32(),
