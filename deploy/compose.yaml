@@ -4,6 +4,7 @@
 #
 # The nodes answer at http://127.0.0.1:8001 to 8003, Prometheus at :9090, Grafana at :3000 (no login; it opens on the overview).
 # The nodes speak in plain text to each other and to whoever is in their network: this is for trying, not for production.
+# containers/compose.yaml has TLS and tokens (docs/start/containers.md).
 name: raftcluster
 
 x-node: &node

@@ -1,25 +1,33 @@
-# The node and raftctl: docker build -f deploy/node.dockerfile -t raftcluster-node . (in the repository's root).
-# A node's options are variables (docker run -e RAFT_NODE=n1 …); raftctl runs in it too (docker exec … raftctl status).
-FROM mcr.microsoft.com/dotnet/sdk:10.0 AS build
+# The node and raftctl (docs/start/containers.md). A node's options are variables: docker run -e RAFT_NODE=n1 …
+#
+#   docker build -t raftcluster-node .                                in an unpacked release; takes its programs
+#   docker build -f deploy/node.dockerfile -t raftcluster-node .      in the repository's root; compiles the programs
+#
+# BASE_IMAGE may be any image with a shell, glibc 2.34, libstdc++ and OpenSSL.
+ARG BASE_IMAGE=mcr.microsoft.com/dotnet/runtime-deps:10.0
+ARG SDK_IMAGE=mcr.microsoft.com/dotnet/sdk:10.0
+
+FROM $SDK_IMAGE AS build
 ARG TARGETARCH=amd64
+RUN apt-get update && apt-get install -y --no-install-recommends gcc libc6-dev python3
 WORKDIR /source
 COPY . .
-RUN apt-get update && apt-get install -y --no-install-recommends gcc libc6-dev \
-    && rid=linux-$(echo "$TARGETARCH" | sed s/amd64/x64/) \
-    && for project in Node Cli; do \
-        dotnet publish "src/$project" -c Release -r "$rid" -p:PublishAot=true -p:RestoreLockedMode=true -o /programs || exit 1; \
-    done
+RUN rid=linux-$(echo "$TARGETARCH" | sed s/amd64/x64/) \
+    && deploy/package --out /artifacts "$rid" && mv /artifacts/raftcluster-*-"$rid" /programs
 
-# The programs need no runtime. Nothing is written but /data.
-FROM mcr.microsoft.com/dotnet/runtime-deps:10.0
-COPY --from=build /programs /usr/local/lib/raftcluster
+FROM $BASE_IMAGE
+COPY --from=build /programs/raftcluster-node /programs/raftctl /programs/librocksdb.so \
+    /programs/LICENSE /programs/THIRD-PARTY-NOTICES /usr/local/lib/raftcluster/
+# A new volume gets the owner of the folder on which it is mounted.
 RUN ln -s ../lib/raftcluster/raftcluster-node ../lib/raftcluster/raftctl /usr/local/bin/ \
-    && mkdir /data && chown 1654:1654 /data
-# The image's user 'app'. By its number, so that whoever must can see that it is not root.
+    && mkdir /data /backups && chown 1654:1654 /data /backups
+# The default base image's user 'app'. Kubernetes can tell only from a number that it is not root.
 USER 1654
 VOLUME /data
 EXPOSE 8001 7001
+# Containers of earlier releases rely on RAFT_INSECURE=true. Production sets it to false, so that a node without
+# certificates and tokens refuses to start.
 ENV RAFT_DATA=/data RAFT_LISTEN=0.0.0.0 RAFT_INSECURE=true
-# Whether the process works, not whether it can serve: what it lacks may be the other nodes, and no restart brings those.
-HEALTHCHECK --interval=10s --timeout=6s --start-period=5m --start-interval=2s CMD ["raftcluster-node", "health"]
+# Checks whether the process works, not whether it can serve: a restart does not bring missing nodes back.
+HEALTHCHECK --interval=10s --timeout=6s --start-period=5m CMD ["raftcluster-node", "health"]
 ENTRYPOINT ["raftcluster-node"]
