@@ -8,15 +8,10 @@ namespace RaftCluster.Tests.Documentation;
 /// <param name="Text">All of it.</param>
 internal sealed partial record Page(string Path, string Text)
 {
-    /// <summary>
-    /// What stands before the reason in a block that no test can run: <c>```sh not run: needs systemd</c>.
-    /// </summary>
-    private const string Mark = "not run:";
-
     /// <summary>The README, the pages beside it, and everything under <c>docs</c>.</summary>
     public static IReadOnlyList<Page> All { get; } =
     [
-        .. new[] { "README.md", "CONTRIBUTING.md", "CHANGELOG.md" }
+        .. new[] { "README.md", "CONTRIBUTING.md", "CHANGELOG.md", "SECURITY.md" }
             .Concat(
                 Directory
                     .EnumerateFiles(
@@ -36,13 +31,7 @@ internal sealed partial record Page(string Path, string Text)
     /// <summary>Its shell blocks.</summary>
     public IEnumerable<ShellBlock> Blocks() =>
         from Match block in Block().Matches(Text)
-        let mark = block.Groups["mark"].Value.Trim()
-        select new ShellBlock(
-            Path,
-            mark.StartsWith(Mark, StringComparison.Ordinal) ? mark[Mark.Length..].Trim() : null,
-            mark,
-            block.Groups["code"].Value
-        );
+        select new ShellBlock(Path, block.Groups["mark"].Value.Trim(), block.Groups["code"].Value);
 
     /// <summary>The cells of each row of its tables, without those of the heads.</summary>
     public IEnumerable<string[]> Rows() =>
@@ -59,15 +48,26 @@ internal sealed partial record Page(string Path, string Text)
 
 /// <summary>Commands that a page shows.</summary>
 /// <param name="Page">The page.</param>
-/// <param name="WhyNotRun">Why no test can run them; null when one does.</param>
 /// <param name="Mark">Everything behind the block's language.</param>
 /// <param name="Code">The commands.</param>
-internal sealed record ShellBlock(string Page, string? WhyNotRun, string Mark, string Code)
+internal sealed record ShellBlock(string Page, string Mark, string Code)
 {
+    /// <summary>Whether the commands have no mark, and so are typed at the tests' shared cluster.</summary>
+    public bool IsTyped => Mark.Length == 0;
+
+    /// <summary>Why no test can run them, as in <c>```sh not run: needs systemd</c>; otherwise null.</summary>
+    public string? WhyNotRun => After("not run:");
+
+    /// <summary>The script that runs them, as in <c>```sh run by: .ci/containers</c>; otherwise null.</summary>
+    public string? Runner => After("run by:");
+
     /// <summary>Each command, and the comment behind it.</summary>
     public IEnumerable<(string Command, string Comment)> Lines() =>
         from line in Code.Replace("\\\n", " ", StringComparison.Ordinal)
             .Split('\n', StringSplitOptions.RemoveEmptyEntries)
         let parts = line.Split(" # ", 2)
         select (parts[0].Trim(), parts.Length > 1 ? parts[1].Trim() : "");
+
+    private string? After(string prefix) =>
+        Mark.StartsWith(prefix, StringComparison.Ordinal) ? Mark[prefix.Length..].Trim() : null;
 }

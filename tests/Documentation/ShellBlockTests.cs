@@ -1,3 +1,4 @@
+using RaftCluster.Tests.Architecture;
 using RaftCluster.Tests.EndToEnd;
 
 namespace RaftCluster.Tests.Documentation;
@@ -11,7 +12,7 @@ public sealed class ShellBlockTests
         var blocks = Page.All.SelectMany(page => page.Blocks()).ToList();
 
         Assert.All(
-            blocks.Where(block => block.Mark.Length > 0),
+            blocks.Where(block => !block.IsTyped && block.Runner is null),
             block => Assert.True(block.WhyNotRun is { Length: > 10 }, $"{block.Page}: {block.Mark}")
         );
         // Whatever only asks the cluster can be run.
@@ -25,9 +26,20 @@ public sealed class ShellBlockTests
         );
         Assert.All(
             blocks
-                .Where(block => block.WhyNotRun is null)
+                .Where(block => block.IsTyped)
                 .SelectMany(block => block.Lines().Select(line => (block.Page, line.Command))),
             line => Assert.True(PageShell.Knows(line.Command), $"{line.Page}: {line.Command}")
+        );
+    }
+
+    [Fact]
+    public void Script_that_runs_a_pages_commands_is_part_of_the_whole_check()
+    {
+        var check = File.ReadAllText(Path.Combine(Repository.Root, ".ci/run"));
+
+        Assert.All(
+            Page.All.SelectMany(page => page.Blocks()).Where(block => block.Runner is not null),
+            block => Assert.Contains($"\n{block.Runner} ", check, StringComparison.Ordinal)
         );
     }
 }

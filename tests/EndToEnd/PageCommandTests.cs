@@ -18,16 +18,14 @@ public sealed class PageCommandTests : ClusterTests
     [Fact]
     public async Task Commands_of_every_page_do_what_their_comments_say()
     {
-        var pages = Page.All.Where(page => page.Blocks().Any(block => block.WhyNotRun is null)).ToList();
+        var pages = Page.All.Where(page => page.Blocks().Any(block => block.IsTyped)).ToList();
         Assert.True(pages.Count > 10, $"{pages.Count} pages");
         var failed = new List<string>();
         foreach (var page in pages)
         {
             await using var shell = new PageShell(Cluster);
             foreach (
-                var (command, comment) in page.Blocks()
-                    .Where(block => block.WhyNotRun is null)
-                    .SelectMany(block => block.Lines())
+                var (command, comment) in page.Blocks().Where(block => block.IsTyped).SelectMany(block => block.Lines())
             )
             {
                 if (await shell.TypeAsync(command, comment) is { } fault)
