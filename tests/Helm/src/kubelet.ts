@@ -37,9 +37,13 @@ export async function createNetwork(): Promise<void> {
 
 export class Kubelet {
   private readonly containers = new Map<number, Container>()
+  private readonly hosts = join(scratch, 'hosts')
   private readonly service: Server
 
   constructor(private readonly release: Release) {
+    const domain = `${release.namespace}.svc`
+    const names = nodeSlots.map(slot => `${addressOf(slot)} raftcluster-${slot}.raftcluster-nodes.${domain}\n`)
+    writeFileSync(this.hosts, `127.0.0.1 localhost\n${gateway} raftcluster.${domain}\n${names.join('')}`)
     this.service = createServer(client => {
       client.on('error', () => undefined)
       Promise.any(nodeSlots.map(slot => this.passes(slot, 'readinessProbe').then(() => addressOf(slot)))).then(
@@ -50,12 +54,12 @@ export class Kubelet {
 
   /** Starts nodes from the current template. A pod that exists is replaced, and keeps its volume. */
   async start(...ordinals: number[]): Promise<void> {
-    for (const ordinal of ordinals) {
+    await Promise.all(ordinals.map(async ordinal => {
       const spec = await this.release.createNodePod(ordinal)
       await this.stop(ordinal)
       await this.play(ordinal, `raftcluster-${ordinal}`, spec)
       this.containers.set(ordinal, spec.containers[0])
-    }
+    }))
   }
 
   /** Stops nodes with SIGTERM. */
@@ -124,21 +128,16 @@ export class Kubelet {
   }
 
   private async play(slot: number, name: string, spec: PodSpec): Promise<void> {
-    const domain = `${this.release.namespace}.svc`
+    const { fsGroup } = spec.securityContext
+    const volumes = await Promise.all(spec.volumes.map(volume => this.mount(name, volume, fsGroup)))
+    const containers = await Promise.all(spec.containers.map(container => this.resolve(name, container)))
+    volumes.push({ name: 'hosts', hostPath: { path: this.hosts, type: 'File' } })
+    for (const { volumeMounts } of containers) volumeMounts.push({ name: 'hosts', mountPath: '/etc/hosts' })
     const pod = {
       apiVersion: 'v1',
       kind: 'Pod',
       metadata: { name: podOf(slot) },
-      spec: {
-        ...spec,
-        restartPolicy: 'Never',
-        hostAliases: [
-          { ip: gateway, hostnames: [`raftcluster.${domain}`] },
-          ...nodeSlots.map(at => ({ ip: addressOf(at), hostnames: [`raftcluster-${at}.raftcluster-nodes.${domain}`] })),
-        ],
-        volumes: await Promise.all(spec.volumes.map(volume => this.mount(name, volume, spec.securityContext.fsGroup))),
-        containers: await Promise.all(spec.containers.map(container => this.resolve(name, container))),
-      },
+      spec: { ...spec, restartPolicy: 'Never', volumes, containers },
     }
     const file = join(scratch, `${podOf(slot)}.yaml`)
     writeFileSync(file, stringify(pod, { version: '1.1' }))

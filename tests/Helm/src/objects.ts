@@ -19,6 +19,7 @@ export interface Container {
   envFrom?: { configMapRef: { name: string } }[]
   env?: { name: string, value?: string, valueFrom?: { fieldRef: { fieldPath: string } } }[]
   ports?: { name: string, containerPort: number }[]
+  volumeMounts: { name: string, mountPath: string }[]
   startupProbe?: Probe
   livenessProbe?: Probe
   readinessProbe?: Probe

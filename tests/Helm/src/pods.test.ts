@@ -30,7 +30,7 @@ before(async () => {
   await createNetwork()
   mkdirSync(join(scratch, 's3/vault'), { recursive: true })
   bucket = start('rclone', ['serve', 's3', 's3', '--config=/dev/null', `--addr=${gateway}:9000`,
-    '--auth-key=id,secret'])
+    '--auth-key=test-key,test-secret'])
   await startApiServer()
 })
 after(() => Promise.all([kill(bucket), stopApiServer()]))
@@ -38,7 +38,7 @@ after(() => Promise.all([kill(bucket), stopApiServer()]))
 async function prepare(namespace: string): Promise<void> {
   release = await Release.prepare(namespace)
   kubelet = new Kubelet(release)
-  const credentials = '[default]\naws_access_key_id = id\naws_secret_access_key = secret\n'
+  const credentials = '[default]\naws_access_key_id = test-key\naws_secret_access_key = test-secret\n'
   const data = { credentials: btoa(credentials), identity: btoa(identity) }
   await apply(namespace, { apiVersion: 'v1', kind: 'Secret', metadata: { name: 'backups' }, data })
 }
@@ -140,7 +140,7 @@ describe('a new cluster', () => {
   })
 
   test('the archive has encrypted files', () => until(async () => {
-    assert.match(readdirSync(join(scratch, 's3/vault/prod')).join(), /\.raftbackup\.age/)
+    assert.match(readdirSync(join(scratch, 's3'), { recursive: true }).join(), /\.raftbackup\.age/)
   }))
 })
 

@@ -25,7 +25,7 @@ test('secrets and the record of growth outlast an upgrade and an uninstall', asy
   assert.match(await release.deploy(), /kubectl -n kept exec raftcluster-0 -- raftctl status/)
   const secrets = await secretsOf(release)
   const { template } = (await release.statefulSet()).spec
-  await release.deploy()
+  assert.match(await release.deploy(), /No pod was ready/)
   assert.deepEqual((await release.statefulSet()).spec.template, template, 'no pod restarts')
   assert.equal(await foundersOf(release), 3)
 
