@@ -12,7 +12,7 @@ x-node: &node
   env_file: node.env
 
 x-options: &options
-  RAFT_MEMBERS: n1=https://${N1}:8001/${N1}:7001,n2=https://${N2}:8001/${N2}:7001,n3=https://${N3}:8001/${N3}:7001
+  RAFT_MEMBERS: ${MEMBERS}
   # A node with an empty volume joins the cluster. Only three empty nodes together start a new one.
   RAFT_JOIN: https://${N1}:8001
   RAFT_FIRST_START: all
