@@ -10,7 +10,7 @@ namespace RaftCluster.Node.Api;
 /// </summary>
 internal static class LeaderlessConflicts
 {
-    /// <summary>Lists the rows that have an open conflict in this node's replica.</summary>
+    /// <summary>Lists the rows that have an open conflict in any replica that responds.</summary>
     /// <param name="request">The request.</param>
     /// <param name="table">The table.</param>
     /// <param name="start">The first key; null to start at the beginning.</param>
@@ -52,11 +52,13 @@ internal static class LeaderlessConflicts
 
         VersionView ToVersionView(RowView version)
         {
+            // In a table without a leader, a version's revision is its time, so this id is its stamp.
             var id = string.Create(CultureInfo.InvariantCulture, $"{version.Origin:x16}-{version.Revision}");
             return new(id, site, version.Revision, version.Value, state) { TtlMs = version.TtlMs ?? ttlIfPermanent };
         }
     }
 
+    /// <summary>This cluster's name as a site; null if it has none.</summary>
     private static string? SiteOf(RequestContext request)
     {
         using var rows = request.Node.Store.Read();

@@ -131,6 +131,23 @@ public sealed class ConflictTests
     }
 
     [Fact]
+    public async Task Full_page_of_a_table_without_a_leader_names_the_next_row()
+    {
+        await using var node = await TestNode.LeaderAsync();
+        await ConflictAsync(node, isShared: false, "record");
+        var value = $$"""{"s":"{{new string('v', 800_000)}}"}""";
+        foreach (var key in "abcd")
+        {
+            await node.SendAsync("PUT", $"/v1/tables/t/rows/{key}", value);
+            await node.SendAsync("PUT", $"/v1/tables/t/rows/{key}", value.Replace('v', 'w'));
+        }
+
+        var page = (await node.GetAsync("/v1/conflicts?table=t&start=a")).Json;
+
+        Assert.Equal((3, "d"), (page.GetProperty("items").GetArrayLength(), page.GetProperty("next").GetString()));
+    }
+
+    [Fact]
     public async Task Page_of_open_conflicts_reads_no_more_rows_than_its_bytes_allow()
     {
         await using var node = await TestNode.LeaderAsync();

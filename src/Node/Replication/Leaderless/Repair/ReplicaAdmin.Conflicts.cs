@@ -15,7 +15,9 @@ internal sealed partial class ReplicaAdmin
     /// <param name="table">The table.</param>
     /// <param name="start">The first key; empty to start at the beginning.</param>
     /// <param name="maxRows">The maximum number of rows.</param>
-    /// <param name="maxBytes">The search ends after the row that brings the values above this many bytes.</param>
+    /// <param name="maxBytes">
+    /// Once the values have this many bytes, the next row is the last, and has only its key: the next page's start.
+    /// </param>
     /// <param name="stop">Cancels the search.</param>
     public async Task<IReadOnlyList<(byte[] Key, IReadOnlyList<RowView> Versions, string Context)>> FindConflictsAsync(
         Table table,
@@ -27,6 +29,7 @@ internal sealed partial class ReplicaAdmin
     {
         var found = new List<(byte[], IReadOnlyList<RowView>, string)>();
         var bytes = 0L;
+        // A table's id is the revision that created it.
         var from = StorageKeys.Of(table.Created, start.Span);
         while (
             table.Definition.Conflicts.KeepsConcurrentVersions()
@@ -41,13 +44,18 @@ internal sealed partial class ReplicaAdmin
                 // The read may show one version only: versions that have expired or are equal are no conflict.
                 if (outcome is RowOutcome.Found { Versions.Count: > 1 } conflict)
                 {
+                    if (bytes >= maxBytes)
+                    {
+                        return [.. found, (key, [], "")];
+                    }
+
                     // Copy the values, so that they don't retain the record, whose expired versions no limit counts.
                     var versions = conflict.Versions.Select(static one => one with { Value = one.Value.ToArray() });
                     found.Add((key, [.. versions], conflict.Context));
                     bytes += conflict.Versions.Sum(version => (long)version.Value.Length);
                 }
 
-                if (found.Count == maxRows || bytes > maxBytes)
+                if (found.Count == maxRows)
                 {
                     return found;
                 }
@@ -65,14 +73,15 @@ internal sealed partial class ReplicaAdmin
     /// </summary>
     private async Task<List<byte[]>> FindConflictKeysAsync(Table table, byte[] from, CancellationToken stop)
     {
-        // The key names the table's first partition, from which the receiver tells whether the table is placed. The
-        // argument says how many partitions to search.
+        // The request's storage key is the start key within the table's first partition. From that partition's id the
+        // receiver tells whether the table is placed. The argument says how many partitions to search.
         var request = new ReplicaRequest(
             ReplicaRequestKind.Conflicts,
             Partitions.WithPartition(Partitions.Of(table).First(), from),
-            (ulong)Partitions.CountOf(table),
-            default
+            Argument: (ulong)Partitions.CountOf(table),
+            Record: default
         );
+        // Ask this node, and every other one that is not known to be down.
         var responses = await Task.WhenAll(
                 NodesOf(table)
                     .Where(node =>
@@ -81,6 +90,9 @@ internal sealed partial class ReplicaAdmin
                     .Select(node => server.RequestAsync(node, [request], stop, PeerChannel.CopyReads))
             )
             .ConfigureAwait(false);
+
+        // A node that has failed gives null, and is skipped. Each reply lists at most one page of keys, so only the
+        // first page of their union is certain to have no gaps.
         return
         [
             .. responses
