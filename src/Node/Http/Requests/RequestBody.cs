@@ -42,6 +42,7 @@ internal static class RequestBody
         }
 
         var (receipt, body) = await call.Api.Bodies.ReceiveAsync(call.Http, call.BudgetOwner, max, call.Aborted);
+        // Count the bytes against the caller's limit on written bytes, even if the body is rejected.
         call.ChargeBody(receipt == ReceiveStatus.TooLong ? max : body.Length);
         return (
             receipt switch
@@ -68,8 +69,11 @@ internal static class RequestBody
 
         var body = read.ToArray();
         call.Request.BodyReader.AdvanceTo(read.End);
+        // Equals compares the memory, not the bytes: Utf8 returns its argument if there is nothing to convert.
         var text = TextFile.Utf8(body);
-        body = text.Length == body.Length ? body : text.ToArray();
+        var isUnchanged = text.Equals((ReadOnlyMemory<byte>)body);
+        body = isUnchanged ? body : text.ToArray();
+        // Parsed JSON can take many times the length of its text, so reserve that memory before the caller parses it.
         return call.Api.Bodies.TryReserveToParse(call.Http, call.BudgetOwner, body)
             ? (null, body)
             : (OutOfMemory(), []);

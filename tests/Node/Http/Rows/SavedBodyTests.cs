@@ -56,6 +56,19 @@ public sealed class SavedBodyTests
     }
 
     [Fact]
+    public async Task Utf16_is_converted_also_where_utf8_has_the_same_length()
+    {
+        const string Json = """{"n":"一二三四五六七八"}""";
+        Assert.Equal(Encoding.UTF8.GetByteCount(Json), Encoding.Unicode.GetByteCount(Json));
+        await using var node = await TestNode.LeaderAsync();
+        await node.SendAsync("PUT", "/v1/tables/t", "{}");
+
+        await TestNode.SendAsync(node.Http, "PUT", "/v1/tables/t/rows/r", Encoding.Unicode.GetBytes(Json));
+
+        Assert.Equal(Json, (await node.GetAsync("/v1/tables/t/rows/r")).Text);
+    }
+
+    [Fact]
     public async Task A_value_keeps_its_mark()
     {
         await using var node = await TestNode.LeaderAsync();
