@@ -22,33 +22,42 @@ internal static partial class Redaction
     /// </summary>
     internal static string Of(string text)
     {
+        // Schemes come first. In "Authorization: Basic SECRET", the next step takes only the word Basic for the value.
+        text = Bearer().Replace(text, $"$1 {Hidden}");
         text = Assigned().Replace(text, $"$1{Hidden}");
         text = UserInfo().Replace(text, $"$1{Hidden}@");
-        text = Bearer().Replace(text, $"$1 {Hidden}");
         return PrivateKey().Replace(text, Hidden);
     }
 
+    /// <summary>Matches an option's name that has a word such as "token" or "key" between its hyphens.</summary>
     [GeneratedRegex(
         @"(^|-)(token|password|passphrase|secret|credential|auth|private|key)s?($|-)",
         RegexOptions.IgnoreCase | RegexOptions.CultureInvariant
     )]
     private static partial Regex Secret();
 
+    /// <summary>
+    /// Matches <c>password=abc</c> or <c>"token": "abc"</c>. Group 1 is the part before the value, which stays. A value
+    /// that starts with "Bearer" is left to <see cref="Bearer"/>, because the secret is the word after that.
+    /// </summary>
     [GeneratedRegex(
         @"((?:token|password|passphrase|secret|credentials?|authorization|api[-_]?key|private[-_]?key|tls[-_]?key)[""']?\s*[:=]\s*[""']?)(?!\s|bearer\b)[^\s""',;]+",
         RegexOptions.IgnoreCase | RegexOptions.CultureInvariant
     )]
     private static partial Regex Assigned();
 
+    /// <summary>Matches <c>https://user:password@</c>. Group 1 is the scheme, which stays.</summary>
     [GeneratedRegex(@"([a-z][a-z0-9+.-]*://)[^/\s@]+@", RegexOptions.IgnoreCase | RegexOptions.CultureInvariant)]
     private static partial Regex UserInfo();
 
+    /// <summary>Matches <c>Bearer TOKEN</c> or <c>Basic CREDENTIALS</c>. Group 1 is the first word.</summary>
     [GeneratedRegex(
         @"\b(bearer|basic)\s+[A-Za-z0-9._~+/=-]{6,}",
         RegexOptions.IgnoreCase | RegexOptions.CultureInvariant
     )]
     private static partial Regex Bearer();
 
+    /// <summary>Matches a private key in PEM, up to the end of the text if it is cut off.</summary>
     [GeneratedRegex(
         @"-----BEGIN [A-Z ]*PRIVATE KEY-----.*?(-----END [A-Z ]*PRIVATE KEY-----|$)",
         RegexOptions.Singleline | RegexOptions.CultureInvariant
