@@ -6,7 +6,7 @@ namespace RaftCluster.Node.Consensus;
 /// The clock for the timestamps in the history ("cluster time"). It follows this machine's wall clock as long as that
 /// advances like the monotonic clock and agrees with most other nodes. A jump is followed only after it has lasted,
 /// because the log's time never goes back: a leader that was ahead for a few seconds would expire the history and the
-/// finished requests, and affect every later start. That other nodes jumped too proves little, because they may run on
+/// idempotency keys, and affect every later start. That other nodes jumped too proves little, because they may run on
 /// the same machine.
 /// <para> Each clock is stored as its offset from this machine's monotonic clock. Timers, timestamps and the time zone
 /// come unchanged from the local provider. </para>
@@ -45,7 +45,7 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
     private long _readAt = MonotonicTicks(local);
 
     // A jump that is not followed yet: the offset that it leads to, and when it was first seen.
-    private (long Ahead, long Since)? _jump;
+    private (long Offset, long Since)? _jump;
 
     // The part of the machine's suspension time that has already explained a jump.
     private long _slept;
@@ -132,6 +132,11 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
         var requested = Math.Min(now, ToTicks(local, requestedAt));
         lock (_gate)
         {
+            if (!_others.ContainsKey(node))
+            {
+                RemoveOldSamples(now);
+            }
+
             var sample = _others[node] = ToSample(clock);
             if (confirmed is { } time)
             {
@@ -147,9 +152,10 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
             return TimeSpan.FromTicks(sample.Offset - _offset);
         }
 
-        // Within the uncertainty of the round trip, choose the offset closest to this node's.
-        Sample ToSample(DateTimeOffset readings) =>
-            new(Math.Clamp(_offset, readings.UtcTicks - now, readings.UtcTicks - requested), now);
+        // The other node read its clock at some moment of the round trip, which gives a range of possible offsets.
+        // Choose the one closest to this node's, so that a slow response does not look like a wrong clock.
+        Sample ToSample(DateTimeOffset reading) =>
+            new(Math.Clamp(_offset, reading.UtcTicks - now, reading.UtcTicks - requested), now);
     }
 
     /// <summary>How many other nodes' clocks agree with this machine's wall clock.</summary>
@@ -174,9 +180,22 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
 
     private static long Distance(long one, long other) => Math.Abs(one - other);
 
+    /// <summary>Forgets nodes that are gone, so that members with ever new names don't fill the table.</summary>
+    private void RemoveOldSamples(long now)
+    {
+        foreach (var node in _others.Where(other => !other.Value.IsRecent(now)).Select(other => other.Key).ToList())
+        {
+            _ = _others.Remove(node);
+        }
+    }
+
     private int OthersNear(long offset, long now) =>
         _others.Values.Count(sample => sample.IsRecent(now) && Distance(sample.Offset, offset) <= _limit);
 
+    /// <summary>
+    /// Chooses the offset of cluster time. <c>wall</c> is the offset of the local wall clock, and <c>now</c> the
+    /// monotonic time. Called under the lock.
+    /// </summary>
     private long ChooseOffset(long wall, long now)
     {
         // The target is the local wall clock, or the median of all nodes if the local clock is far from it.
@@ -201,7 +220,7 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
         }
 
         // Any other jump is followed only after it has lasted for JumpHoldTime.
-        if (_jump is not { } jump || Distance(target, jump.Ahead) > _limit)
+        if (_jump is not { } jump || Distance(target, jump.Offset) > _limit)
         {
             _jump = jump = (target, now);
         }
@@ -234,11 +253,14 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
         return true;
     }
 
+    /// <summary>How far a gradual correction may move the offset, for the time since it was last chosen.</summary>
     private long MaxSlew(long now) => Math.Max(0, now - _readAt) / SlewFactor;
 
     /// <summary>The median offset of the nodes' wall clocks; null when there is no recent sample.</summary>
     private long? MedianOffset(long wall, long now)
     {
+        // One element for each other node, and one for this one. The bound protects the stack: with samples of more
+        // nodes than a cluster can have members, the span is empty and there is no median.
         Span<long> readings = stackalloc long[_others.Count <= 64 ? _others.Count + 1 : 0];
         var count = 0;
         foreach (var sample in _others.Values)
@@ -256,6 +278,8 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
 
         readings[count++] = wall;
         readings[..count].Sort();
+
+        // The two middle values, which are the same one if the count is odd.
         var earlier = readings[(count - 1) / 2];
         var later = readings[count / 2];
         return Math.Clamp(BreakTie(earlier, later, now), earlier, later);
@@ -277,10 +301,12 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
             return _offset;
         }
 
-        // There is no evidence for either clock. History never goes back, so a time that is too early does less harm.
+        // Nothing confirms either clock. History never goes back, so a time that is too early does less harm. Choose
+        // the earlier one, unless the history is already well past it.
         return History().UtcTicks - now - earlier > _limit ? later : earlier;
     }
 
+    /// <summary>Another clock's offset, and the monotonic time at which it was sampled.</summary>
     [StructLayout(LayoutKind.Auto)]
     private readonly record struct Sample(long Offset, long At)
     {

@@ -100,6 +100,19 @@ public sealed class ClusterClockTests
     }
 
     [Fact]
+    public void Many_former_members_do_not_stop_the_correction()
+    {
+        var clock = Heard([.. Enumerable.Range(1, 70).Select(number => $"gone{number}")]);
+        _own.Pass(ClusterClock.SampleLifetime * 2);
+        var right = _own.GetUtcNow();
+        _own.Jump(TimeSpan.FromSeconds(25));
+
+        Hear(clock, right, "n2", "n3");
+
+        Assert.Equal(right, clock.GetUtcNow());
+    }
+
+    [Fact]
     public void A_follower_whose_clocks_drift_goes_by_the_leaders_time()
     {
         var clock = Heard("n2", "n3");
