@@ -10,26 +10,35 @@ internal static class HealthPages
 
     /// <summary>Handles <c>GET /livez</c>.</summary>
     public static ValueTask RespondWithLiveAsync(Call call) =>
-        RespondAsync(call, "livez", static _ => [new Check("process", null)]);
+        RespondAsync(call, "livez", static _ => [new Check("process", Error: null)]);
 
     /// <summary>Handles <c>GET /readyz</c>.</summary>
     public static ValueTask RespondWithReadyAsync(Call call)
     {
+        // With ?leaderless, only the checks run that tables without a leader need.
         if (call.Query.TakeFlag(Leaderless, out var leaderless) is { } problem)
         {
             return call.RejectAsync(problem);
         }
 
-        // Waiting clients probe often, so they can exclude the check that costs a sync.
+        // The check "store" writes to the disk and syncs. Waiting clients probe often, so they can exclude it.
         var health = call.Api.Health;
         return RespondAsync(
             call,
             "readyz",
-            excluded => leaderless ? health.LeaderlessChecks() : health.Checks(probesDisk: !excluded.Contains("store")),
+            excluded =>
+            {
+                var probesDisk = !excluded.Contains("store");
+                return leaderless ? health.LeaderlessChecks(probesDisk) : health.Checks(probesDisk);
+            },
             Leaderless
         );
     }
 
+    /// <summary>
+    /// Runs the checks, given the names in <c>?exclude</c>, and responds with a line for each failed one, or with
+    /// <c>?verbose</c> for all. <paramref name="otherParameters"/> are query parameters that the caller has read.
+    /// </summary>
     private static ValueTask RespondAsync(
         Call call,
         string name,
@@ -65,11 +74,8 @@ internal static class HealthPages
             }
         }
 
-        text.Append(
-            failed ? $"{name} failed\n"
-            : verbose ? $"{name} passed\n"
-            : "ok\n"
-        );
+        var passedLine = verbose ? $"{name} passed\n" : "ok\n";
+        text.Append(failed ? $"{name} failed\n" : passedLine);
         call.SetHeaders(
             failed ? StatusCodes.Status503ServiceUnavailable : StatusCodes.Status200OK,
             call.Api.Store.Applied.Revision

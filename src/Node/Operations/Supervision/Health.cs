@@ -55,13 +55,15 @@ internal sealed class Health(
     /// <summary>Whether this node's disk is low. Its replica then accepts no rows.</summary>
     public Func<bool> IsDiskLow { get; init; } = static () => false;
 
-    /// <summary>Says why this node can't forward requests to a leader; null when it can.</summary>
+    /// <summary>Says why this node can't forward requests to the leader with this id; null when it can.</summary>
     public Func<string, string?> WhyNotForward { get; init; } = static _ => null;
 
     /// <summary>
     /// The checks that must pass for this node to serve tables without a leader, which need no Raft log.
     /// </summary>
-    public Check[] LeaderlessChecks() => Array.FindAll(Checks(), check => check.Name is not ("leader" or "applied"));
+    /// <param name="probesDisk">Whether the check <c>store</c> writes to the disk. Otherwise it passes.</param>
+    public Check[] LeaderlessChecks(bool probesDisk = true) =>
+        Array.FindAll(Checks(probesDisk), check => check.Name is not ("leader" or "applied"));
 
     /// <summary>The checks that must pass for this node to serve.</summary>
     /// <param name="probesDisk">Whether the check <c>store</c> writes to the disk. Otherwise it passes.</param>
@@ -71,7 +73,8 @@ internal sealed class Health(
         var applied = Math.Max(status.AppliedIndex, store.Applied.Index);
         var behind = status.CommitIndex - applied;
 
-        // A follower that waits for a snapshot does not know the commit index.
+        // A follower that waits for a snapshot does not know the commit index, so it would not seem behind. It is not
+        // ready until it has applied that snapshot's index.
         var snapshot = status.Members.FirstOrDefault(one => one.Member.Id == status.Self.Id)?.Snapshot;
         return
         [
