@@ -67,6 +67,7 @@ internal sealed class CommandContext(
             }
             catch (Exception failed) when (Failure.Of(failed) is not null)
             {
+                // Failure.Of knows all expected exceptions. Any other one is a bug, and is not caught here.
                 return Failure.Of(failed)!.WithIdempotencyKey(context.IdempotencyKey).Report(terminal, context.Json);
             }
         };
@@ -92,6 +93,7 @@ internal sealed class CommandContext(
             {
                 if (globals.EndpointsOf(context.Parsed, terminal) is not { } nodes)
                 {
+                    // An endpoint is invalid, and EndpointsOf has printed the error.
                     return ExitCodes.Usage;
                 }
 

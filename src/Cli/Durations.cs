@@ -10,7 +10,7 @@ namespace RaftCluster.Cli;
 /// </summary>
 internal static class Durations
 {
-    /// <summary>The maximum duration of a timer.</summary>
+    /// <summary>The maximum duration of a timer: about <see cref="int.MaxValue"/> milliseconds.</summary>
     private static readonly TimeSpan _maxDuration = TimeSpan.FromDays(24);
 
     internal static bool TryParse(string text, out TimeSpan duration) =>

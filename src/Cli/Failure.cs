@@ -46,6 +46,7 @@ internal sealed record Failure(
                 fenced.Message,
                 "'raftctl lock status' shows the holder. Work that started under an earlier fence must stop."
             ),
+            // With a problem, a node has responded but could not serve the request. Without one, none was reached.
             ClusterUnavailableException { Problem: not null } unavailable => new(
                 ExitCodes.Unavailable,
                 unavailable.Code ?? "unavailable",
@@ -74,6 +75,7 @@ internal sealed record Failure(
                 ExitCodes.NotOnEveryDisk,
                 "durability-timeout",
                 late.Message,
+                // The row's home site has applied the write, and it has not been replicated here yet.
                 late.Message.Contains("at the site", StringComparison.Ordinal)
                     ? "Don't write it again; 'raftctl site list' shows how far this site lags."
                     : "It is applied, and on the disks of a majority; "
@@ -158,7 +160,10 @@ internal sealed record Failure(
     }
 
     /// <summary>Adds the advice to retry with the same idempotency key, for a write with an unknown outcome.</summary>
-    /// <remarks>A table without a leader stores no idempotency keys, so its failures keep their own hint.</remarks>
+    /// <remarks>
+    /// A table without a leader stores no idempotency keys, so its failures keep their own hint. Only such a table
+    /// reports <c>copies-timeout</c>, or <c>absent</c> with an unknown outcome.
+    /// </remarks>
     internal Failure WithIdempotencyKey(string? key) =>
         key is null || Outcome is not Outcome.Unknown || Code is "copies-timeout" or "absent"
             ? this
@@ -170,6 +175,7 @@ internal sealed record Failure(
                     + "Only in a table without a leader it is a new write, so there read the row first.",
             };
 
+    /// <summary>The idempotency key to retry with, for the JSON output; null for none.</summary>
     private string? Key { get; init; }
 
     /// <summary>Prints the failure to standard error, and returns the exit code.</summary>

@@ -111,7 +111,10 @@ internal sealed class GlobalOptions
         return endpoints.ToImmutable();
     }
 
-    /// <summary>Builds the client's options.</summary>
+    /// <summary>
+    /// Builds the client's options. For a client of another site, <paramref name="tokenFile"/> and
+    /// <paramref name="caFile"/> replace the global options.
+    /// </summary>
     /// <exception cref="IOException">The token file or the CA file can't be read, or is invalid.</exception>
     /// <exception cref="ArgumentException">The token can't be sent in a header.</exception>
     internal RaftClusterOptions ClientOptions(
@@ -125,6 +128,7 @@ internal sealed class GlobalOptions
         var file = tokenFile ?? parsed.GetValue(TokenFile) ?? terminal.Environment("RAFT_TOKEN_FILE") ?? "";
         var environmentToken = terminal.Environment("RAFT_TOKEN");
         var token = file.Length > 0 ? ReadToken(file, terminal) : Token("RAFT_TOKEN", environmentToken, terminal);
+        // Warn if both variables are set and disagree. A file on the command line overrides them on purpose.
         var isSpecified = (tokenFile ?? parsed.GetValue(TokenFile)) is not null;
         if (
             file.Length > 0
@@ -168,6 +172,7 @@ internal sealed class GlobalOptions
     /// <summary>
     /// Validates a token, and trims the line breaks and byte-order marks that files and shells leave around it.
     /// </summary>
+    /// <returns>The token; null if the text is empty.</returns>
     private static string? Token(string source, string? text, Terminal terminal)
     {
         var token = text?.Trim().Trim('\uFEFF').Trim();

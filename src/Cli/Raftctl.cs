@@ -18,12 +18,14 @@ internal static class Raftctl
             _ => args,
         };
         var parsed = Root(terminal).Parse(args, Grammar);
+        // 'lock list' parses as acquiring a lock named "list". With no command to run, it means 'lock status'.
         if (LockCommand.MeansList(parsed))
         {
             parsed = Root(terminal).Parse(LockCommand.ForList(args), Grammar);
         }
 
-        // Report misread arguments first, because other errors follow from them.
+        // Two mistakes escape the parser: another program's arguments that are not after '--', and a value that would
+        // be lost. The first is reported instead of the parser's errors, because those follow from it.
         var error =
             RunningCommand.Validate(parsed)
             ?? (parsed.Errors.Count > 0 ? null : ParseErrors.OfValue(parsed, terminal.IsPiped));
@@ -48,6 +50,7 @@ internal static class Raftctl
             return ExitCodes.Usage;
         }
 
+        // The remaining checks only warn of likely mistakes, and the command still runs.
         if (RunningCommand.WarningOf(parsed) is { } advice)
         {
             await terminal.Error.WriteLineAsync($"raftctl: {advice}");
@@ -58,7 +61,7 @@ internal static class Raftctl
             await terminal.Error.WriteLineAsync($"raftctl: {warning}");
         }
 
-        if (Pattern(parsed) is { } pattern && !args.Contains("--json"))
+        if (WildcardPrefixOf(parsed) is { } pattern && !args.Contains("--json"))
         {
             await terminal.Error.WriteLineAsync(
                 $"raftctl: --prefix is a key prefix, not a pattern: write '{pattern.TrimEnd('*')}'. "
@@ -137,8 +140,10 @@ internal static class Raftctl
         return root;
     }
 
-    /// <summary>A prefix that was most likely meant as a pattern; null for none.</summary>
-    private static string? Pattern(ParseResult parsed) =>
+    /// <summary>
+    /// The value of <c>--prefix</c> if it ends in <c>*</c>, and so was most likely meant as a pattern; otherwise null.
+    /// </summary>
+    private static string? WildcardPrefixOf(ParseResult parsed) =>
         parsed
             .CommandResult.Children.OfType<System.CommandLine.Parsing.OptionResult>()
             .Where(option => option.Option.Name == "--prefix")

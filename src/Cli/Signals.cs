@@ -18,8 +18,10 @@ internal sealed class Signals : IDisposable
             PosixSignalRegistration.Create(PosixSignal.SIGHUP, On),
         ];
 
+    /// <summary>Cancelled by the first signal.</summary>
     internal CancellationToken Stop => _stop.Token;
 
+    /// <summary>Cancelled by the second signal.</summary>
     internal CancellationToken Hurry => _hurry.Token;
 
     /// <summary>Publishes each signal, for code that forwards them.</summary>
@@ -38,8 +40,11 @@ internal sealed class Signals : IDisposable
 
     private void On(PosixSignalContext signal)
     {
+        // Suppress the signal's default action, which would end the process at once.
         signal.Cancel = true;
-        // Cancel first: a listener that subscribes and then finds no cancellation has missed no signal.
+
+        // Cancel before publishing. Then a listener that first subscribes to the relay and then checks the token sees
+        // each signal in at least one of them.
         (_stop.IsCancellationRequested ? _hurry : _stop).Cancel();
         Relay.Publish(signal.Signal);
     }

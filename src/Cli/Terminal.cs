@@ -61,7 +61,11 @@ internal sealed class Terminal
     /// <summary>Creates the terminal of this process.</summary>
     internal static Terminal OfProcess(Signals signals)
     {
+        // For text, a full disk is an error, but a reader that has gone is not (Told). Bytes are useless unless they
+        // are complete, so for them both are errors (Fatal). A failure of standard error can't be reported (Ignored).
         var output = StandardOutput.Open(Descriptors.Output, OutputLossPolicy.Told);
+        // A descriptor that was not inherited was closed at startup. Its number now belongs to a file of the runtime,
+        // so it must not be used.
         var isInteractive = !Console.IsOutputRedirected && Descriptors.IsInherited(Descriptors.Output);
         return new Terminal
         {
@@ -79,6 +83,7 @@ internal sealed class Terminal
             Program = System.Environment.ProcessPath switch
             {
                 null => null,
+                // Started as "dotnet raftctl.dll", so the command line needs both.
                 var host when Path.GetFileName(host) == "dotnet" => [host, System.Environment.GetCommandLineArgs()[0]],
                 var own => [own],
             },

@@ -78,7 +78,8 @@ public sealed record ClusterStatus
     /// <summary>All members.</summary>
     public IReadOnlyList<MemberInfo> Members
     {
-        get => field ?? []; // What is read from JSON without it has null here.
+        // The field is null if the JSON that this was read from lacks the member.
+        get => field ?? [];
         init;
     }
 }
@@ -202,7 +203,7 @@ public sealed record DiskInfo
     /// <summary>Snapshots that are being received or sent, beyond what they share with the rows.</summary>
     public long Snapshots { get; init; }
 
-    /// <summary>Logs and copies that were set aside as damaged.</summary>
+    /// <summary>Logs and replicas that were set aside (renamed and kept) because they were damaged.</summary>
     public long Aside { get; init; }
 
     /// <summary>The folder <c>backups</c>.</summary>

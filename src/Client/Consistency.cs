@@ -33,6 +33,7 @@ public enum Durability
     Leader,
 }
 
+/// <summary>Converts options to and from their text in the HTTP API.</summary>
 internal static class WireNames
 {
     internal static string Of(Consistency consistency) =>

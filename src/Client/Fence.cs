@@ -12,7 +12,8 @@ namespace RaftCluster.Client;
 public readonly record struct Fence(string Lock, long Number)
 {
     /// <summary>
-    /// The client that was granted it, and the session token of the grant; null for one that was parsed.
+    /// The client that was granted it, and the session token of the grant; null for one that was parsed. That client
+    /// sends the token with each fenced write, because a restored cluster reuses fence numbers and must reject it.
     /// </summary>
     internal (SessionTracker Client, string? Session)? Grant { get; init; }
 
@@ -34,17 +35,22 @@ public readonly record struct Fence(string Lock, long Number)
     public static bool TryParse([NotNullWhen(true)] string? text, out Fence fence)
     {
         fence = default;
-        var part = text?.IndexOf(';', StringComparison.Ordinal) ?? -1;
+        var separator = text?.IndexOf(';', StringComparison.Ordinal) ?? -1;
         if (
-            part < 1
-            || !long.TryParse(text.AsSpan(part + 1), NumberStyles.None, CultureInfo.InvariantCulture, out var number)
+            separator < 1
+            || !long.TryParse(
+                text.AsSpan(separator + 1),
+                NumberStyles.None,
+                CultureInfo.InvariantCulture,
+                out var number
+            )
             || number < 1
         )
         {
             return false;
         }
 
-        fence = new Fence(Uri.UnescapeDataString(text![..part]), number);
+        fence = new Fence(Uri.UnescapeDataString(text![..separator]), number);
         return true;
     }
 
@@ -55,7 +61,10 @@ public readonly record struct Fence(string Lock, long Number)
     /// <inheritdoc/>
     public override int GetHashCode() => HashCode.Combine(Lock, Number);
 
-    /// <summary><c>name;N</c>, as the header <c>Raft-Fence</c> and the variable <c>RAFT_FENCE</c> hold it.</summary>
+    /// <summary>
+    /// <c>name;N</c>, as the header <c>Raft-Fence</c> and the variable <c>RAFT_FENCE</c> hold it; empty for the default
+    /// value, which is no fence.
+    /// </summary>
     public override string ToString() =>
         Lock is { Length: > 0 } && Number > 0
             ? string.Create(CultureInfo.InvariantCulture, $"{KeyPath.Encode(Lock)};{Number}")

@@ -24,7 +24,7 @@ public readonly record struct Idempotency
     public static Idempotency Automatic => default;
 
     /// <summary>No key: a write whose outcome is unknown is never sent again.</summary>
-    public static Idempotency None => new(null, off: true);
+    public static Idempotency None => new(key: null, off: true);
 
     /// <summary>
     /// Uses the given key, for a write that must be applied once even if this process dies and another retries it.
@@ -65,7 +65,10 @@ public readonly record struct Idempotency
 
     private bool IsNew { get; init; }
 
-    /// <summary>The key to send, if any.</summary>
+    /// <summary>
+    /// The key to send: the given one, or else a new one if the client generates keys (<paramref
+    /// name="automatically"/>) and this is not <see cref="None"/>. Otherwise null.
+    /// </summary>
     internal string? KeyOf(bool automatically) =>
         _key ?? (automatically && !_off ? Guid.CreateVersion7().ToString("N") : null);
 }

@@ -12,7 +12,7 @@ namespace RaftCluster.Client;
 /// </summary>
 public static class KeyText
 {
-    private const char OfByte0 = '\uDC00';
+    private const char EscapeBase = '\uDC00';
 
     private static readonly UTF8Encoding _strict = new(
         encoderShouldEmitUTF8Identifier: false,
@@ -38,7 +38,7 @@ public static class KeyText
             else
             {
                 length = 1;
-                _ = text.Append((char)(OfByte0 + key[0]));
+                _ = text.Append((char)(EscapeBase + key[0]));
             }
 
             key = key[length..];
@@ -59,9 +59,10 @@ public static class KeyText
         var rest = key.AsSpan();
         while (!rest.IsEmpty)
         {
-            // Scan up to the next escaped byte, skipping surrogate pairs.
+            // Find the length of the plain text up to the next escaped byte. A surrogate pair is skipped as a whole,
+            // because its second half could look like an escaped byte.
             var plain = 0;
-            while (plain < rest.Length && !IsByte(rest[plain]))
+            while (plain < rest.Length && !IsEscapedByte(rest[plain]))
             {
                 plain += char.IsHighSurrogate(rest[plain]) && plain + 1 < rest.Length ? 2 : 1;
             }
@@ -78,7 +79,7 @@ public static class KeyText
 
             if (plain < rest.Length)
             {
-                bytes.Write([(byte)(rest[plain++] - OfByte0)]);
+                bytes.Write([(byte)(rest[plain++] - EscapeBase)]);
             }
 
             rest = rest[plain..];
@@ -98,7 +99,7 @@ public static class KeyText
             {
                 at++;
             }
-            else if (IsByte(key[at]))
+            else if (IsEscapedByte(key[at]))
             {
                 return true;
             }
@@ -130,5 +131,6 @@ public static class KeyText
     internal static string Read(JsonElement of) =>
         of.TryGetProperty("key64", out var bytes) ? Of(bytes.GetBytesFromBase64()) : of.GetProperty("key").GetString()!;
 
-    private static bool IsByte(char letter) => letter is >= '\uDC80' and <= '\uDCFF';
+    // Bytes below 0x80 are always valid UTF-8, so only those from 0x80 on are ever escaped.
+    private static bool IsEscapedByte(char letter) => letter is >= '\uDC80' and <= '\uDCFF';
 }

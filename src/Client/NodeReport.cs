@@ -38,7 +38,7 @@ public sealed record NodeReport
     /// <summary>The other nodes, with their heartbeat round-trip times.</summary>
     public IReadOnlyList<PeerInfo> Peers
     {
-        get => field ?? []; // What is read from JSON without it has null here.
+        get => field ?? []; // Deserialization leaves null here if the JSON lacks the member.
         init;
     }
 

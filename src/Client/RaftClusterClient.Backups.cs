@@ -37,6 +37,7 @@ public partial class RaftClusterClient
         ArgumentNullException.ThrowIfNull(endpoint);
         ArgumentNullException.ThrowIfNull(target);
         options ??= new BackupOptions();
+        // This is cancelled when the node sends nothing for too long: before its response, and then in each read.
         using var silence = new CancellationTokenSource(Timeout.InfiniteTimeSpan, _dispatcher.Options.Time);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(silence.Token, cancellation);
         var hasStarted = false;
@@ -132,13 +133,16 @@ public partial class RaftClusterClient
             request.Headers.Put("Raft-Consistency", "local");
         }
 
-        // The node times out before the client does, so that its reason arrives.
+        // The node gets four fifths of the timeout, so that it gives up before the client does, and its reason arrives.
         var wait = options.Patience is { } specified ? Timeouts.Of(specified) * 0.8 : _requests.Timeout;
         // A node waits an hour at most.
         request.Headers.Put("Raft-Wait", WireNames.Of(wait.TotalHours < 1 ? wait : TimeSpan.FromHours(1)));
         return request;
     }
 
+    /// <summary>
+    /// The backup's SHA-256, from the trailer <c>Content-Digest: sha-256=:BASE64:</c>; null without one.
+    /// </summary>
     private static byte[]? DigestOf(HttpResponseMessage response)
     {
         const string begin = "sha-256=:";

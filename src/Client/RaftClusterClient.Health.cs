@@ -26,6 +26,8 @@ public partial class RaftClusterClient
             }
             catch (RaftClusterException limited) when (limited.Code is "forbidden" && _dispatcher is not null)
             {
+                // Fall back to a read without rows. A mock of this client has no dispatcher to send one with, so the
+                // filter lets its exception through.
                 _isHealthKeyForbidden = true;
             }
         }
@@ -44,6 +46,7 @@ public partial class RaftClusterClient
             ? RowlessRead(options)
             : _requests.Read("kv.get", $"/v1/kv/{HealthKey}", options);
         var response = await _dispatcher.SendOnceAsync(call, endpoint, cancellation);
+        // A response without a node's name did not come from a node: a proxy may respond with 404 too.
         return response is { Status: HttpStatusCode.OK or HttpStatusCode.NotFound, Headers.Node: not null }
             ? response.Headers.Source
             : null;
@@ -60,6 +63,7 @@ public partial class RaftClusterClient
             return new Call(HttpMethod.Get, "/v1/cluster") { Name = "cluster.status", Timeout = options.Patience };
         }
 
+        // The empty transaction changes nothing, so it is safe to retry without an idempotency key.
         return _requests.Read("txn", "/v1/txn", options) with
         {
             Method = HttpMethod.Post,

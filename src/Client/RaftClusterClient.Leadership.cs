@@ -11,7 +11,7 @@ public partial class RaftClusterClient
     /// <returns>The new leader.</returns>
     /// <exception cref="RaftClusterException"><c>leader-not-changed</c>: the message says why.</exception>
     public Task<LeaderInfo?> TransferLeadershipAsync(string? to = null, CancellationToken cancellation = default) =>
-        ChangeAsync("/v1/cluster/leader", "to", to, cancellation);
+        ChangeAsync("/v1/cluster/leader", propertyName: "to", to, cancellation);
 
     /// <summary>Makes a node start an election when the cluster has no leader.</summary>
     /// <param name="node">The node.</param>
@@ -21,7 +21,7 @@ public partial class RaftClusterClient
     public Task<LeaderInfo?> FailOverAsync(string node, CancellationToken cancellation = default)
     {
         ArgumentException.ThrowIfNullOrEmpty(node);
-        return ChangeAsync("/v1/cluster/failover", "to", node, cancellation);
+        return ChangeAsync("/v1/cluster/failover", propertyName: "to", node, cancellation);
     }
 
     /// <summary>Drains a node, which keeps it from leading during maintenance, or ends the drain.</summary>
@@ -33,17 +33,21 @@ public partial class RaftClusterClient
     public Task<LeaderInfo?> DrainAsync(string node, bool drained, CancellationToken cancellation = default)
     {
         ArgumentException.ThrowIfNullOrEmpty(node);
-        return ChangeAsync(drained ? "/v1/cluster/drain" : "/v1/cluster/undrain", "node", node, cancellation);
+        var target = drained ? "/v1/cluster/drain" : "/v1/cluster/undrain";
+        return ChangeAsync(target, propertyName: "node", node, cancellation);
     }
 
+    /// <summary>
+    /// Posts a JSON object that names a node in one property, and returns the leader from the response.
+    /// </summary>
     private async Task<LeaderInfo?> ChangeAsync(
         string target,
-        string name,
+        string propertyName,
         string? node,
         CancellationToken cancellation
     )
     {
-        var body = node is null ? "{}" : $"{{\"{name}\":\"{JsonEncodedText.Encode(node)}\"}}";
+        var body = node is null ? "{}" : $"{{\"{propertyName}\":\"{JsonEncodedText.Encode(node)}\"}}";
         return (await PostAsync(target, body, ClientJson.Default.LeadershipBody, cancellation)).Leader;
     }
 }

@@ -143,6 +143,7 @@ public partial class RaftClusterClient
             ContentType = "application/json",
         };
         var response = await _dispatcher.SendAsync(call, cancellation);
+        // If the body can't be parsed, the exception still reports that the command was applied.
         return response.Status is HttpStatusCode.OK
             ? Requests.Body(response, type, Outcome.Applied)
             : throw new RaftClusterException(response.Failure, endpoint: null);

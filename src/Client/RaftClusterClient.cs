@@ -145,7 +145,7 @@ public partial class RaftClusterClient : IDisposable
         ReadOnlyMemory<byte> json,
         WriteOptions? options = null,
         CancellationToken cancellation = default
-    ) => Client.Transaction.SendAsync(_dispatcher, _requests, json, [], [], options, cancellation);
+    ) => Client.Transaction.SendAsync(_dispatcher, _requests, json, then: [], otherwise: [], options, cancellation);
 
     /// <summary>Reads one row.</summary>
     /// <param name="key">
@@ -230,6 +230,7 @@ public partial class RaftClusterClient : IDisposable
     {
         var append = RowAddress.Kv(key).Append(value, options?.ContentType);
         var result = await Transaction().Then(append).CommitAsync(options, cancellation);
+        // With Durability.Leader the response comes before the transaction is evaluated, so it has no results.
         if (result.Accepted)
         {
             return new PutResult.Accepted();
@@ -359,10 +360,12 @@ public partial class RaftClusterClient : IDisposable
     /// <inheritdoc/>
     public virtual void Dispose()
     {
+        // A mock has no transport.
         _transport?.Dispose();
         GC.SuppressFinalize(this);
     }
 
+    /// <summary>Parses a node's view of the cluster, and remembers its members for routing later calls.</summary>
     private ClusterStatus ReadStatus(Attempt.Responded response)
     {
         var status = ClusterCall.Read(response) ?? throw Requests.Malformed("a view of the cluster");

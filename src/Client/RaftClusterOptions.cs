@@ -138,5 +138,6 @@ public sealed record RaftClusterOptions
     /// </summary>
     public HttpMessageHandler? Handler { get; init; }
 
+    /// <summary><see cref="Patience"/> if it was set; otherwise null.</summary>
     internal TimeSpan? SpecifiedTimeout { get; init; }
 }

@@ -145,6 +145,7 @@ internal static class Addresses
     private static bool IsWildcard(string host) =>
         AddressOf(host) is { } address && (address.Equals(IPAddress.Any) || address.Equals(IPAddress.IPv6Any));
 
+    /// <summary>The IP address of a host that is one, or is <c>localhost</c>; null for any other name.</summary>
     private static IPAddress? AddressOf(string host)
     {
         if (host == "localhost")

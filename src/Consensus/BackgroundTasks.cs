@@ -45,6 +45,7 @@ internal static class BackgroundTasks
             var startedAt = failures.Time.GetTimestamp();
             try
             {
+                // Starting is a hook with which tests inject failures. It is null in a real node.
                 failures.Starting?.Invoke(name);
                 await work(stop).ConfigureAwait(false);
                 return;
@@ -61,6 +62,7 @@ internal static class BackgroundTasks
                 }
             }
 
+            // Work that ran for a long time before it failed is not in a crash loop, so the backoff starts again.
             if (failures.Time.GetElapsedTime(startedAt) > _maximumPause)
             {
                 pause = _firstPause;
@@ -132,6 +134,7 @@ internal static class BackgroundTasks
     /// <summary>Like <see cref="WatchAsync"/>, for work that is not awaited.</summary>
     public static void Forget(string name, OnFailure onFailure, Task task)
     {
+        // Work that has succeeded already needs no watching, unless a test wants to inject a failure.
         if (!task.IsCompletedSuccessfully || TaskFailures.Current.Starting is not null)
         {
             _ = WatchAsync(name, onFailure, task);

@@ -50,7 +50,10 @@ public sealed class ClusterConfiguration : IEquatable<ClusterConfiguration>
     /// </summary>
     public const int Undecided = 1;
 
-    /// <summary>The newest state version of the releases that did not record theirs in a new data folder.</summary>
+    /// <summary>
+    /// The state version that is assumed for a data folder which does not record the release that created it. Releases
+    /// up to this state version did not record that.
+    /// </summary>
     public const int LastWithoutFolderVersion = 5;
 
     /// <summary>The oldest state version whose nodes can read an <see cref="Origin"/>.</summary>
@@ -78,14 +81,16 @@ public sealed class ClusterConfiguration : IEquatable<ClusterConfiguration>
     public int StateVersion { get; }
 
     /// <summary>
-    /// A random number that a new cluster draws with its first state version. It never changes after that. It is 0 in
-    /// a cluster that an older version began, and after a restore or a recovery, which draw a new cluster id instead.
+    /// A random number that tells this cluster from one that was recreated with the same name and members, and so has
+    /// the same cluster id. It is unrelated to the origins of shared tables. A new cluster draws it with its first
+    /// state version, and it never changes. It is 0 in a cluster that an older version began, and after a restore or a
+    /// recovery, which draw a new cluster id instead.
     /// </summary>
     public ulong Origin { get; init; }
 
     /// <summary>
-    /// Whether the <see cref="Origin"/> was logged before the cluster's first write. The origin's lowest bit records
-    /// this.
+    /// Whether the <see cref="Origin"/> was logged before the cluster's first write. Only then do session tokens
+    /// include it. The origin's lowest bit records this.
     /// </summary>
     public bool OriginPrecedesWrites => (Origin & 1) == 1;
 
@@ -127,7 +132,10 @@ public sealed class ClusterConfiguration : IEquatable<ClusterConfiguration>
     /// <summary>This configuration with another state version.</summary>
     public ClusterConfiguration WithStateVersion(int stateVersion) => new(Members, stateVersion) { Origin = Origin };
 
-    /// <summary>The <see cref="IClusterStatus.HistoryId"/> of a cluster with this configuration.</summary>
+    /// <summary>
+    /// The <see cref="IClusterStatus.HistoryId"/> of a cluster with this configuration. It changes with a restore or a
+    /// recovery (a new cluster id), and when the cluster is recreated (a new origin).
+    /// </summary>
     public ulong HistoryIdIn(ulong clusterId) => clusterId ^ Origin;
 
     /// <inheritdoc/>
@@ -156,5 +164,5 @@ public sealed record ConfigurationAt(long Index, long Term, ClusterConfiguration
 {
     /// <summary>The configuration in which a cluster begins.</summary>
     public static ConfigurationAt Initial(IEnumerable<Member> members) =>
-        new(0, 0, ClusterConfiguration.Initial(members));
+        new(Index: 0, Term: 0, ClusterConfiguration.Initial(members));
 }

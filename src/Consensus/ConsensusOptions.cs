@@ -17,7 +17,7 @@ public sealed record ConsensusOptions
     /// </summary>
     public required ImmutableArray<Member> Members { get; init; }
 
-    /// <summary>The cluster's id: a node of another cluster is rejected by name.</summary>
+    /// <summary>The cluster's id. A node with another one is rejected when it connects.</summary>
     public required ulong ClusterId { get; init; }
 
     /// <summary>
@@ -44,7 +44,8 @@ public sealed record ConsensusOptions
     public TimeSpan HeartbeatInterval { get; init; } = TimeSpan.FromMilliseconds(100);
 
     /// <summary>
-    /// How many entries a member may lack and still count as caught up: for a vote, and for a quorum.
+    /// How many entries a member may lack and still count as caught up. Changes of the members check it, before a
+    /// learner gets a vote and when they count the healthy voters.
     /// </summary>
     public long CaughtUpWithin { get; init; } = 1000;
 
@@ -61,8 +62,9 @@ public sealed record ConsensusOptions
     public bool BeginsWithNewest { get; init; }
 
     /// <summary>
-    /// The newest state version of the release that created the cluster. A cluster that still waits for a member's
-    /// first start does not exceed it automatically, so that it can be rolled back to that release.
+    /// The newest state version of the release that created the cluster. A new cluster raises its state version only
+    /// once all members have started. If the nodes were upgraded by then, it still stops at this one, so that they can
+    /// be downgraded to that release.
     /// </summary>
     public int BegunWith { get; init; } = EntryCodec.Format;
 

@@ -113,7 +113,10 @@ public sealed record ConsensusStatus(
     /// <summary>Whether that entry is committed.</summary>
     public bool IsConfigurationCommitted { get; init; } = true;
 
-    /// <summary>The <see cref="ClusterConfiguration.Origin"/> in that entry.</summary>
+    /// <summary>
+    /// A random number that tells this cluster from one that was recreated with the same id; 0 for none. See
+    /// <see cref="ClusterConfiguration.Origin"/>.
+    /// </summary>
     public ulong Origin { get; init; }
 
     /// <summary>The first index of its log. Earlier entries are reflected only in the rows.</summary>
@@ -128,7 +131,7 @@ public sealed record ConsensusStatus(
     /// <summary>The newest entry format that this node can apply.</summary>
     public int LocalStateVersion { get; init; }
 
-    /// <summary>Who decides that it stands for election.</summary>
+    /// <summary>Whether it stands for election by itself, or only when an operator requests it.</summary>
     public FailoverMode Failover { get; init; }
 
     /// <summary>Whether it leaves leading to the others, for maintenance.</summary>
@@ -155,5 +158,6 @@ public sealed record ConsensusStatus(
     /// </summary>
     public string? LeaderUnreachable { get; init; }
 
+    // Whether the cluster is known to be running. At a cluster's first start, an empty folder is normal.
     private bool HasBegun => LastIndex > 0 || Leader is not null;
 }

@@ -37,8 +37,9 @@ public interface IClusterStatus
     ulong HistoryId { get; }
 
     /// <summary>
-    /// The random number that the cluster drew before its first write; 0 if it drew none then. It is null on a node
-    /// that has no write yet and does not lead, because the number may still come with the log.
+    /// The random number that the cluster drew before its first write; 0 if it drew none then. Session tokens depend on
+    /// it, so that those of another cluster are recognized. It is null on a node that has no write yet and does not
+    /// lead, because the number may still come with the log.
     /// </summary>
     ulong? SessionOrigin => 0;
 

@@ -13,7 +13,10 @@ public interface ILeadership
     /// </param>
     ValueTask<LeadershipResult> HandOverAsync(string? to, CancellationToken cancellation);
 
-    /// <summary>Lets this node stand for election, whatever its mode, when no leader can be proven to lead.</summary>
+    /// <summary>
+    /// Makes this node campaign, even if automatic failover is off. It is rejected if another node proves that it still
+    /// leads.
+    /// </summary>
     /// <param name="cancellation">Cancelled when the caller waits no longer.</param>
     ValueTask<LeadershipResult> FailOverAsync(CancellationToken cancellation);
 

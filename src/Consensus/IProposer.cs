@@ -12,7 +12,7 @@ public interface IProposer
     IReadOnlyList<MemberStatus> VotersLowOnSpace => [];
 
     /// <summary>
-    /// On a leader, the maximum <see cref="EntryCost"/> of a transaction that the disks can accept now.
+    /// On a leader, the most disk space that a transaction may need now (see <see cref="EntryCost"/>).
     /// </summary>
     long CostLimit => long.MaxValue;
 
@@ -41,11 +41,11 @@ public interface IProposer
     );
 
     /// <summary>
-    /// Ensures that transactions of a version may be proposed on this node, which must be the leader. A caller that
-    /// proposes several transactions in order calls this first, because one that had to wait for the version would be
-    /// overtaken.
+    /// Ensures that transactions of an entry format may be proposed on this node, which must be the leader. It raises
+    /// the cluster's state version if necessary. A caller that proposes several transactions in order calls this first,
+    /// because one that had to wait for the raise would be overtaken by the later ones.
     /// </summary>
-    /// <param name="version">The version, as <see cref="EntryCodec.FormatOf"/> returns it.</param>
+    /// <param name="version">The entry format, as <see cref="EntryCodec.FormatOf"/> returns it.</param>
     /// <param name="cancellation">Cancelled when the caller waits no longer.</param>
     /// <returns>The rejection; null when they may be proposed.</returns>
     ValueTask<Proposal?> AllowAsync(int version, CancellationToken cancellation) => default;

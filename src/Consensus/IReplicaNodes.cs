@@ -15,7 +15,7 @@ internal interface IReplicaNodes
 
     /// <summary>
     /// The revision up to which this node may have lost data that it acknowledged; 0 for none. After a start with an
-    /// empty or damaged folder, it is unknown until the node has caught up.
+    /// empty or damaged folder, it is unknown, and so <see cref="long.MaxValue"/>, until the node has caught up.
     /// </summary>
     long LostUpTo { get; }
 

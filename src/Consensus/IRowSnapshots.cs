@@ -6,19 +6,23 @@ namespace RaftCluster.Node.Consensus;
 /// <summary>Copies of this node's rows, for backups.</summary>
 public interface IRowSnapshots
 {
-    /// <summary>Takes a copy of what is applied now, or later.</summary>
+    /// <summary>
+    /// Returns a copy of the rows that includes at least all that this node had applied when it was called.
+    /// </summary>
     /// <param name="token">Cancels the wait for copies that are being made for other callers.</param>
     /// <returns>The copy, which the caller must dispose.</returns>
     /// <exception cref="StateMachine.Storage.StorageException">It can't be made.</exception>
     ValueTask<RowSnapshot> TakeCopyAsync(CancellationToken token);
 
-    /// <summary>The rate limit that all senders of copies on this node share; null for none.</summary>
+    /// <summary>
+    /// The limit in bytes per second that all senders of snapshots and backups on this node share; null for none.
+    /// </summary>
     TokenBucket? CopyRate { get; }
 }
 
 /// <summary>A copy of the rows in a folder, until it is disposed.</summary>
 /// <param name="Folder">The folder.</param>
-/// <param name="Position">The applied position of the copy.</param>
+/// <param name="Position">The last log entry and revision that the copy includes.</param>
 /// <param name="Files">Its files and their lengths, in bytes.</param>
 /// <param name="Release">Releases the copy.</param>
 public sealed record RowSnapshot(

@@ -69,6 +69,7 @@ internal sealed partial class LowPriorityThread(string name, Action run) : IDisp
             }
             else
             {
+                // The thread disposes the events when it ends.
                 _stopRequested.Set();
                 _woken.Set();
             }
@@ -86,6 +87,7 @@ internal sealed partial class LowPriorityThread(string name, Action run) : IDisp
 
         for (long? lastRunEndedAt = null; _woken.WaitOne() && !_isDisposed; lastRunEndedAt = Stopwatch.GetTimestamp())
         {
+            // Right after a run, pause to collect more wakes. A stop request during the pause ends the thread.
             if (
                 lastRunEndedAt is { } last
                 && Stopwatch.GetElapsedTime(last) < _coalescingDelay

@@ -25,16 +25,23 @@ public abstract record MemberChange(string Id)
         public Promotion? Promotion { get; init; }
     }
 
-    /// <summary>Raises the state version, if all members can apply the newer entries.</summary>
+    /// <summary>
+    /// Raises the state version, if all members can apply the newer entries. It concerns no single member, so its id is
+    /// empty.
+    /// </summary>
     /// <param name="StateVersion">The new state version.</param>
     internal sealed record Raise(int StateVersion) : MemberChange("")
     {
         /// <summary>
-        /// The highest version to which a cluster without a state version may be raised, even beyond the requested one.
+        /// A new cluster, which has no state version yet, gets the newest one that all its members can apply, even
+        /// beyond the requested one. This is the upper limit for that.
         /// </summary>
         public int MaximumIfNew { get; init; } = int.MaxValue;
 
-        /// <summary>Whether the cluster has no write, and none is proposed until this is decided.</summary>
+        /// <summary>
+        /// Whether the cluster has no write, and none is proposed until this is decided. A new cluster records that in
+        /// its configuration.
+        /// </summary>
         public bool PrecedesWrites { get; init; }
     }
 

@@ -11,6 +11,8 @@ internal sealed class ProgressGate(long reached)
     private readonly Lock _gate = new();
     private readonly PriorityQueue<Waiter, long> _waiters = new();
     private long _reached = reached;
+
+    // About how many waiters in the queue are cancelled. A priority queue can't remove one cheaply, so they stay in it.
     private int _cancelled;
     private volatile bool _isAwaited;
 
@@ -32,7 +34,10 @@ internal sealed class ProgressGate(long reached)
         }
     }
 
-    /// <summary>Called when a caller starts to wait. It must be set before the first wait.</summary>
+    /// <summary>
+    /// Called when a caller starts to wait, so that the code which advances the number can hurry. It must be set before
+    /// the first wait.
+    /// </summary>
     public Action? OnWait { private get; set; }
 
     /// <summary>Raises the number and wakes its waiters. A smaller number changes nothing.</summary>
@@ -49,6 +54,7 @@ internal sealed class ProgressGate(long reached)
             while (_waiters.TryPeek(out var waiter, out var target) && target <= to)
             {
                 _waiters.Dequeue();
+                // TrySetResult fails for a cancelled waiter, which has now left the queue and no longer counts.
                 if (!waiter.TrySetResult() && _cancelled > 0)
                 {
                     _cancelled--;
@@ -78,6 +84,7 @@ internal sealed class ProgressGate(long reached)
         var waiter = new Waiter();
         lock (_gate)
         {
+            // The number may have been reached since the check without the lock.
             if (_reached >= target)
             {
                 return;
@@ -105,8 +112,8 @@ internal sealed class ProgressGate(long reached)
     }
 
     /// <summary>
-    /// Counts a cancelled waiter, and purges the queue when half of it is cancelled. Their targets may never be
-    /// reached.
+    /// Counts a cancelled waiter, and removes all cancelled ones when they are half of the queue. Otherwise those whose
+    /// target is never reached would stay for ever.
     /// </summary>
     private void PurgeCancelled()
     {

@@ -1,8 +1,9 @@
 namespace RaftCluster.Node.Consensus;
 
 /// <summary>
-/// Shares one confirmation round among all callers that wait when it starts. A caller that arrives during a round waits
-/// for the next one, because the running round's responses may be older than its call.
+/// Shares one confirmation round among all callers that wait when it starts. A round gets the read index for
+/// linearizable reads, or null if no leader confirms one. A caller that arrives during a round waits for the next one,
+/// because the running round's responses may be older than its call.
 /// </summary>
 /// <param name="round">Runs one round. Its exception is passed to the round's waiters.</param>
 internal sealed class SharedRound(Func<Task<long?>> round)
@@ -42,6 +43,7 @@ internal sealed class SharedRound(Func<Task<long?>> round)
         }
         finally
         {
+            // Run the rounds of the callers that arrived meanwhile, without delaying this one.
             BackgroundTasks.Forget("read index", OnFailure.EndNode, RunAsync());
         }
     }
@@ -61,6 +63,10 @@ internal sealed class SharedRound(Func<Task<long?>> round)
         }
     }
 
+    /// <summary>
+    /// Takes the result that the callers of the next round wait for. If none waits, it returns null, and records that
+    /// no round is running.
+    /// </summary>
     private TaskCompletionSource<long?>? TakeWaiters()
     {
         lock (_gate)

@@ -15,6 +15,7 @@ internal static class SystemUptime
     public static Func<TimeSpan> Slept(TimeProvider time)
     {
         var started = time.GetTimestamp();
+        // A test's clock can't be compared with the real uptime, so it counts as never suspended.
         if (!ReferenceEquals(time, TimeProvider.System) || Read() is not { } uptimeAtStart)
         {
             return static () => TimeSpan.Zero;

@@ -9,6 +9,7 @@ namespace RaftCluster.Node.Consensus;
 /// <param name="time">Measures the pauses before restarts.</param>
 internal sealed partial class TaskFailures(ILogger logger, Action<int, string> stop, TimeProvider time)
 {
+    // A flow is an async call chain with all the work that it starts. Its instance overrides that of the process.
     private static readonly AsyncLocal<TaskFailures?> _ofFlow = new();
     private static volatile TaskFailures _ofProcess = new(NullLogger.Instance, WriteLine, TimeProvider.System);
     private long _count;
@@ -22,7 +23,10 @@ internal sealed partial class TaskFailures(ILogger logger, Action<int, string> s
     /// <summary>Measures the pauses before restarts.</summary>
     public TimeProvider Time => time;
 
-    /// <summary>Is called with a task's name each time that the task runs. A test throws from it.</summary>
+    /// <summary>
+    /// A hook for tests, null otherwise. It is called with a task's name each time that the task runs, and a test
+    /// throws from it to make the task fail.
+    /// </summary>
     public Action<string>? Starting { get; init; }
 
     /// <summary>Makes this the process-wide instance. Until then, a failure ends no process.</summary>
@@ -50,7 +54,8 @@ internal sealed partial class TaskFailures(ILogger logger, Action<int, string> s
         }
         catch (Exception unlogged) when (unlogged is OutOfMemoryException or AggregateException)
         {
-            // The lack of memory that failed the task must not also prevent its restart, or the node's end.
+            // Logging can run out of memory too, and the logger may wrap that in an AggregateException. The lack of
+            // memory that failed the task must not also prevent its restart, or the node's end.
         }
 
         if (outcome == OnFailure.EndNode)

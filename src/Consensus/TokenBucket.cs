@@ -5,6 +5,10 @@ namespace RaftCluster.Node.Consensus;
 /// Unlike the framework's limiter it needs no timer, and its balance may become negative. So a cost may exceed the
 /// capacity, or be charged after the work. Thread-safe.
 /// </summary>
+/// <remarks>
+/// For example, with 10 tokens per second and a capacity of 20, a bucket that is full in 0.5 s has 15 tokens, and one
+/// that is full in 3 s has -10.
+/// </remarks>
 /// <param name="rate">How many tokens are added in each period.</param>
 /// <param name="period">The period.</param>
 /// <param name="capacity">The maximum balance, which is also the initial one.</param>

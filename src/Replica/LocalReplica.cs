@@ -14,6 +14,8 @@ public sealed class LocalReplica : IAsyncDisposable
 {
     private readonly DeviceStore _store;
     private readonly Synchronizer _sync;
+
+    // Whether new writes also replace values that this device has not seen, instead of being rejected.
     private readonly bool _wins;
 
     private LocalReplica(DeviceStore store, RaftClusterClient client, ReplicaOptions options)
@@ -73,11 +75,13 @@ public sealed class LocalReplica : IAsyncDisposable
     public Task WriteAsync(params ReplicaChange[] changes) => WriteAsync(changes, CancellationToken.None);
 
     /// <summary>Changes several rows in one write, which the cluster applies or rejects atomically.</summary>
-    /// <exception cref="ArgumentException">A row is named twice, or there are more than 1,000 rows or 4
-    /// MiB.</exception>
+    /// <exception cref="ArgumentException">
+    /// A row is named twice, or there are more than 1,000 rows or 4 MiB.
+    /// </exception>
     public async Task WriteAsync(IEnumerable<ReplicaChange> changes, CancellationToken cancellation = default)
     {
         ArgumentNullException.ThrowIfNull(changes);
+        // An empty change is a patch that changes no column.
         var all = changes.Where(static change => !change.IsEmpty).ToList();
         if (all.DistinctBy(static change => (change.Table, change.Key)).Count() < all.Count)
         {
@@ -87,11 +91,13 @@ public sealed class LocalReplica : IAsyncDisposable
         if (all.Count > 0)
         {
             await _store
-                .WriteAsync(() => Add(all), () => all.ForEach(RecordWritten), cancellation)
+                .WriteAsync(() => Add(all), committed: () => all.ForEach(RecordWritten), cancellation)
                 .ConfigureAwait(false);
             _sync.WakeUploads();
         }
 
+        // Earlier collects the writes that were made from one read of a row, so that Add can rebase the next on them.
+        // It is null for an insert.
         static void RecordWritten(ReplicaChange change) => change.Earlier?.Add(change);
     }
 
@@ -120,6 +126,10 @@ public sealed class LocalReplica : IAsyncDisposable
         await _store.DisposeAsync().ConfigureAwait(false);
     }
 
+    /// <summary>
+    /// Puts a rejected write, given by its number, back into the outbox. With <paramref name="wins"/>, it also replaces
+    /// values that this device has not seen.
+    /// </summary>
     internal async Task RetryAsync(long write, bool wins, CancellationToken cancellation)
     {
         await _store.WriteAsync(() => _store.Outbox.Retry(write, wins), cancellation).ConfigureAwait(false);
@@ -129,6 +139,7 @@ public sealed class LocalReplica : IAsyncDisposable
     internal Task DiscardAsync(long write, CancellationToken cancellation) =>
         _store.WriteAsync(() => _store.Outbox.Discard(write), cancellation);
 
+    /// <summary>Stores the changes in the outbox as one write.</summary>
     /// <returns>Whether any change remained to be stored after rebasing.</returns>
     private bool Add(List<ReplicaChange> changes)
     {

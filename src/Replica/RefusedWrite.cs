@@ -8,7 +8,8 @@ namespace RaftCluster.Replica;
 /// <param name="Base">The row as the app saw it; null for an insert.</param>
 /// <param name="Value">The row as the app wrote it; null for a delete.</param>
 /// <param name="Columns">
-/// With <c>conflict</c>: the columns that another writer has changed, in the first such row.
+/// With the code <c>conflict</c>: the columns that another writer has changed. Only the first row that is in conflict
+/// lists them; for the other rows this is empty.
 /// </param>
 public sealed record RefusedRow(
     string Table,
@@ -48,7 +49,7 @@ public sealed class RefusedWrite
 
     /// <summary>
     /// Whether the cluster may have applied the write after all. A retry could then add to a sum twice, so check the
-    /// rows first. This happens only with <c>out-of-step</c>.
+    /// rows first. This happens only with <c>out-of-step</c>: after a restore of the cluster, or with a copied file.
     /// </summary>
     public bool MayBeApplied { get; }
 

@@ -6,24 +6,33 @@ namespace RaftCluster.Replica;
 /// The reason why a write was rejected. The device stores it in the same JSON format as the cluster's response. "Out of
 /// step" means that the device and the cluster disagree about which uploads were applied.
 /// </summary>
+/// <param name="Code">The error's code.</param>
+/// <param name="Detail">The error in words; null for none.</param>
+/// <param name="Row">The row that caused it; null for none.</param>
+/// <param name="Columns">The columns that caused it; empty for none.</param>
 internal sealed record Rejection(string Code, string? Detail, ReplicaKey? Row, IReadOnlyList<string> Columns)
 {
     public const string OutOfStepCode = "out-of-step";
 
     private const string UndoneDetail = "the cluster was restored to a time before this write";
 
-    public static Rejection Undone { get; } = new(OutOfStepCode, UndoneDetail, null, []);
+    /// <summary>The rejection of a write that the cluster certainly no longer has.</summary>
+    public static Rejection Undone { get; } = new(OutOfStepCode, UndoneDetail, Row: null, Columns: []);
 
+    /// <summary>The rejection of a write that the cluster may or may not have.</summary>
     public static Rejection Uncertain { get; } =
         new(
             OutOfStepCode,
             "the cluster may have this write: it was restored, is another site or has forgotten the device, or the "
                 + "device's file was copied",
-            null,
-            []
+            Row: null,
+            Columns: []
         );
 
-    /// <summary>Files of release 0.3.0 have one text for both cases, which counts as uncertain.</summary>
+    /// <summary>
+    /// Whether the cluster may have the write all the same. Only the text of <see cref="Undone"/> rules that out, so
+    /// the one text that release 0.3.0 stored for both cases counts as uncertain.
+    /// </summary>
     public bool MayBeApplied => Code == OutOfStepCode && Detail != UndoneDetail;
 
     public static Rejection Read(JsonElement json) =>

@@ -12,7 +12,10 @@ public sealed class ReplicaChange
 {
     private const int MaxKeyLength = 1024;
 
-    private static readonly UTF8Encoding _strict = new(false, throwOnInvalidBytes: true);
+    private static readonly UTF8Encoding _strict = new(
+        encoderShouldEmitUTF8Identifier: false,
+        throwOnInvalidBytes: true
+    );
 
     internal ReplicaChange(string table, string key, byte[]? seen, byte[]? value)
     {
@@ -34,7 +37,10 @@ public sealed class ReplicaChange
     /// <summary>The row as the app wrote it; null for a delete.</summary>
     internal byte[]? Value { get; }
 
-    /// <summary>The earlier writes that used the same row as their base; null for an insert.</summary>
+    /// <summary>
+    /// The earlier writes that used the same row as their base; null for an insert. This change is rebased on them, so
+    /// that it does not conflict with the app's own writes.
+    /// </summary>
     internal WrittenColumns? Earlier { get; init; }
 
     /// <summary>Whether it is a patch that changes no column.</summary>

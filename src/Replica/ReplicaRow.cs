@@ -26,6 +26,10 @@ public sealed class ReplicaRow<T>
 
     internal string Table { get; }
 
+    /// <summary>
+    /// The columns that the app has already written with this row as the base, so that a further write does not
+    /// conflict with them.
+    /// </summary>
     internal WrittenColumns Written => LazyInitializer.EnsureInitialized(ref _written);
 
     /// <summary>All columns, also those that the app's type does not know.</summary>

@@ -47,6 +47,8 @@ public sealed class ReplicaTable<T>
     )
     {
         ArgumentNullException.ThrowIfNull(prefix);
+        // A list is a write: rows beyond the first page are copied to a side table, so that later changes don't affect
+        // them. The variable rest is the id of that copy, or null if the first page has all rows.
         var (page, rest) = await _store
             .WriteAsync(() => _store.Visible.BeginList(Name, prefix), cancellation)
             .ConfigureAwait(false);
@@ -66,6 +68,7 @@ public sealed class ReplicaTable<T>
         }
         finally
         {
+            // The caller has stopped early, so delete the rest of the copy, even if the call was cancelled.
             if (rest is { } list && page.Count > 0)
             {
                 await _store.WriteAsync(() => _store.Visible.EndList(list), default).ConfigureAwait(false);
@@ -90,7 +93,8 @@ public sealed class ReplicaTable<T>
         _replica.WriteAsync([Delete(read)], cancellation);
 
     /// <summary>Creates the change that <see cref="InsertAsync"/> makes, for use in a multi-row write.</summary>
-    public ReplicaChange Insert(string key, T value) => new(Name, ReplicaChange.Checked(key), null, JsonOf(value));
+    public ReplicaChange Insert(string key, T value) =>
+        new(Name, ReplicaChange.Checked(key), seen: null, JsonOf(value));
 
     /// <summary>Creates the change that <see cref="PatchAsync"/> makes, for use in a multi-row write.</summary>
     public ReplicaChange Patch(ReplicaRow<T> read, T value)
@@ -102,9 +106,12 @@ public sealed class ReplicaTable<T>
         var after = new RowJson(JsonOf(value));
         var changed = before.Differences(after);
 
-        // The cluster compares a plain column with its base, which must therefore keep the cluster's spelling.
+        // The cluster compares a plain column with its base, which must therefore keep the cluster's spelling. Of a
+        // merged column it applies the difference between base and value, so there both have the app's spelling.
         var shape = _store.Rows.ShapeOf(Name);
         var baseRow = new RowJson(stored).CopyColumns(changed.Where(column => shape?.IsMerged(column) == true), before);
+        // CopyColumns changes baseRow in place, so the base is serialized first, and then turned into the new value.
+        // Earlier has what the app has already written from this same read, so that its writes don't conflict.
         return new ReplicaChange(Name, read.Key, baseRow.ToBytes(), baseRow.CopyColumns(changed, after).ToBytes())
         {
             Earlier = read.Written,
@@ -113,7 +120,7 @@ public sealed class ReplicaTable<T>
 
     /// <summary>Creates the change that <see cref="DeleteAsync"/> makes, for use in a multi-row write.</summary>
     public ReplicaChange Delete(ReplicaRow<T> read) =>
-        new(Name, RequireSameTable(read).Key, read.Json, null) { Earlier = read.Written };
+        new(Name, RequireSameTable(read).Key, read.Json, value: null) { Earlier = read.Written };
 
     private ReplicaRow<T> RequireSameTable(ReplicaRow<T> read)
     {

@@ -3,7 +3,7 @@ namespace RaftCluster.Replica;
 /// <summary>A set of rows that a device keeps in sync: those of one table whose keys start with a prefix.</summary>
 internal sealed record Scope(string Table, string Prefix)
 {
-    private const int Max = 16;
+    private const int MaxScopes = 16;
     private const int MaxTableLength = 128;
 
     public string Name => $"{Table}/{Prefix}";
@@ -14,9 +14,9 @@ internal sealed record Scope(string Table, string Prefix)
     {
         ArgumentNullException.ThrowIfNull(scopes);
         var all = scopes.Select(Read).Distinct().ToList();
-        return all.Count <= Max
+        return all.Count <= MaxScopes
             ? all.FindAll(one => !all.Exists(other => other != one && other.Covers(one.Table, one.Prefix)))
-            : throw new ArgumentException($"A replica has at most {Max} scopes.", nameof(scopes));
+            : throw new ArgumentException($"A replica has at most {MaxScopes} scopes.", nameof(scopes));
     }
 
     /// <summary>Rejects a name that no table with rows of JSON can have.</summary>
@@ -40,6 +40,7 @@ internal sealed record Scope(string Table, string Prefix)
 
     public bool Covers(string table, string key) => table == Table && key.StartsWith(Prefix, StringComparison.Ordinal);
 
+    /// <summary>Parses <c>table</c> or <c>table/prefix</c>.</summary>
     private static Scope Read(string scope)
     {
         ArgumentNullException.ThrowIfNull(scope);

@@ -13,6 +13,7 @@ internal sealed class TableShape
 
     private static readonly byte[] _null = "null"u8.ToArray();
 
+    /// <summary>The columns in their order; null for a table that is absent or free.</summary>
     private readonly OrderedDictionary<string, Column>? _columns;
 
     /// <summary>Parses the <c>columns</c> of a definition, or <see cref="Absent"/> or <see cref="Free"/>.</summary>
@@ -38,6 +39,7 @@ internal sealed class TableShape
         }
     }
 
+    /// <summary>The text that it was parsed from. Two shapes are the same if their texts are.</summary>
     public string Text { get; }
 
     /// <summary>
@@ -70,6 +72,7 @@ internal sealed class TableShape
     /// <param name="isMismatch">Whether the row suggests that the definition has changed.</param>
     public byte[] Normalize(byte[] stored, Func<byte[]?> findCurrent, out bool isMismatch)
     {
+        // A row of a table that did not exist shows that the table has been created since.
         isMismatch = Text == Absent;
         if (_columns is null)
         {
@@ -77,6 +80,7 @@ internal sealed class TableShape
         }
 
         var row = new RowJson(stored);
+        // The usual case: the row has exactly these columns, in this order, and each value has its column's type.
         if (row.Names.SequenceEqual(_columns.Keys) && _columns.All(column => column.Value.Accepts(row[column.Key])))
         {
             return stored;
@@ -84,9 +88,10 @@ internal sealed class TableShape
 
         isMismatch = true;
         var before = new RowJson(findCurrent());
-        var shaped = new RowJson(null);
+        var shaped = new RowJson(json: null);
         foreach (var (name, column) in _columns)
         {
+            // A value that is missing or has the wrong type comes from the device's row, or else from the default.
             shaped[name] = column.Accepts(row[name]) ? row[name] : before[name] ?? column.Default;
         }
 
@@ -112,8 +117,14 @@ internal sealed class TableShape
         return row.ToBytes();
     }
 
+    /// <summary>
+    /// The default of a column that declares none: JSON's null if it is nullable, otherwise no value.
+    /// </summary>
     private static byte[]? NullIf(bool isNullable) => isNullable ? _null : null;
 
+    /// <summary>
+    /// The JSON of a declared default; null for "now" and "uuid", whose values only the cluster generates.
+    /// </summary>
     private static byte[]? ConstantOf(JsonElement json) =>
         json.ValueKind switch
         {
@@ -125,6 +136,7 @@ internal sealed class TableShape
 
     private sealed record Column(string Type, bool IsNullable, byte[]? Default, bool IsMerged)
     {
+        /// <summary>Whether a value is present and has the column's type, which its first character reveals.</summary>
         public bool Accepts(byte[]? json) =>
             json is not null
             && (char)json[0] switch

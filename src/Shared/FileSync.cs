@@ -9,11 +9,13 @@ namespace RaftCluster.Shared;
 /// </summary>
 internal static partial class FileSync
 {
+    // The errno EINTR: a signal interrupted the call, which is then repeated.
     private const int Interrupted = 4;
 
-    // On macOS fsync leaves the data in the drive's cache.
+    // The fcntl command F_FULLFSYNC. macOS needs it, because its fsync leaves the data in the drive's cache.
     private const int FullSync = 51;
 
+    // The errno ENOTSUP.
     private const int NotSupportedOnMacOS = 45;
 
     /// <summary>Syncs a file or a folder to disk.</summary>
@@ -37,7 +39,7 @@ internal static partial class FileSync
     {
         if (OperatingSystem.IsWindows())
         {
-#pragma warning disable RS0030 // In the state machine only Storage/ calls this class.
+#pragma warning disable RS0030 // The state machine bans file access, except in Storage/, which calls this class.
             RandomAccess.FlushToDisk(file);
 #pragma warning restore RS0030
             return 0;

@@ -43,6 +43,7 @@ internal static class PathText
             _ when path.Contains("/$", StringComparison.Ordinal) || path.Contains("${", StringComparison.Ordinal) =>
                 "has a variable in it that nothing has replaced: write the whole path",
             _ when path.StartsWith("file:", StringComparison.OrdinalIgnoreCase) => "is a URL: write the path alone",
+            // C://data is a path with a drive letter, and no URL.
             _ when path.Contains("://", StringComparison.Ordinal) && path is not [_, ':', ..] =>
                 "is a URL: write the path of a folder on this machine",
             [_, ':', '\\' or '/', ..] when !OperatingSystem.IsWindows() =>
@@ -83,12 +84,18 @@ internal static class PathText
     /// Detects a trailing comment, as in <c>./data # the big disk</c>. An existing parent folder with a name like
     /// <c>disk #1</c> is accepted.
     /// </summary>
-    private static string? FindTrailingComment(string path) =>
-        path.IndexOf(" #", StringComparison.Ordinal) is var at and >= 0
-        && (
-            path.IndexOfAny([Path.DirectorySeparatorChar, Path.AltDirectorySeparatorChar], at) is var end
-            && (end < 0 || !Directory.Exists(path[..end]))
-        )
-            ? "has a comment behind it (#), which would be part of the name: write it without"
-            : null;
+    private static string? FindTrailingComment(string path)
+    {
+        var commentStart = path.IndexOf(" #", StringComparison.Ordinal);
+        if (commentStart < 0)
+        {
+            return null;
+        }
+
+        var nameEnd = path.IndexOfAny([Path.DirectorySeparatorChar, Path.AltDirectorySeparatorChar], commentStart);
+        var isInExistingParent = nameEnd >= 0 && Directory.Exists(path[..nameEnd]);
+        return isInExistingParent
+            ? null
+            : "has a comment behind it (#), which would be part of the name: write it without";
+    }
 }

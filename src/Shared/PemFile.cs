@@ -47,9 +47,9 @@ internal sealed record PemFile(X509Certificate2Collection Certificates, IReadOnl
             }
         }
 
+        // A file without PEM certificates may be one in binary form (DER), as Windows saves it. That starts with 0x30.
         if (number == 0 && content is [0x30, ..])
         {
-            // DER, as Windows saves one certificate.
             ReadDer(content, read);
         }
 
@@ -94,12 +94,16 @@ internal sealed record PemFile(X509Certificate2Collection Certificates, IReadOnl
         }
     }
 
+    /// <summary>The word after BEGIN, such as CERTIFICATE; empty if no dashes end it on the same line.</summary>
     private static string Label(string text, int from) =>
         text.IndexOf(Dashes, from, StringComparison.Ordinal) is var end and >= 0
         && !text.AsSpan(from, end - from).Contains('\n')
             ? text[from..end]
             : "";
 
+    /// <summary>
+    /// Decodes a block's Base64. It throws if the END line is missing, or comes only after the next BEGIN.
+    /// </summary>
     private static byte[] Body(string text, int from)
     {
         var end = text.IndexOf(End, from, StringComparison.Ordinal);

@@ -47,6 +47,7 @@ internal static class PrivateFolder
         }
     }
 
+    /// <summary>Removes all permissions but the allowed ones. Windows has no such modes.</summary>
     private static void Restrict(string path, UnixFileMode allowed)
     {
         if (!OperatingSystem.IsWindows())

@@ -27,9 +27,11 @@ internal static class TokenLines
     private static bool IsComment(string line) =>
         line switch
         {
+            // Comments and [section] headings, as in INI files, C and XML.
             ['#' or ';', ..] or ['[', .., ']'] or ['/', '*', ..] or ['<', '!', '-', '-', ..] => true,
 
-            // A token of 32 random bytes in base64 can start like this. It has 43 characters before the padding.
+            // These start comments too, but a token of 32 random bytes in base64 can also start like this. So a line of
+            // that length, 43 characters before the padding, counts as a token.
             ['/', '/', ..] or ['-', '-', ..] => line.TrimEnd('=').Length != 43,
             _ => false,
         };

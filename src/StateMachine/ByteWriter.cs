@@ -3,7 +3,10 @@ using System.Text;
 
 namespace RaftCluster.StateMachine;
 
-/// <summary>Writes numbers, bytes and strings in sequence to a growing buffer.</summary>
+/// <summary>
+/// Writes numbers, bytes and strings in sequence to a growing buffer. A value beyond its limit is a bug of the caller,
+/// and throws with the given <c>limitMessage</c>.
+/// </summary>
 internal sealed class ByteWriter
 {
     // Invalid UTF-16 must throw instead of being replaced: otherwise two different names could get the same bytes.
@@ -48,7 +51,7 @@ internal sealed class ByteWriter
         Bytes(bytes);
     }
 
-    /// <inheritdoc cref="SpanWriter.Key"/>
+    /// <summary>Writes a row's key with its length.</summary>
     public void Key(ReadOnlySpan<byte> key) => Next(SpanWriter.LengthOfKey(key.Length)).Key(key);
 
     /// <summary>Length:u16 and bytes.</summary>
@@ -94,6 +97,7 @@ internal sealed class ByteWriter
         return spare;
     }
 
+    /// <summary>Appends space for so many bytes, and returns a writer that must fill it.</summary>
     private SpanWriter Next(int length)
     {
         var span = _buffer.GetSpan(length)[..length];

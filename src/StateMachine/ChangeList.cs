@@ -25,6 +25,7 @@ internal sealed class ChangeList
     /// <summary>The format of records that remove a whole range, or that have no change.</summary>
     public const byte FormatWithRangeRemovals = 2;
 
+    /// <summary>The length of format, term, index, time and count.</summary>
     public const int HeaderLength = 1 + 8 + 8 + 8 + 4;
 
     private const byte OnLease = 0xF0;
@@ -38,8 +39,10 @@ internal sealed class ChangeList
     /// <summary>The record, once it is complete.</summary>
     public ReadOnlySpan<byte> Record => _record.AsSpan(0, _length);
 
+    /// <summary>Starts the record and the hash of a new transaction.</summary>
     public void Begin(Hash128 hashBefore, long revision, long term, long index, long time)
     {
+        // Don't keep the buffer of a very large transaction for ever.
         if (_record.Length > MaxRetainedCapacity)
         {
             _record = new byte[1024];
@@ -52,7 +55,7 @@ internal sealed class ChangeList
         header.I64(term);
         header.I64(index);
         header.I64(time);
-        header.U32(0);
+        header.U32(0); // The count, which Complete fills in.
 
         Span<byte> seed = stackalloc byte[16 + 8 + 8];
         hashBefore.Write(seed);
@@ -62,6 +65,7 @@ internal sealed class ChangeList
         _hash.Append(seed);
     }
 
+    /// <summary>Records an insert or an update. The content goes only into the hash, not into the record.</summary>
     public void AddWrite(
         in RowMetadata before,
         ReadOnlySpan<byte> table,
@@ -118,7 +122,10 @@ internal sealed class ChangeList
         _record[0] = FormatWithRangeRemovals;
     }
 
-    /// <summary>Marks a revision that may change no row, because it only raises the revision number.</summary>
+    /// <summary>
+    /// Marks a revision that may change no row, because it only raises the revision number. Only the second format
+    /// allows a record without changes.
+    /// </summary>
     public void MarkRaised() => _record[0] = FormatWithRangeRemovals;
 
     /// <summary>Ends the transaction.</summary>

@@ -1,6 +1,9 @@
 namespace RaftCluster.StateMachine;
 
-/// <summary>Reads one record of the change log, as written by <see cref="ChangeList"/>.</summary>
+/// <summary>
+/// Reads one record of the change log, as written by <see cref="ChangeList"/>: the changes of one revision.
+/// <see cref="Next"/> moves to the next change, which the properties then describe.
+/// </summary>
 internal ref struct ChangeReader
 {
     private readonly ReadOnlySpan<byte> _record;
@@ -21,18 +24,26 @@ internal ref struct ChangeReader
         Index = _reader.I64("index");
         Time = _reader.I64("time");
         Count = _reader.U32("count");
+        // Only the format with range removals may also record a revision that changes nothing.
         _reader.Require(Count > 0 || HasClearing, "it has no change");
     }
 
-    /// <summary>Whether one of the changes is a <see cref="ChangeOperation.Clear"/>.</summary>
+    /// <summary>
+    /// Whether the record has the format that allows a <see cref="ChangeOperation.Clear"/>, the removal of a whole
+    /// range.
+    /// </summary>
     public bool HasClearing { get; }
 
+    /// <summary>The term of the log entry that made the changes.</summary>
     public long Term { get; }
 
+    /// <summary>That entry's index.</summary>
     public long Index { get; }
 
+    /// <summary>That entry's time, in microseconds since 1970.</summary>
     public long Time { get; }
 
+    /// <summary>The number of changes in the record.</summary>
     public uint Count { get; }
 
     public ChangeOperation Kind { get; private set; }

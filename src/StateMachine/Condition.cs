@@ -74,7 +74,7 @@ public enum Comparison : byte
 
 /// <summary>Something that must be true of one row when a transaction is applied.</summary>
 /// <param name="Table">The table's name.</param>
-/// <param name="Key">1 to 1,024 bytes of UTF-8.</param>
+/// <param name="Key">The row's key, or the first key of a range.</param>
 /// <param name="Subject">The property of the row to test.</param>
 /// <param name="Comparison">How it is compared.</param>
 /// <param name="Operand">
@@ -82,7 +82,7 @@ public enum Comparison : byte
 /// bytes each (little-endian); otherwise empty.
 /// </param>
 /// <param name="Number">For the subjects that are numbers; otherwise 0.</param>
-/// <param name="Column">The name of a column's member; otherwise null.</param>
+/// <param name="Column">For a column, its name; otherwise null.</param>
 public sealed record Condition(
     string Table,
     ReadOnlyMemory<byte> Key,
@@ -99,7 +99,9 @@ public sealed record Condition(
     /// </summary>
     public ReadOnlyMemory<byte>? End { get; init; }
 
-    /// <summary>For <see cref="ConditionSubject.ColumnOr"/>: JSON text, and not empty; otherwise empty.</summary>
+    /// <summary>
+    /// For <see cref="ConditionSubject.ColumnOr"/>, the JSON text that a missing member counts as; otherwise empty.
+    /// </summary>
     public ReadOnlyMemory<byte> Missing { get; init; }
 
     /// <summary>Compares one of the row's numbers.</summary>
@@ -109,7 +111,7 @@ public sealed record Condition(
         ConditionSubject subject,
         Comparison comparison,
         long number
-    ) => new(table, key, subject, comparison, default, number, null);
+    ) => new(table, key, subject, comparison, Operand: default, number, Column: null);
 
     /// <summary>Compares the row's value.</summary>
     public static Condition OnValue(
@@ -117,7 +119,7 @@ public sealed record Condition(
         ReadOnlyMemory<byte> key,
         Comparison comparison,
         ReadOnlyMemory<byte> value
-    ) => new(table, key, ConditionSubject.Value, comparison, value, 0, null);
+    ) => new(table, key, ConditionSubject.Value, comparison, value, Number: 0, Column: null);
 
     /// <summary>Compares the row's value as a number.</summary>
     /// <param name="table">The table's name.</param>
@@ -129,7 +131,7 @@ public sealed record Condition(
         ReadOnlyMemory<byte> key,
         Comparison comparison,
         ReadOnlyMemory<byte> amount
-    ) => new(table, key, ConditionSubject.Amount, comparison, amount, 0, null);
+    ) => new(table, key, ConditionSubject.Amount, comparison, amount, Number: 0, Column: null);
 
     /// <summary>Compares a member of the row's JSON object.</summary>
     /// <param name="table">The table's name.</param>
@@ -152,7 +154,7 @@ public sealed record Condition(
             missing.IsEmpty ? ConditionSubject.Column : ConditionSubject.ColumnOr,
             comparison,
             json,
-            0,
+            Number: 0,
             column
         )
         {
@@ -180,12 +182,12 @@ public sealed record Condition(
         ReadOnlySpan<long> revisions
     )
     {
-        var operand = new byte[8 * revisions.Length];
+        var operand = new byte[sizeof(long) * revisions.Length];
         for (var i = 0; i < revisions.Length; i++)
         {
-            BinaryPrimitives.WriteInt64LittleEndian(operand.AsSpan(8 * i), revisions[i]);
+            BinaryPrimitives.WriteInt64LittleEndian(operand.AsSpan(sizeof(long) * i), revisions[i]);
         }
 
-        return new(table, key, ConditionSubject.RevisionIn, comparison, operand, 0, null);
+        return new(table, key, ConditionSubject.RevisionIn, comparison, operand, Number: 0, Column: null);
     }
 }

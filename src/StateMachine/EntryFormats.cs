@@ -9,16 +9,18 @@ public static class EntryFormats
     /// <summary>The oldest format that has transactions of several operations. Every release reads it.</summary>
     public const byte OfTransactions = 2;
 
-    /// <summary>The oldest format that has <see cref="ConditionSubject.Amount"/>.</summary>
+    /// <summary>
+    /// The oldest format that has conditions on a value as a decimal number (<see cref="ConditionSubject.Amount"/>).
+    /// </summary>
     public const byte OfAmounts = 3;
 
     /// <summary>
-    /// The oldest format that has <see cref="Operation.Choose"/>, <see cref="Operation.Rewrite"/> and conditions on
-    /// ranges.
+    /// The oldest format that has nested transactions (<see cref="Operation.Choose"/>), puts that keep the value or the
+    /// lease (<see cref="Operation.Rewrite"/>), and conditions on ranges.
     /// </summary>
     public const byte OfChoices = 4;
 
-    /// <summary>The oldest format that has <see cref="Clearing"/>.</summary>
+    /// <summary>The oldest format that removes a range of any size at a fixed cost (<see cref="Clearing"/>).</summary>
     public const byte OfClearings = 4;
 
     /// <summary>The oldest format whose readers know that a table may have no leader.</summary>
@@ -45,7 +47,9 @@ public static class EntryFormats
     /// </summary>
     public const byte OfSharedExpiry = 5;
 
-    /// <summary>The oldest format that has <see cref="Operation.TrimLease"/>.</summary>
+    /// <summary>
+    /// The oldest format that removes the rows of a large lease in steps (<see cref="Operation.TrimLease"/>).
+    /// </summary>
     public const byte OfTrimmedLeases = 5;
 
     /// <summary>
@@ -67,7 +71,9 @@ public static class EntryFormats
     /// <summary>The oldest format whose readers know that a shared row's version may be on a client's lease.</summary>
     public const byte OfHeldVersions = 6;
 
-    /// <summary>The oldest format that has <see cref="Operation.Patch.MaxItems"/>.</summary>
+    /// <summary>
+    /// The oldest format in which a patch limits the items of a merged row (<see cref="Operation.Patch.MaxItems"/>).
+    /// </summary>
     public const byte OfBoundedPatches = 6;
 
     /// <summary>The oldest format whose readers know the roles and the passwords of tokens.</summary>
@@ -113,16 +119,24 @@ public static class EntryFormats
     /// <summary>The oldest format that has <see cref="DeviceQuota"/>, and forgets devices.</summary>
     public const byte OfDeviceQuotas = 6;
 
-    /// <summary>The oldest format that has <see cref="Operation.Patch.Missing"/>.</summary>
+    /// <summary>
+    /// The oldest format in which a patch carries the values of columns that were added after the row was written
+    /// (<see cref="Operation.Patch.Missing"/>).
+    /// </summary>
     public const byte OfPatchedDefaults = 5;
 
-    /// <summary>The oldest format that has <see cref="Operation.Add.Hides"/>.</summary>
+    /// <summary>
+    /// The oldest format in which an addition ignores a value that a dropped column of the same name has left
+    /// (<see cref="Operation.Add.Hides"/>).
+    /// </summary>
     public const byte OfHiddenSummands = 6;
 
     /// <summary>The oldest format whose readers know a table's default <c>ttl</c>.</summary>
     public const byte OfDefaultTtl = 5;
 
-    /// <summary>The oldest format that has <see cref="Operation.SaveProgress"/>.</summary>
+    /// <summary>
+    /// The oldest format that stores the progress of subscriptions (<see cref="Operation.SaveProgress"/>).
+    /// </summary>
     public const byte OfSubscriptions = 5;
 
     /// <summary>
@@ -134,7 +148,7 @@ public static class EntryFormats
     /// <summary>The oldest format that has keys longer than <see cref="FieldLimits.MaximumKeyLength"/>.</summary>
     public const byte OfLongKeys = 4;
 
-    /// <summary>The oldest format that has <see cref="Operation.Import"/>.</summary>
+    /// <summary>The oldest format that replays the changes of another store (<see cref="Operation.Import"/>).</summary>
     public const byte OfImports = 5;
 
     /// <summary>

@@ -11,7 +11,10 @@ public static class FieldLimits
     /// </summary>
     public const int MaximumKeyLength = 1024;
 
-    /// <summary>The maximum length in bytes of a long key, which equals the maximum size of an etcd request.</summary>
+    /// <summary>
+    /// The maximum length in bytes of a key in entry formats with long keys: 1.5 MiB, the size limit of an etcd
+    /// request.
+    /// </summary>
     public const int MaximumLongKeyLength = 3 << 19;
 
     /// <summary>The longest content type, in bytes of UTF-8.</summary>
@@ -23,7 +26,10 @@ public static class FieldLimits
     /// <summary>The longest name of a column, in bytes of UTF-8.</summary>
     public const int MaximumColumnLength = 1024;
 
-    /// <summary>The longest name of a lease's or a lock's owner, in bytes of UTF-8.</summary>
+    /// <summary>
+    /// The longest name of a lease's or a lock's owner that an entry can encode, in bytes of UTF-8. Requests have a
+    /// lower limit.
+    /// </summary>
     public const int MaximumOwnerLength = 1024;
 
     /// <summary>

@@ -22,6 +22,7 @@ internal static class Fields
         return table;
     }
 
+    /// <summary>Writes a row's key, or with a <paramref name="minLength"/> of 0 the bound of a range.</summary>
     public static void WriteKey(this ByteWriter writer, ReadOnlySpan<byte> key, int minLength = 1)
     {
         Invariant.Holds(key.Length >= minLength, "a key is within its limits");
@@ -42,6 +43,7 @@ internal static class Fields
     public static string ReadColumn(this scoped ref SpanReader reader) =>
         reader.Text(FieldLimits.MaximumColumnLength, "column");
 
+    /// <summary>Writes up to four flags in one byte, the first in the lowest bit.</summary>
     public static void WriteFlags(
         this ByteWriter writer,
         bool first,
@@ -50,6 +52,7 @@ internal static class Fields
         bool fourth = false
     ) => writer.U8((byte)((first ? 1 : 0) | (second ? 2 : 0) | (third ? 4 : 0) | (fourth ? 8 : 0)));
 
+    /// <summary>Reads a byte of flags, in which only the lowest <paramref name="knownBits"/> bits may be set.</summary>
     public static byte ReadFlags(this scoped ref SpanReader reader, int knownBits)
     {
         var flags = reader.U8("flags");

@@ -16,7 +16,7 @@ public readonly record struct Hash128(ulong High, ulong Low)
     public const int Length = 16;
 
     /// <summary>A number as a hash.</summary>
-#pragma warning disable RS0030 // This is what spares all others the type.
+#pragma warning disable RS0030 // UInt128 is banned. This conversion lets other code avoid naming it.
     public static implicit operator Hash128(UInt128 number) => new((ulong)(number >> 64), (ulong)number);
 #pragma warning restore RS0030
 

@@ -25,7 +25,8 @@ internal interface IRowChanges
     void Begin(bool isLast);
 
     /// <summary>
-    /// Announces that this entry will look up a row. The row that was last found is no longer selected.
+    /// Announces that this entry will look up a row, so that several rows can be fetched together. The row that was
+    /// last found is no longer selected.
     /// </summary>
     void Expect(ReadOnlySpan<byte> table, ReadOnlySpan<byte> key);
 
@@ -38,7 +39,10 @@ internal interface IRowChanges
     /// <summary>The value of the row found last, which exists; valid until the next call.</summary>
     ReadOnlySpan<byte> FoundValue { get; }
 
-    /// <summary>Whether some row may be on a lease, or be listed with one.</summary>
+    /// <summary>
+    /// Whether some row may be on a lease, or in a lease's list. Each lease has a list of its rows, by which its end
+    /// finds them.
+    /// </summary>
     bool HasLeases { get; }
 
     /// <summary>How much a table holds.</summary>
@@ -108,7 +112,10 @@ internal interface IRowChanges
     /// <summary>Writes one of the <see cref="Notes"/>; an empty value clears it.</summary>
     void WriteNote(ReadOnlySpan<byte> name, ReadOnlySpan<byte> value);
 
-    /// <inheritdoc cref="Notes.IdOffsetOf"/>
+    /// <summary>
+    /// The offset that is added to a revision to form a fence or a lease id. It is 0 until a restore or a recovery,
+    /// after which revision numbers are used again.
+    /// </summary>
     long IdOffset { get; set; }
 
     /// <summary>Replaces a record of a subscription; null removes it.</summary>

@@ -6,7 +6,9 @@ namespace RaftCluster.StateMachine;
 /// </summary>
 public interface IRowReader : IDisposable
 {
-    /// <summary>The position of the view.</summary>
+    /// <summary>
+    /// How far the log was applied when this snapshot (the view) was taken: the index, and the revision.
+    /// </summary>
     AppliedPosition Position { get; }
 
     /// <summary>Revisions below this one can no longer be read (their history was compacted); at least 0.</summary>
@@ -48,13 +50,17 @@ public interface IRowReader : IDisposable
     /// <returns>The count. Less than <paramref name="max"/> means that the range is exhausted.</returns>
     long Count(string table, ref KeyRange rest, long revision, int max);
 
-    /// <summary>Reads one of the <see cref="Notes"/>; empty when there is none.</summary>
+    /// <summary>
+    /// Reads one of the <see cref="Notes"/>, small replicated values outside the rows; empty when there is none.
+    /// </summary>
     byte[] ReadNote(ReadOnlySpan<byte> name) => [];
 
-    /// <summary>Reads a record of a subscription; null when there is none.</summary>
+    /// <summary>Reads a part of a subscription's saved delivery progress; null when there is none.</summary>
     ProgressRecord? ProgressOf(string name, ProgressPart part) => null;
 
-    /// <summary>How much a table holds now. Costs one lookup: it is counted with every change.</summary>
+    /// <summary>
+    /// The rows and bytes that a table has now. It costs one lookup, because every change updates the totals.
+    /// </summary>
     TableSize SizeOf(string table);
 
     /// <summary>How much a range holds now.</summary>
@@ -91,8 +97,9 @@ public interface IRowReader : IDisposable
     /// </summary>
     /// <param name="table">The table's name.</param>
     /// <param name="range">The keys.</param>
-    /// <param name="isClearing">Whether it is a <see cref="Clearing"/>, which holds only the keys of rows on
-    /// leases.</param>
+    /// <param name="isClearing">
+    /// Whether the range is removed at once (<see cref="Clearing"/>), which holds only the keys of rows on leases.
+    /// </param>
     /// <param name="max">Where to stop counting.</param>
     long MemoryToRemove(string table, KeyRange range, bool isClearing, long max) => 0;
 
@@ -148,6 +155,8 @@ public readonly record struct KeyRange(ReadOnlyMemory<byte> Start, ReadOnlyMemor
     /// <summary>Every key that begins with <paramref name="prefix"/> (all keys for an empty one).</summary>
     public static KeyRange Prefix(ReadOnlyMemory<byte> prefix)
     {
+        // The end is the prefix with its last byte incremented: "ab" ends at "ac". A trailing 0xFF can't be
+        // incremented, and is dropped. If no byte is left, the range has no end.
         var end = prefix.ToArray();
         var last = end.Length - 1;
         while (last >= 0 && end[last] == byte.MaxValue)

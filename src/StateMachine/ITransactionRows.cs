@@ -10,7 +10,8 @@ internal interface ITransactionRows
     long Revision { get; }
 
     /// <summary>
-    /// The number of a fence or a lease that this transaction creates: see <see cref="Notes.IdOffsetOf"/>.
+    /// The number of a fence or a lease that this transaction creates. It is the revision plus an offset, which keeps
+    /// the numbers rising after a restore or a recovery, when revisions are used again.
     /// </summary>
     long NewId { get; }
 

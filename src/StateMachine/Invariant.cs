@@ -8,6 +8,7 @@ namespace RaftCluster.StateMachine;
 /// </summary>
 public static class Invariant
 {
+    // How many scopes of Tolerate this thread is in.
     [ThreadStatic]
     private static int _tolerances;
 

@@ -35,6 +35,9 @@ public static class JsonValues
         return Order(left, right) is { } order && Comparisons.Holds(order, comparison);
     }
 
+    /// <summary>
+    /// Compares like <c>CompareTo</c>; null if the values have no order, as arrays or values of different types.
+    /// </summary>
     private static int? Order(JsonElement left, JsonElement right) =>
         (KindOf(left), KindOf(right)) switch
         {

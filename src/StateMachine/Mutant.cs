@@ -3,7 +3,7 @@ namespace RaftCluster.StateMachine;
 
 /// <summary>
 /// A mutant is a deliberate bug that the chaos harness enables, to show that its checks would detect it. Mutants exist
-/// only in the Chaos build configuration.
+/// only in the Chaos build configuration. Each constant names one, and its summary describes the bug.
 /// </summary>
 public static class Mutant
 {
@@ -116,7 +116,10 @@ public static class Mutant
 
     private static string? _active;
 
-    /// <summary>The node's own clock, in microseconds since 1970 (UTC).</summary>
+    /// <summary>
+    /// The node's own clock, in microseconds since 1970 (UTC), for <see cref="ApplyWithLocalClock"/>. The state machine
+    /// has no clock otherwise.
+    /// </summary>
     public static Func<long> LocalClock { get; private set; } = () => 0;
 
     /// <summary>Selects the mutant. Called once, at startup.</summary>

@@ -1,7 +1,10 @@
 #if CHAOS
 namespace RaftCluster.StateMachine;
 
-/// <summary>The mutants of placed tables: see <see cref="Mutant"/>.</summary>
+/// <summary>
+/// The mutants of placed tables. A <see cref="Mutant"/> is a deliberate bug that the chaos harness enables, to show
+/// that its checks would detect it. Each constant names one, and its summary describes the bug.
+/// </summary>
 public static class PlacementMutants
 {
     /// <summary>

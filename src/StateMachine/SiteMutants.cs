@@ -1,7 +1,10 @@
 #if CHAOS
 namespace RaftCluster.StateMachine;
 
-/// <summary>The mutants of shared tables: see <see cref="Mutant"/>.</summary>
+/// <summary>
+/// The mutants of shared tables: deliberate bugs that the chaos harness enables by name, to show that its checks detect
+/// them (see <see cref="Mutant"/>). Each summary describes the wrong behaviour.
+/// </summary>
 public static class SiteMutants
 {
     /// <summary>A site forwards another site's write as a new write of its own.</summary>
@@ -10,7 +13,9 @@ public static class SiteMutants
     /// <summary>A write claims to have seen all that other sites wrote before it.</summary>
     public const string ClaimSeenAll = "claim-to-have-seen-all";
 
-    /// <summary>A write has the time of its entry, also when it replaces a later one.</summary>
+    /// <summary>
+    /// A write is stamped with its log entry's time, even if the version that it replaces has a later time.
+    /// </summary>
     public const string TimeWithoutStep = "time-without-step";
 
     /// <summary>Tombstones are forgotten before the other sites have them.</summary>
@@ -28,7 +33,7 @@ public static class SiteMutants
     /// <summary>Of two versions with the same time, the one that was here first stays.</summary>
     public const string TiesByArrival = "break-ties-by-arrival";
 
-    /// <summary>The latest value of a sum wins.</summary>
+    /// <summary>A sum column takes the latest value, instead of adding up concurrent changes.</summary>
     public const string SumAsValue = "sum-as-a-value";
 
     /// <summary>A restored site stamps its writes with the id that it had.</summary>

@@ -20,8 +20,8 @@ internal ref struct SpanWriter(Span<byte> target)
     public void Bytes(ReadOnlySpan<byte> bytes) => bytes.CopyTo(Take(bytes.Length));
 
     /// <summary>The encoded length of a key, including its length prefix.</summary>
-    public static int LengthOfKey(int key) =>
-        (key < ushort.MaxValue ? sizeof(ushort) : sizeof(ushort) + sizeof(uint)) + key;
+    public static int LengthOfKey(int keyLength) =>
+        (keyLength < ushort.MaxValue ? sizeof(ushort) : sizeof(ushort) + sizeof(uint)) + keyLength;
 
     /// <summary>
     /// Writes length:u16 and bytes. For a key of 65,535 bytes or more, the u16 is 65,535 and the real length follows as
@@ -38,6 +38,7 @@ internal ref struct SpanWriter(Span<byte> target)
         Bytes(key);
     }
 
+    /// <summary>Returns the next bytes of the span for the caller to fill, and moves past them.</summary>
     public Span<byte> Take(int length)
     {
         var taken = _rest[..length];

@@ -86,7 +86,7 @@ internal static class BundleCommand
         return command;
     }
 
-    private static string Version => typeof(BundleCommand).Assembly.GetName().Version!.ToString(3);
+    private static string Version => typeof(BundleCommand).Assembly.GetName().Version!.ToString(fieldCount: 3);
 
     private static async Task GatherAsync(
         Dictionary<string, string> bundle,

@@ -36,7 +36,9 @@ internal static class AddCommand
         var write = new WriteOptionsOf(command, conditions: false);
         command.Validators.Add(result =>
         {
-            if (result.GetResult(table) is null != result.GetResult(column) is null)
+            var hasTable = result.GetResult(table) is not null;
+            var hasColumn = result.GetResult(column) is not null;
+            if (hasTable != hasColumn)
             {
                 result.AddError("--table and --column go together.");
             }
@@ -61,12 +63,14 @@ internal static class AddCommand
                     catch (RaftClusterException rejected)
                         when (rejected.Code == "conflict" && context.Parsed.GetValue(table) is null)
                     {
+                        // For a key of kv, a conflict usually means that its value is not a number.
                         return (Failure.Of(rejected)! with { Hint = await HintAsync(context, client, name) }).Report(
                             terminal,
                             context.Json
                         );
                     }
 
+                    // With --durability leader, the transaction has not been evaluated yet, so there is no sum.
                     if (result.Accepted)
                     {
                         return await WriteReport.PutAsync(context, name, options, new PutResult.Accepted());
@@ -81,7 +85,7 @@ internal static class AddCommand
                             RowText.Parsed(Encoding.UTF8.GetBytes(sum.Text)),
                             sum.Revision,
                             sum.Version,
-                            result.Replayed ? true : null
+                            Replayed: result.Replayed ? true : null
                         );
                         await terminal.Out.WriteLineAsync(JsonSerializer.Serialize(line, CliJson.Readable.AddLine));
                     }

@@ -109,6 +109,7 @@ internal static class CompactCommand
             );
         }
 
+        // Without --keep, only the newest revision stays. A new cluster is at 0, but the lowest valid value is 1.
         var oldestRevision = revision ?? Math.Max(1, (await client.GetStatusAsync(cancellation)).Revision);
         return await (
             isForced

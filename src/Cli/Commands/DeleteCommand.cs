@@ -22,13 +22,14 @@ internal static class DeleteCommand
         var write = new WriteOptionsOf(command);
         command.Validators.Add(result =>
         {
-            var one = result.Given(key) is not null;
-            var many = result.Given(prefix) is not null || result.Given(all);
-            if (one == many)
+            // Exactly one of the two forms must be used.
+            var deletesOne = result.Given(key) is not null;
+            var deletesMany = result.Given(prefix) is not null || result.Given(all);
+            if (deletesOne == deletesMany)
             {
                 result.AddError("Name a key, or --prefix, or --all.");
             }
-            else if (many && string.IsNullOrEmpty(result.Given(prefix)) && !result.Given(all))
+            else if (deletesMany && string.IsNullOrEmpty(result.Given(prefix)) && !result.Given(all))
             {
                 result.AddError("An empty prefix is every row: add --all if that is meant.");
             }
@@ -54,6 +55,10 @@ internal static class DeleteCommand
         return command;
     }
 
+    /// <summary>
+    /// Deletes the row of the key, or without a key all rows of the prefix. It prints the result, and returns the exit
+    /// code.
+    /// </summary>
     private static async Task<int> DeleteAsync(
         CommandContext context,
         RaftClusterClient client,
@@ -65,13 +70,13 @@ internal static class DeleteCommand
             ? await WriteReport.DeleteAsync(
                 context,
                 key,
-                null,
+                prefix: null,
                 options,
                 await client.DeleteAsync(key, options, context.Cancellation)
             )
             : await WriteReport.DeleteAsync(
                 context,
-                null,
+                key: null,
                 prefix,
                 options,
                 await client.DeletePrefixAsync(prefix, options, context.Cancellation)

@@ -8,6 +8,9 @@ namespace RaftCluster.Cli;
 /// <summary><c>raftctl device</c>: lists and forgets the devices whose last upload the cluster has on record.</summary>
 internal static class DeviceCommand
 {
+    /// <summary>How many devices are forgotten by concurrent requests.</summary>
+    private const int ConcurrentRequests = 32;
+
     internal static Command Create(Terminal terminal, GlobalOptions globals) =>
         new("device", "Lists and forgets the devices that have uploaded writes.")
         {
@@ -25,6 +28,7 @@ internal static class DeviceCommand
                 globals,
                 async (context, client) =>
                 {
+                    // What is listed, followed by the headings of the columns.
                     var list = new ListOutput(context, "devices", "device", "token", "upload", "revision", "refused");
                     await foreach (var device in Find(context, client, context.Parsed.GetValue(token)))
                     {
@@ -119,7 +123,7 @@ internal static class DeviceCommand
     private static async Task<int> ForgetAllAsync(CommandContext context, RaftClusterClient client, string token)
     {
         var found = 0;
-        await foreach (var some in Find(context, client, token).Chunk(32))
+        await foreach (var some in Find(context, client, token).Chunk(ConcurrentRequests))
         {
             _ = await Task.WhenAll(some.Select(one => client.Devices.ForgetAsync(one.Key, context.Cancellation)));
             found += some.Length;

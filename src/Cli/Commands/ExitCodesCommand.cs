@@ -27,10 +27,11 @@ internal static class ExitCodesCommand
                         return ExitCodes.Ok;
                     }
 
+                    // The > marks a column of numbers. A terminal gets the cells as a table, and a pipe gets the lines.
                     var list = new ListOutput(context, "exit codes", ">code", "meaning");
                     foreach (var (code, meaning) in ExitCodes.All)
                     {
-                        list.Add([Numbers.Format(code), meaning], $"{code, 3}  {meaning}");
+                        list.Add([Numbers.Format(code), meaning], line: $"{code, 3}  {meaning}");
                     }
 
                     list.End();

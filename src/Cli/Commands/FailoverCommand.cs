@@ -34,7 +34,7 @@ internal static class FailoverCommand
                         return context.Fail(
                             ExitCodes.Unavailable,
                             "unreachable",
-                            "no node could be reached",
+                            "no node could be reached, except ones that are drained or being rebuilt",
                             "Name the nodes with --endpoints or RAFT_ENDPOINTS."
                         );
                     }
@@ -52,6 +52,7 @@ internal static class FailoverCommand
     /// <summary>
     /// Returns the node most likely to win. The voters decide by their own logs, so a wrong guess does no harm.
     /// </summary>
+    /// <returns>Null if no node responds that is neither drained nor being rebuilt.</returns>
     private static async Task<string?> BestCandidateAsync(
         RaftClusterClient client,
         IEnumerable<Uri> endpoints,

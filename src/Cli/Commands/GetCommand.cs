@@ -42,13 +42,23 @@ internal static class GetCommand
         {
             var line = row is not null
                 ? RowText.Line(row, withValue: true, source)
-                : new RowLine(key, Found: false, null, null, null, null, null, null);
+                : new RowLine(
+                    key,
+                    Found: false,
+                    Value: null,
+                    Value64: null,
+                    ContentType: null,
+                    Revision: null,
+                    Created: null,
+                    Version: null
+                );
             await terminal.Out.WriteLineAsync(JsonSerializer.Serialize(line, CliJson.Readable.RowLine));
             return row is null ? ExitCodes.NotFound : ExitCodes.Ok;
         }
 
         if (row is null)
         {
+            // A key that looks the same may exist in another Unicode normalization, which the error then mentions.
             var hint = await UnicodeKeyHint.FindAsync(
                 key,
                 async form => (await client.GetAsync(form, options, context.Cancellation)).Row is not null

@@ -58,17 +58,20 @@ internal static class LeaderCommand
     /// <summary>Prints who leads.</summary>
     internal static async Task<int> ShowAsync(CommandContext context, LeaderInfo? leader)
     {
+        var sentence = leader is null ? "nobody leads" : $"{leader.Id} leads";
         await context.Terminal.Out.WriteLineAsync(
             context.Json
                 ? JsonSerializer.Serialize(
                     new LeaderLine(leader?.Id, leader?.Url?.GetLeftPart(UriPartial.Authority)),
                     CliJson.Readable.LeaderLine
                 )
-            : leader is null ? "nobody leads"
-            : $"{leader.Id} leads"
+                : sentence
         );
         return ExitCodes.Ok;
     }
 }
 
+/// <summary>
+/// The JSON output that names the leader. Only <c>raftctl node</c> adds the node that it has drained or undrained.
+/// </summary>
 internal sealed record LeaderLine(string? Leader, string? Url, string? Node = null, bool? Drained = null);

@@ -21,6 +21,7 @@ internal static class ListCommand
                 {
                     var query = range.From(context.Parsed);
                     var options = read.From(context.Parsed);
+                    // --count prints only the number of rows. asJson is false because the values of kv are bytes.
                     return range.Counts(context.Parsed)
                         ? Listing.CountAsync(context, client.CountAsync(query, options, context.Cancellation))
                         : Listing.ShowAsync(

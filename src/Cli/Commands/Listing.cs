@@ -14,6 +14,9 @@ internal static class Listing
     /// <summary>The maximum displayed length of a key. A kv key could fill thousands of lines.</summary>
     private const int MaxKeyLength = 256;
 
+    /// <summary>The maximum displayed length of a value in a table.</summary>
+    private const int MaxPreviewLength = 60;
+
     /// <summary>The number of characters to buffer before printing.</summary>
     private const int BufferChars = 32 << 10;
 
@@ -117,13 +120,16 @@ internal static class Listing
         bool asJson
     )
     {
-        // One row more than shown tells whether there are more.
+        // One row more than shown tells whether there are more. Only a preview of each value is kept, to save memory.
         var rows = await list(query with { Limit = query.Limit ?? Screenful + 1 })
-            .Select(row => (Row: row with { Value = default }, Preview: RowText.Preview(row.Value, 60, asJson)))
+            .Select(row =>
+                (Row: row with { Value = default }, Preview: RowText.Preview(row.Value, MaxPreviewLength, asJson))
+            )
             .ToListAsync(context.Cancellation);
         var more = query.Limit is null && rows.Count > Screenful;
         var shown = more ? Screenful : rows.Count;
         var expires = rows.Take(shown).Any(static each => RowText.Expiry(each.Row).Length > 0);
+        // A leading '>' marks a column of numbers. A null leaves its column out, here and in the cells.
         string?[] headings =
         [
             "key",

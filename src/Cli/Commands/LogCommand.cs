@@ -74,7 +74,7 @@ internal static class LogCommand
             CommandContext.Action(
                 terminal,
                 globals,
-                context => RunAsync(context, "verify", context.Parsed.GetRequiredValue(data), [])
+                context => RunAsync(context, "verify", context.Parsed.GetRequiredValue(data), more: [])
             )
         );
         return command;
@@ -88,10 +88,11 @@ internal static class LogCommand
             Required = true,
         };
 
+    /// <summary>The arguments that forward <c>--from</c> or <c>--to</c>; none if it was not given.</summary>
     private static string[] Bound(Option<long?> option, ParseResult parsed) =>
         parsed.GetValue(option) is { } index ? [option.Name, index.ToString(CultureInfo.InvariantCulture)] : [];
 
-    // A full path can't be taken for an option.
+    // The folder is passed as a full path, so that a name that starts with a hyphen is not mistaken for an option.
     private static Task<int> RunAsync(CommandContext context, string verb, string folder, string[] more) =>
         NodeTool.RunAsync(context, ["log", verb, Path.GetFullPath(folder), .. more]);
 }

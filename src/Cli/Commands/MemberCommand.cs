@@ -222,14 +222,8 @@ internal static class MemberCommand
                     var cancellation = context.Cancellation;
                     var oldMember = parsed.GetRequiredValue(old);
                     var replacement = parsed.GetRequiredValue(id);
-                    if (
-                        ValidateReplacement(
-                            (await client.Members.ListAsync(cancellation)).Members,
-                            oldMember,
-                            replacement
-                        ) is
-                        { } why
-                    )
+                    var members = (await client.Members.ListAsync(cancellation)).Members;
+                    if (ValidateReplacement(members, oldMember, replacement) is { } why)
                     {
                         throw new ArgumentException(why);
                     }
@@ -247,9 +241,9 @@ internal static class MemberCommand
     }
 
     /// <summary>
-    /// Returns why one member can't replace another, or null. An interrupted replacement may be resumed, which restores
-    /// the original number of voters. But if the removal would reduce fault tolerance, the two were ordinary members
-    /// all along.
+    /// Returns why one member can't replace another, or null. The replacement may already be a voter if an interrupted
+    /// command is repeated, as with 4 voters that become 3 again. But if the removal would reduce fault tolerance, as
+    /// from 3 voters to 2, the user has probably named an ordinary member by mistake.
     /// </summary>
     private static string? ValidateReplacement(
         IReadOnlyList<ListedMember> members,
@@ -321,6 +315,7 @@ internal static class MemberCommand
         }
     }
 
+    /// <summary>Builds the action of a command that changes the members and then shows them.</summary>
     private static Func<ParseResult, CancellationToken, Task<int>> Change(
         Terminal terminal,
         GlobalOptions globals,
@@ -365,6 +360,7 @@ internal static class MemberCommand
             return ExitCodes.Ok;
         }
 
+        // Show the most detailed table that fits the width of the terminal.
         var canvas = context.Terminal.Canvas;
         canvas.Write(
             canvas.Fitting(
@@ -391,7 +387,7 @@ internal static class MemberCommand
             .AddColumns(isShort ? [] : ["promotion"])
             .AddNumbers(isShort ? ["lag", "heard of"] : ["match", "lag", "last contact"])
             .AddColumns(hasPeer ? ["http", "peer"] : ["http"]);
-        var isPlaced = info.Members.Any(member => (member.Zone ?? (object?)member.Weight) is not null);
+        var isPlaced = info.Members.Any(member => member.Zone is not null || member.Weight is not null);
         _ = table.AddColumns(isPlaced ? ["zone", "weight"] : []);
         foreach (var member in info.Members)
         {

@@ -9,20 +9,27 @@ internal static class NodeCommand
     internal static Command Create(Terminal terminal, GlobalOptions globals) =>
         new("node", "Prepares a node for maintenance.")
         {
-            Change(
+            CreateSubcommand(
                 terminal,
                 globals,
                 "drain",
                 "Makes a node lead only if no other can, even after a restart. It still votes and replicates.",
                 drained: true
             ),
-            Change(terminal, globals, "undrain", "Lets a drained node lead again.", drained: false),
+            CreateSubcommand(terminal, globals, "undrain", "Lets a drained node lead again.", drained: false),
         };
 
-    private static Command Change(Terminal terminal, GlobalOptions globals, string name, string what, bool drained)
+    /// <summary>Builds <c>drain</c> or <c>undrain</c>. Both print the node's new state, and who leads now.</summary>
+    private static Command CreateSubcommand(
+        Terminal terminal,
+        GlobalOptions globals,
+        string name,
+        string description,
+        bool drained
+    )
     {
         var node = new Argument<string>("node") { Description = "The node." };
-        var command = new Command(name, what) { node };
+        var command = new Command(name, description) { node };
         command.SetAction(
             CommandContext.ClientAction(
                 terminal,

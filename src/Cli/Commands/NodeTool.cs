@@ -37,6 +37,8 @@ internal static class NodeTool
                         process.StandardError.ReadToEndAsync(context.Cancellation),
                         process.StandardOutput.ReadToEndAsync(context.Cancellation)
                     );
+                    // Show the progress line until both outputs have ended: standard error is first, and standard
+                    // output second.
                     var output = await new ProgressLine(terminal).WhileAsync(
                         reading.WaitAsync(context.Cancellation),
                         progress!
@@ -51,7 +53,7 @@ internal static class NodeTool
             {
                 if (!OperatingSystem.IsWindows() && !process.HasExited)
                 {
-                    // Let it remove what it has restored so far.
+                    // On Ctrl-C, first ask it to stop, so that it can remove what it has restored so far.
                     Posix.Send(process.Id, Posix.SIGTERM);
                     process.WaitForExit(TimeSpan.FromSeconds(30));
                 }

@@ -37,6 +37,8 @@ internal sealed class ReadOptionsOf
         new()
         {
             Revision = parsed.GetValue(_revision),
+            // Without --consistency, pass null instead of the default that the help shows, so that the client's own
+            // setting applies.
             Consistency = parsed.GetResult(_consistency) is { Implicit: false } ? parsed.GetValue(_consistency) : null,
             MaxStaleness = parsed.GetValue(_staleness),
         };

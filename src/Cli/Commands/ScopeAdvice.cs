@@ -8,6 +8,7 @@ namespace RaftCluster.Cli;
 /// </summary>
 internal static class ScopeAdvice
 {
+    // Advice must not hold up the command, so its lookups time out quickly.
     private static readonly ReadOptions _brief = new()
     {
         Consistency = Consistency.Session,
@@ -35,6 +36,7 @@ internal static class ScopeAdvice
             }
             else if (first == table || await IsTableAsync(context, client, first) is true)
             {
+                // The prefix starts with a table's name, as in --guard 'orders/7', which probably meant that table.
                 await WarnAsync(
                     context,
                     $"{literal}. For rows of the table {first}, write --guard-table {first} --guard '{rest}'."

@@ -17,6 +17,7 @@ internal static class StatusCommand
     /// </summary>
     private const int NarrowestColumnCount = 6;
 
+    /// <summary>The headings of <c>--disk</c>, in the order of the sizes in <see cref="SizesOf"/>.</summary>
     private static readonly string[] _diskCategories =
     [
         "rows",
@@ -87,20 +88,21 @@ internal static class StatusCommand
             throw rejection;
         }
 
-        // Two endpoints may lead to the same node; it is shown once.
+        // A node that did not respond gets its name from the others' lists of members.
+        var named = views
+            .Concat(more)
+            .Select(view =>
+                view with
+                {
+                    Id = view.Status?.Node ?? members.FirstOrDefault(member => member.Url == view.Url)?.Id,
+                }
+            );
+
+        // A foreign node is one of another cluster. Two endpoints may lead to the same node; it is shown once.
         return
         [
             .. NodeView
-                .MarkForeignNodes([
-                    .. views
-                        .Concat(more)
-                        .Select(view =>
-                            view with
-                            {
-                                Id = view.Status?.Node ?? members.FirstOrDefault(member => member.Url == view.Url)?.Id,
-                            }
-                        ),
-                ])
+                .MarkForeignNodes([.. named])
                 .DistinctBy(view => view.Id ?? view.Url.AbsoluteUri)
                 .OrderBy(view => view.Id, StringComparer.Ordinal),
         ];
@@ -124,6 +126,7 @@ internal static class StatusCommand
         }
     }
 
+    /// <summary>Prints the report and its warnings, and returns the exit code.</summary>
     private static async Task<int> ShowAsync(CommandContext context, StatusReport report, Option<bool> disk)
     {
         if (context.Json)
@@ -135,6 +138,7 @@ internal static class StatusCommand
         else
         {
             var canvas = context.Terminal.Canvas;
+            // Use the first of these tables that fits the terminal's width.
             var table = canvas.Fitting(
                 TableOf(report),
                 NarrowTableOf(report, withAddress: true),
@@ -152,6 +156,7 @@ internal static class StatusCommand
                     );
             }
 
+            // A sentence on whether the cluster uses the newest formats.
             if (report.Formats is { } formats)
             {
                 await context.Terminal.Out.WriteLineAsync(formats);
@@ -292,6 +297,7 @@ internal static class StatusCommand
         return table;
     }
 
+    /// <summary>The cells "node" and "role". A state that needs attention replaces the role.</summary>
     private static string[] Names(StatusReport report, NodeView view) =>
         [
             Markup.Escape(view.Id ?? "?"),

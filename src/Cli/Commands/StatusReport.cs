@@ -75,6 +75,7 @@ internal sealed record StatusReport(ImmutableArray<NodeView> Views, string? Lead
 
     internal static StatusReport Of(ImmutableArray<NodeView> views)
     {
+        // Nodes at the same revision must have the same state hash.
         var differ = views
             .Where(view => view.Status?.StateHash is not null)
             .GroupBy(view => view.Status!.Revision)
@@ -126,7 +127,8 @@ internal sealed record StatusReport(ImmutableArray<NodeView> Views, string? Lead
                 return null;
             }
 
-            // A node that is held back reports a lower version than its release has.
+            // OwnStateVersion is the newest that a node can apply. An operator may have limited it to less than the
+            // node's release supports, so this program's own number counts too.
             var newest = Math.Max(NewestStateVersion, known.Max(status => status.OwnStateVersion) ?? 0);
             if (used >= newest)
             {

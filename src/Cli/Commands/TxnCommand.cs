@@ -4,7 +4,7 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary><c>raftctl txn</c>: a transaction from a file, its response to standard output.</summary>
+/// <summary><c>raftctl txn</c>: sends a transaction from a file, and prints the response to standard output.</summary>
 internal static class TxnCommand
 {
     internal static Command Create(Terminal terminal, GlobalOptions globals)
@@ -47,8 +47,12 @@ internal static class TxnCommand
                         context.Cancellation
                     );
                     var result = await client.CommitAsync(json, write.From(context), context.Cancellation);
+
+                    // Record this first, so that a failure to print is not reported as a write that was not applied.
                     context.Outcome = Outcome.Applied;
                     await terminal.Out.WriteLineAsync(Encoding.UTF8.GetString(result.Json.Span));
+
+                    // Accepted is the response with the durability "leader", before the conditions are evaluated.
                     return result.Succeeded || result.Accepted ? ExitCodes.Ok : ExitCodes.PreconditionFailed;
                 }
             )

@@ -35,11 +35,8 @@ internal static class UnicodeKeyHint
     /// <returns>The advice; null for none.</returns>
     internal static async Task<string?> FindAsync(string key, Func<string, Task<bool>> exists)
     {
-        foreach (
-            var other in Ascii.IsValid(key)
-                ? []
-                : (string[])[Normalize(key, compose: true), Normalize(key, compose: false)]
-        )
+        string[] spellings = Ascii.IsValid(key) ? [] : [Normalize(key, compose: true), Normalize(key, compose: false)];
+        foreach (var other in spellings)
         {
             if (other != key && await exists(other))
             {
@@ -58,17 +55,21 @@ internal static class UnicodeKeyHint
         {
             for (var at = 0; at < letters.Length; at++)
             {
-                var one = accented[at].ToString();
-                var two = $"{letters[at]}{accent}";
+                var composed = accented[at].ToString();
+                var decomposed = $"{letters[at]}{accent}";
                 text = compose
-                    ? text.Replace(two, one, StringComparison.Ordinal)
-                    : text.Replace(one, two, StringComparison.Ordinal);
+                    ? text.Replace(decomposed, composed, StringComparison.Ordinal)
+                    : text.Replace(composed, decomposed, StringComparison.Ordinal);
             }
         }
 
         return text;
     }
 
+    /// <summary>
+    /// Escapes a key for the shell's <c>printf</c>. Printable ASCII stays, except what <c>printf</c> or the quotes
+    /// would interpret. All other bytes become octal escapes.
+    /// </summary>
     private static string Octal(string key)
     {
         var text = new StringBuilder();

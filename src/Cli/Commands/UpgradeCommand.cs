@@ -26,6 +26,7 @@ internal static class UpgradeCommand
         }
         catch (RaftClusterException old) when (old.Code is "not-supported" || old.Problem?.Status is 404)
         {
+            // A release without this endpoint responds with 404. Otherwise the node's own message has the reason.
             return context.Fail(
                 ExitCodes.Rejected,
                 "not-supported",

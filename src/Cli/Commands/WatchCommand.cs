@@ -96,6 +96,7 @@ internal static class WatchCommand
             await foreach (var change in feed.WithCancellation(context.Cancellation))
             {
                 await ShowAsync(context, change);
+                // The reader is gone when it has closed the pipe, as "head" does.
                 if (--limit == 0 || context.Terminal.IsReaderGone())
                 {
                     return ExitCodes.Ok;
@@ -127,6 +128,7 @@ internal static class WatchCommand
         {
             foreach (var row in change.Changes)
             {
+                // A delete has no row after it, so its line shows the deleted value.
                 var value = (row.After ?? row.Before)?.Value ?? default;
                 lines.AppendLine(
                     string.Create(
@@ -153,6 +155,7 @@ internal static class WatchCommand
         }
     }
 
+    /// <summary>Parses the list of <c>--op</c>; null if it has an unknown word.</summary>
     private static List<ChangeKind>? Kinds(string text)
     {
         var kinds = new List<ChangeKind>();

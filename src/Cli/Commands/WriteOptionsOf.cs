@@ -77,6 +77,10 @@ internal sealed class WriteOptionsOf
         });
     }
 
+    /// <summary>
+    /// Builds the client's options. It also stores the idempotency key in the context, so that the message of an
+    /// unknown outcome can name the key for a retry.
+    /// </summary>
     /// <exception cref="ArgumentException">RAFT_FENCE is malformed.</exception>
     internal WriteOptions From(CommandContext context)
     {
@@ -87,6 +91,7 @@ internal sealed class WriteOptionsOf
             When = match == Precondition.None ? context.Parsed.GetValue(_ifNoneMatch) : match,
             Durability = context.Parsed.GetValue(_durability),
             Fences = context.Parsed.GetValue(_fences) is { Length: > 0 } fences ? [.. fences] : AmbientFences(context),
+            // A generated key is certainly unused. The user's key may belong to an earlier attempt.
             Idempotency = context.Parsed.GetValue(_key) is null
                 ? Idempotency.NewKey(context.IdempotencyKey)
                 : Idempotency.Key(context.IdempotencyKey),
@@ -116,6 +121,7 @@ internal sealed class WriteOptionsOf
         return fence;
     }
 
+    /// <summary>Returns why an idempotency key is invalid; null if it is valid.</summary>
     private static string? ValidateKey(string key)
     {
         try
@@ -125,10 +131,15 @@ internal sealed class WriteOptionsOf
         }
         catch (ArgumentException wrong)
         {
+            // Cut off the parameter's name, which .NET appends to the message.
             return wrong.Message.Split(" (Parameter")[0];
         }
     }
 
+    /// <summary>
+    /// Parses <c>*</c> as <paramref name="any"/>, and a revision with <paramref name="one"/>. Quotes around it, as in
+    /// an ETag, are allowed.
+    /// </summary>
     private static Precondition Parse(ArgumentResult result, Precondition any, Func<long, Precondition> one)
     {
         var text = result.Tokens[0].Value.Trim('"');

@@ -7,6 +7,10 @@ namespace RaftCluster.Cli;
 /// <summary>Prints the result of a write as text or JSON, and marks a replayed response as such.</summary>
 internal static class WriteReport
 {
+    /// <summary>
+    /// Prints the result of a put, and returns the exit code. <paramref name="changed"/> is the word for a write to an
+    /// existing row.
+    /// </summary>
     internal static async Task<int> PutAsync(
         CommandContext context,
         string key,
@@ -15,6 +19,7 @@ internal static class WriteReport
         string changed = "replaced"
     )
     {
+        // The JSON omits a null. "Replayed" means that an earlier request with this idempotency key did the write.
         bool? replayed = result.Replayed ? true : null;
         context.Outcome = result is PutResult.Written or PutResult.Accepted ? Outcome.Applied : Outcome.NotApplied;
         // A conflicting write replaces nothing: it adds a version beside the others.
@@ -74,6 +79,7 @@ internal static class WriteReport
         }
     }
 
+    /// <summary>Prints the result of deleting a key or a prefix, and returns the exit code.</summary>
     internal static async Task<int> DeleteAsync(
         CommandContext context,
         string? key,
@@ -126,6 +132,8 @@ internal static class WriteReport
             case DeleteResult.NotFound:
                 return context.Fail(ExitCodes.NotFound, "not-found", $"there is no row '{key}'");
             case DeleteResult.Deleted { Count: 0, Copies: not null }:
+                // Only a table without a leader reports Copies. There, a delete leaves the versions that its client
+                // has not seen.
                 await PrintAsync(
                     context,
                     "the row stays: it has a write that the context does not show",

@@ -16,6 +16,10 @@ internal static class ClusterChecks
             .. Settings(nodes),
         ];
 
+    /// <summary>
+    /// Reports each node that belongs to another cluster, rejects the token or does not respond. Then it checks whether
+    /// a majority of the voters works.
+    /// </summary>
     private static IEnumerable<Finding> Quorum(IReadOnlyList<ExaminedNode> nodes)
     {
         const string check = "quorum";
@@ -43,6 +47,7 @@ internal static class ClusterChecks
             );
         }
 
+        // Mismatch is the advice for a port that responds with the wrong protocol or certificate.
         foreach (var node in nodes.Where(node => node.View is { Status: null, IsForeign: false, Denied: null }))
         {
             yield return new Finding(
@@ -67,7 +72,7 @@ internal static class ClusterChecks
             yield return new Finding(
                 Severity.Critical,
                 check,
-                null,
+                Node: null,
                 "no node could be queried",
                 nodes.Select(node => node.View.Mismatch).FirstOrDefault(advice => advice is not null)
                     ?? "Name the nodes with --endpoints or RAFT_ENDPOINTS, or start them."
@@ -76,21 +81,25 @@ internal static class ClusterChecks
         }
 
         // A voter without any entry beside others with entries has lost its disk, and gives no vote.
-        var hasBegun = nodes.Any(node => node.View.Status?.LastIndex > 0);
+        var anyHasEntries = nodes.Any(node => node.View.Status?.LastIndex > 0);
         var up = nodes
-            .Where(node => node.View.Status is { Rebuilding: null } ownStatus && (ownStatus.LastIndex > 0 || !hasBegun))
+            .Where(node =>
+                node.View.Status is { Rebuilding: null } ownStatus && (ownStatus.LastIndex > 0 || !anyHasEntries)
+            )
             .Select(node => node.Name)
             .Intersect(voters)
             .Count();
         var quorum = (voters.Count / 2) + 1;
         var message = $"{up} of {voters.Count} voters work, {quorum} are needed";
-        var empty = nodes.Count(node => hasBegun && node.View.Status?.LastIndex == 0);
-        yield return (up - quorum, voters.Count) switch
+        var empty = nodes.Count(node => anyHasEntries && node.View.Status?.LastIndex == 0);
+        var spareVoters = up - quorum;
+        yield return (spareVoters, voters.Count) switch
         {
+            // Starting the missing nodes can't help: too few voters still have their data.
             (< 0, _) when voters.Count - empty < quorum => new Finding(
                 Severity.Critical,
                 check,
-                null,
+                Node: null,
                 $"{message}: {empty} have empty folders, and give no vote",
                 "Start them on their old disks. If those are lost, stop the empty nodes first, and then run "
                     + "'raftctl recover' on the folders that are left."
@@ -98,28 +107,28 @@ internal static class ClusterChecks
             (< 0, _) => new Finding(
                 Severity.Critical,
                 check,
-                null,
+                Node: null,
                 $"{message}: nothing can be written, and no fresh read served",
                 "Start the nodes that are away; none of the data is lost by waiting."
             ),
             (0, 1) => new Finding(
                 Severity.Note,
                 check,
-                null,
+                Node: null,
                 $"{message}: this is a single-node cluster, with no redundancy"
             ),
             (0, _) => new Finding(
                 Severity.Warning,
                 check,
-                null,
+                Node: null,
                 $"{message}: one more failure stops all writes",
                 "Bring back the nodes that are away, or are being rebuilt, before any maintenance."
             ),
-            (var spare, _) => new Finding(
+            _ => new Finding(
                 Severity.Good,
                 check,
-                null,
-                string.Create(CultureInfo.InvariantCulture, $"{message}: {spare} more can fail")
+                Node: null,
+                string.Create(CultureInfo.InvariantCulture, $"{message}: {spareVoters} more can fail")
             ),
         };
     }
@@ -138,7 +147,7 @@ internal static class ClusterChecks
             yield return new Finding(
                 Severity.Critical,
                 check,
-                null,
+                Node: null,
                 "no reachable node leads",
                 "A majority must run and reach each other at their peer addresses; if these have changed, "
                     + "start the nodes with the new --members. "
@@ -147,7 +156,7 @@ internal static class ClusterChecks
             yield break;
         }
 
-        yield return new Finding(Severity.Good, check, null, $"{leader.Node} leads in term {leader.Term}");
+        yield return new Finding(Severity.Good, check, Node: null, $"{leader.Node} leads in term {leader.Term}");
         foreach (var other in nodes.Where(node => node.View.Status is { } status && status.Leader?.Id != leader.Node))
         {
             yield return new Finding(
@@ -161,13 +170,16 @@ internal static class ClusterChecks
     }
 
     /// <summary>
-    /// Detects nodes with an older history. This finding replaces the replica comparison, whose advice would destroy
-    /// that history.
+    /// Detects that a majority has restarted with empty folders and begun a new history, while other nodes still have
+    /// the older one; null if not. This finding replaces the comparison of state hashes, whose advice to rebuild would
+    /// destroy the older history.
     /// </summary>
     private static Finding? TwoHistories(IReadOnlyList<ExaminedNode> nodes)
     {
-        var began = nodes.Max(node => node.Report?.FirstWriteAt);
-        var older = nodes.Where(node => EarliestWrite(node) < began).ToList();
+        // A node has an older history if it knows a write from before the first write of another node.
+        var latestFirstWrite = nodes.Max(node => node.Report?.FirstWriteAt);
+        var older = nodes.Where(node => EarliestWrite(node) < latestFirstWrite).ToList();
+        // The new history may have no write yet. The older one is then on the nodes that have writes and no leader.
         if (older is [] && nodes.Any(LeadsWithoutWrites))
         {
             older = [.. nodes.Where(one => EarliestWrite(one) is not null && one.View.Status!.Leader is null)];
@@ -179,17 +191,19 @@ internal static class ClusterChecks
             : new Finding(
                 Severity.Critical,
                 "replicas",
-                null,
+                Node: null,
                 $"an older history is on {names}: a majority restarted with empty folders",
                 $"To keep the older data, stop all nodes and give 'raftctl recover' all folders of {names}, and of "
                     + "survivors that are down: it chooses the fullest. To keep the newer data, empty those folders."
             );
 
-        // A node that was upgraded does not know the first write.
+        // A node that was upgraded from an older release does not know the time of the first write, so its last write
+        // is used.
         static DateTimeOffset? EarliestWrite(ExaminedNode node) =>
             node.Report?.FirstWriteAt ?? node.Report?.LastWriteAt;
 
-        // A leader that has applied its whole log would know the write.
+        // Whether a node leads a history without any write. It must have applied its whole log, or a write could still
+        // be in there.
         static bool LeadsWithoutWrites(ExaminedNode node) =>
             node is { View.Status: { Role: "leader", Revision: 0 } ownStatus, Report: not null }
             && ownStatus.AppliedIndex == ownStatus.LastIndex
@@ -199,31 +213,31 @@ internal static class ClusterChecks
     private static IEnumerable<Finding> Replicas(IReadOnlyList<ExaminedNode> nodes)
     {
         const string check = "replicas";
-        var same = nodes
+        var byRevision = nodes
             .Where(node => node.View.Status?.StateHash is not null)
             .GroupBy(node => node.View.Status!.Revision)
             .ToList();
-        var differ = same.Find(group => group.Select(node => node.View.Status!.StateHash).Distinct().Count() > 1);
+        var differ = byRevision.Find(group => group.Select(node => node.View.Status!.StateHash).Distinct().Count() > 1);
         if (differ is not null)
         {
             yield return new Finding(
                 Severity.Critical,
                 check,
-                null,
+                Node: null,
                 $"at revision {differ.Key} the state hashes differ: "
                     + $"{string.Join(", ", differ.Select(node => $"{node.Name} {node.View.Status!.StateHash}"))}",
                 "Stop writing, keep all data folders, and rebuild the node that differs from the others with --rebuild."
             );
         }
-        else if (same.Count > 0)
+        else if (byRevision.Count > 0)
         {
-            var max = same.MaxBy(group => group.Count())!;
+            var largestGroup = byRevision.MaxBy(group => group.Count())!;
             yield return new Finding(
                 Severity.Good,
                 check,
-                null,
-                max.Count() > 1
-                    ? $"{max.Count()} nodes at revision {max.Key} have the same state hash"
+                Node: null,
+                largestGroup.Count() > 1
+                    ? $"{largestGroup.Count()} nodes at revision {largestGroup.Key} have the same state hash"
                     : "no two nodes were at the same revision when queried; "
                         + "each compares itself with the leader at every request"
             );
@@ -257,7 +271,7 @@ internal static class ClusterChecks
             yield return new Finding(
                 Severity.Critical,
                 check,
-                null,
+                Node: null,
                 message,
                 "Set the clocks, by NTP or chrony: history goes by what most of them say, "
                     + "and a node that starts with a clock behind its history waits."
@@ -265,17 +279,18 @@ internal static class ClusterChecks
         }
         else if (apart >= limit / 10)
         {
+            // Warn early, from a tenth of the limit on.
             yield return new Finding(
                 Severity.Warning,
                 check,
-                null,
+                Node: null,
                 message,
                 "See that NTP or chrony runs and is in step on both."
             );
         }
         else
         {
-            yield return new Finding(Severity.Good, check, null, message);
+            yield return new Finding(Severity.Good, check, Node: null, message);
         }
     }
 
@@ -292,7 +307,7 @@ internal static class ClusterChecks
             yield return new Finding(
                 Severity.Warning,
                 check,
-                null,
+                Node: null,
                 string.Join(
                     "; ",
                     versions.Select(group => $"{string.Join(", ", group.Select(node => node.Name))}: {group.Key}")
@@ -302,7 +317,7 @@ internal static class ClusterChecks
         }
         else if (versions.Count == 1)
         {
-            yield return new Finding(Severity.Good, check, null, $"all run {versions[0].Key}");
+            yield return new Finding(Severity.Good, check, Node: null, $"all run {versions[0].Key}");
         }
     }
 
@@ -329,7 +344,7 @@ internal static class ClusterChecks
                 yield return new Finding(
                     Severity.Warning,
                     "settings",
-                    null,
+                    Node: null,
                     $"{name} differs: {string.Join("; ", groups)}",
                     "Start all nodes with the same value: only the leader's counts."
                 );
@@ -337,6 +352,7 @@ internal static class ClusterChecks
         }
     }
 
+    /// <summary>Formats milliseconds as ms, s or h, whichever fits.</summary>
     internal static string Ms(double milliseconds) =>
         milliseconds switch
         {

@@ -64,6 +64,7 @@ internal static class DoctorCommand
             );
         }
 
+        // Only a leader knows the state of the links and the subscriptions.
         var sites = views.Any(static view => view.Status?.Role == "leader")
             ? await SiteChecks.RunAsync(client, timeLimit, context.Cancellation)
             : [];
@@ -143,6 +144,8 @@ internal static class DoctorCommand
     private static Rows DiskOf(ExaminedNode node)
     {
         var disk = node.View.Status!.Disk!;
+        // The space that other programs use. Copies are the replicas of tables without a leader, and Spare is the
+        // preallocated next log file.
         var other = Math.Max(
             0,
             disk.Total - disk.Free - disk.Rows - disk.Copies - disk.Log - disk.Spare - disk.Snapshots

@@ -11,7 +11,7 @@ internal sealed record ExaminedNode(NodeView View, NodeReport? Report, double Cl
 {
     internal string Name => View.Id ?? View.Url.Authority;
 
-    /// <summary>Queries a node.</summary>
+    /// <summary>Fetches a node's report, and estimates its clock offset.</summary>
     internal static async Task<ExaminedNode> QueryAsync(
         RaftClusterClient client,
         NodeView view,
@@ -22,7 +22,8 @@ internal sealed record ExaminedNode(NodeView View, NodeReport? Report, double Cl
     {
         if (view.Status is null)
         {
-            return new ExaminedNode(view, null, 0, 0);
+            // The node gave no status, so it would give no report either.
+            return WithoutReport(view);
         }
 
         ExaminedNode? best = null;
@@ -34,14 +35,15 @@ internal sealed record ExaminedNode(NodeView View, NodeReport? Report, double Cl
                 var before = time.GetUtcNow();
                 var begun = time.GetTimestamp();
                 var report = await client.GetNodeReportAsync(view.Url, timeLimit, cancellation);
-                var half = time.GetElapsedTime(begun) / 2;
-                var uncertainty = half.TotalMilliseconds;
+                // Assume that the node read its clock in the middle of the round trip.
+                var halfRoundTrip = time.GetElapsedTime(begun) / 2;
+                var uncertainty = halfRoundTrip.TotalMilliseconds;
                 if (best is null || uncertainty < best.UncertaintyMs)
                 {
                     best = new ExaminedNode(
                         view,
                         report,
-                        (report.Now - (before + half)).TotalMilliseconds,
+                        (report.Now - (before + halfRoundTrip)).TotalMilliseconds,
                         uncertainty
                     );
                 }
@@ -53,6 +55,9 @@ internal sealed record ExaminedNode(NodeView View, NodeReport? Report, double Cl
             }
         }
 
-        return best ?? new ExaminedNode(view, null, 0, 0);
+        return best ?? WithoutReport(view);
     }
+
+    private static ExaminedNode WithoutReport(NodeView view) =>
+        new(view, Report: null, ClockOffsetMs: 0, UncertaintyMs: 0);
 }

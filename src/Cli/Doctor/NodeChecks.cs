@@ -10,8 +10,18 @@ internal static class NodeChecks
     private const double SlowSyncMs = 100;
     private const double VerySlowSyncMs = 1000;
 
+    // The leader compacts only periodically, so history may exceed --keep-revisions by this many without a warning.
+    private const long ToleratedExtraRevisions = 100_000;
+
+    // A follower is reported when the leader has had no contact with it for this many election timeouts.
+    private const int MaxSilentTimeouts = 5;
+
+    // The election timeout to assume for a node that sent no report.
+    private const int AssumedElectionTimeoutMs = 1000;
+
     private static readonly TimeSpan _expiresSoon = TimeSpan.FromDays(30);
 
+    // The Linux clock sources from which reading the time is fast.
     private static readonly string[] _goodClocks =
     [
         "tsc",
@@ -21,6 +31,10 @@ internal static class NodeChecks
         "xen",
     ];
 
+    /// <summary>
+    /// Runs all checks. <paramref name="lag"/> is how many committed entries the node has yet to apply; null if it sent
+    /// no status. A check yields nothing if the node did not send what it needs.
+    /// </summary>
     internal static IEnumerable<Finding> Of(ExaminedNode node, long? lag) =>
         [
             .. Disk(node),
@@ -65,6 +79,7 @@ internal static class NodeChecks
                 node.Name,
                 $"{message}: with --disk-reserve 0 the node ends when the disk is full"
             ),
+            // Warn early, at twice the free space below which writes are rejected.
             _ when disk.Free < 2 * needed => new Finding(
                 Severity.Warning,
                 check,
@@ -89,6 +104,9 @@ internal static class NodeChecks
     private static IEnumerable<Finding> Snapshot(ExaminedNode node)
     {
         var status = node.View.Status;
+
+        // The node's own entry among the members shows a snapshot that it could not receive. That matters only until
+        // the node has caught up with it in another way.
         if (
             status?.Members.FirstOrDefault(member => member.Id == status.Node)?.Snapshot is { LacksRoom: true } snapshot
             && snapshot.Index > status.AppliedIndex
@@ -189,9 +207,12 @@ internal static class NodeChecks
                 node.Name,
                 string.Create(CultureInfo.InvariantCulture, $"{behind} entries behind")
             );
+
+        // The leader's status says when it last had contact with each member.
         foreach (var member in status.Role == "leader" ? status.Members : [])
         {
-            if (member.Id != status.Node && member.LastContactMs > 5 * (node.Report?.ElectionTimeoutMs ?? 1000))
+            var maxSilenceMs = MaxSilentTimeouts * (node.Report?.ElectionTimeoutMs ?? AssumedElectionTimeoutMs);
+            if (member.Id != status.Node && member.LastContactMs > maxSilenceMs)
             {
                 yield return new Finding(
                     Severity.Warning,
@@ -217,6 +238,8 @@ internal static class NodeChecks
             var message =
                 $"{peer.Id} responds to it in {Ms(trip.P50Ms)}, 99 of 100 times in {Ms(trip.P99Ms)}; "
                 + $"a leader is considered failed after {Ms(report.ElectionTimeoutMs)} (--election-timeout)";
+            // A round trip should take only a small part of the election timeout. Warn above a third, and advise a
+            // tenth.
             yield return trip.P99Ms > report.ElectionTimeoutMs / 3
                 ? new Finding(
                     Severity.Warning,
@@ -259,11 +282,11 @@ internal static class NodeChecks
             yield break;
         }
 
-        // The oldest revision may be older than the limit, because the state at the boundary stays readable however old
-        // it is.
+        // Only the number of revisions is checked. The oldest revision may be older than the age limit, because the
+        // state at the boundary stays readable however old it is. Only the leader's options apply.
         var exceedsLimit =
             report.KeepRevisions is { } keepRevisions
-            && history.Revision - history.OldestRevision > keepRevisions + 100_000
+            && history.Revision - history.OldestRevision > keepRevisions + ToleratedExtraRevisions
             && node.View.Status?.Role == "leader";
         yield return exceedsLimit
             ? new Finding(

@@ -8,8 +8,12 @@ internal static class ReplicaChecks
 {
     private const string Check = "copies";
 
-    /// <summary>A comparison is overdue after this many periods plus a minute.</summary>
+    /// <summary>
+    /// A comparison of two replicas (anti-entropy) is overdue after this many of its periods plus a minute.
+    /// </summary>
     private const int Periods = 3;
+
+    private const int MinuteMs = 60_000;
 
     internal static IEnumerable<Finding> Of(ExaminedNode node)
     {
@@ -33,6 +37,7 @@ internal static class ReplicaChecks
             );
         }
 
+        // Only the leader reports the state of placed tables.
         foreach (var finding in (replicas.Placed ?? []).SelectMany(table => Of(node, table)))
         {
             yield return finding;
@@ -40,7 +45,7 @@ internal static class ReplicaChecks
 
         foreach (var peer in replicas.Peers)
         {
-            var isOverdue = peer.ComparedAgoMs > (Periods * replicas.CompareEveryMs) + 60_000;
+            var isOverdue = peer.ComparedAgoMs > (Periods * replicas.CompareEveryMs) + MinuteMs;
             if (isOverdue || peer.Hints > 0)
             {
                 yield return new Finding(

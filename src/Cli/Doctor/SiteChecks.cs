@@ -25,6 +25,7 @@ internal static class SiteChecks
         catch (Exception failed)
             when (failed is RaftClusterException or OperationCanceledException && !cancellation.IsCancellationRequested)
         {
+            // The call failed or timed out. Only a cancellation by the user is passed on.
             return [];
         }
     }
@@ -34,7 +35,7 @@ internal static class SiteChecks
         var findings = sites
             .Items.SelectMany(site =>
                 Of(site, sites)
-                    .DefaultIfEmpty(new Finding(Severity.Good, Check, null, $"the link to {site.Name} works"))
+                    .DefaultIfEmpty(new Finding(Severity.Good, Check, Node: null, $"the link to {site.Name} works"))
             )
             .ToList();
         findings.AddRange(
@@ -55,7 +56,7 @@ internal static class SiteChecks
                 new Finding(
                     Severity.Note,
                     "conflicts",
-                    null,
+                    Node: null,
                     $"rows with several versions: {sites.Conflicts}",
                     "raftctl conflict list TABLE --open"
                 )
@@ -75,7 +76,7 @@ internal static class SiteChecks
         if (site.Waits is { } why)
         {
             yield return site.Reason == "starting"
-                ? new Finding(Severity.Note, Check, null, $"the link to {site.Name} starts")
+                ? new Finding(Severity.Note, Check, Node: null, $"the link to {site.Name} starts")
                 : Warning(
                     $"the link to {site.Name} waits: {why}",
                     "Both sites continue independently. See docs/runbooks/RaftClusterSiteLinkWaits.md"
@@ -106,6 +107,7 @@ internal static class SiteChecks
             );
         }
 
+        // Warn at half of the limit, while there is still time to act.
         if (site.BacklogMs > sites.BacklogLimitMs / 2)
         {
             yield return Warning(
@@ -128,13 +130,14 @@ internal static class SiteChecks
             yield return new Finding(
                 Severity.Note,
                 Check,
-                null,
+                Node: null,
                 $"{site.Name} runs version {version}, and this site {sites.Version}"
             );
         }
     }
 
-    private static Finding Warning(string what, string advice) => new(Severity.Warning, Check, null, what, advice);
+    private static Finding Warning(string what, string advice) =>
+        new(Severity.Warning, Check, Node: null, what, advice);
 
     private static string Time(long milliseconds) => Durations.Short(TimeSpan.FromMilliseconds(milliseconds));
 }

@@ -8,9 +8,14 @@ internal static class SubscriptionChecks
     private const string Check = "subscriptions";
     private const double MaxLagSeconds = 600;
     private const double MaxFailingSeconds = 3600;
+
+    // History is held for a subscription only up to a maximum age. Beyond this fraction of it, a loss is near.
     private const double MaxHoldFraction = 0.8;
 
-    /// <summary>Asks the leader. An older version, or a token that may not see them, adds no finding.</summary>
+    /// <summary>
+    /// Fetches the subscriptions from the leader, and checks them. If that fails or times out, as with an older node or
+    /// a token that may not see them, there is no finding.
+    /// </summary>
     internal static async Task<IEnumerable<Finding>> RunAsync(
         RaftClusterClient client,
         TimeSpan timeLimit,
@@ -34,7 +39,7 @@ internal static class SubscriptionChecks
     {
         List<Finding> findings = [.. subscriptions.SelectMany(Of)];
         return findings.Count == 0 && subscriptions.Count > 0
-            ? [new Finding(Severity.Good, Check, null, $"all subscriptions keep up: {subscriptions.Count}")]
+            ? [new Finding(Severity.Good, Check, Node: null, $"all subscriptions keep up: {subscriptions.Count}")]
             : findings;
     }
 
@@ -94,5 +99,5 @@ internal static class SubscriptionChecks
     }
 
     private static Finding Found(Severity severity, string what, string advice) =>
-        new(severity, Check, null, RowText.Printable(what), advice);
+        new(severity, Check, Node: null, RowText.Printable(what), advice);
 }

@@ -5,6 +5,11 @@ namespace RaftCluster.Cli;
 /// <summary>
 /// <c>raftctl completion</c>: the script by which a shell completes this program's commands and options.
 /// </summary>
+/// <remarks>
+/// Each script calls <c>raftctl "[suggest:POSITION]" "LINE"</c>. System.CommandLine handles that directive: it prints
+/// the words that fit at the cursor's position in the line. Suggestions that start with a slash are its Windows forms
+/// of the help option, such as <c>/?</c>, which most of the scripts filter out.
+/// </remarks>
 internal static class CompletionCommand
 {
     private const string Bash = """

@@ -30,6 +30,7 @@ internal sealed partial class ExampleHelp(HelpAction standardHelp, TextWriter ou
             return ExitCodes.Ok;
         }
 
+        // The list of subcommands shows only the first sentence of each description.
         foreach (var inner in command.Subcommands)
         {
             inner.Description = Overview.FirstSentence(inner.Description);
@@ -75,7 +76,7 @@ internal sealed partial class ExampleHelp(HelpAction standardHelp, TextWriter ou
         var code = standardHelp.Invoke(parsed);
         parsed.InvocationConfiguration.Output = output;
         output.Write(
-            RuntimeTime()
+            DefaultDuration()
                 .Replace(
                     text.ToString(),
                     time => Durations.Typed(TimeSpan.Parse(time.Value, CultureInfo.InvariantCulture))
@@ -84,8 +85,9 @@ internal sealed partial class ExampleHelp(HelpAction standardHelp, TextWriter ou
         return code;
     }
 
+    // Matches a duration as .NET formats it at the end of "[default: 00:00:10]".
     [GeneratedRegex(@"\b\d\d:\d\d:\d\d(?=\])")]
-    private static partial Regex RuntimeTime();
+    private static partial Regex DefaultDuration();
 
     /// <summary>
     /// The names of a command and those above it: <c>leader transfer</c>; empty for the program itself.

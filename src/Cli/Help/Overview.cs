@@ -5,7 +5,10 @@ namespace RaftCluster.Cli;
 /// <summary>The help of the program itself: one line a command, in groups, within 80 columns.</summary>
 internal static class Overview
 {
-    /// <summary>A command that no group names is listed in the last one, with its first sentence.</summary>
+    /// <summary>
+    /// The groups, with a summary of each command. A command that no group names is listed after the last group, with
+    /// the first sentence of its description.
+    /// </summary>
     private static readonly (string Title, (string Name, string Summary)[] Commands)[] _groups =
     [
         (

@@ -48,6 +48,7 @@ internal static class ParseErrors
         var isReported = false;
         foreach (var error in parsed.Errors)
         {
+            // The parser's errors don't say which word they are about, except by quoting it in the message.
             var unknown = parsed.UnmatchedTokens.FirstOrDefault(word =>
                 error.Message.Contains($"'{word}'", StringComparison.Ordinal)
             );
@@ -67,7 +68,10 @@ internal static class ParseErrors
         }
     }
 
-    /// <summary>Returns the command whose help is relevant to the error.</summary>
+    /// <summary>
+    /// Returns the command whose help is relevant to the error: the parsed one, or its parent if an unknown word comes
+    /// before the command's name.
+    /// </summary>
     internal static CommandResult HelpOf(ParseResult parsed) =>
         parsed.UnmatchedTokens.Any(word => IsBefore(parsed, word))
             ? (CommandResult)parsed.CommandResult.Parent!
@@ -79,7 +83,7 @@ internal static class ParseErrors
     /// </summary>
     internal static string? WarningOf(ParseResult parsed) =>
         (
-            from found in LikeOptions(parsed)
+            from found in OptionLikeArguments(parsed)
             select $"'{found.Word}' is not an option here, so it counts as the {found.Place}. If you mean that, "
                 + $"write it after '--'."
         ).FirstOrDefault();
@@ -89,14 +93,17 @@ internal static class ParseErrors
     /// <param name="isPiped">Whether a pipe or a file gives standard input.</param>
     internal static string? OfValue(ParseResult parsed, bool isPiped)
     {
+        // Only commands whose last argument is a value, which defaults to standard input, can lose one.
         if (parsed.CommandResult.Command.Arguments is not [.., ValueArgument value])
         {
             return null;
         }
 
+        // The value is on the command line, so standard input is not read. That loses a piped value if a mistyped
+        // option has shifted the arguments, as in: echo v | raftctl put --tll key.
         if (parsed.GetResult(value)?.Tokens is [var word] && word.Value != "-")
         {
-            return isPiped && LikeOptions(parsed).FirstOrDefault().Word is { } unknown
+            return isPiped && OptionLikeArguments(parsed).FirstOrDefault().Word is { } unknown
                 ? $"{Unknown(parsed.CommandResult, unknown)}\nNothing was written. If it is a key or a value, write it "
                     + $"behind '--'."
                 : null;
@@ -111,9 +118,10 @@ internal static class ParseErrors
     }
 
     /// <summary>
-    /// The words before <c>--</c> that look like options and were taken for arguments, without their values.
+    /// The words before <c>--</c> that look like options and were taken for arguments. <c>Word</c> is the option's name
+    /// without any value, and <c>Place</c> is the name of the argument that took it.
     /// </summary>
-    private static IEnumerable<(string Word, string Place)> LikeOptions(ParseResult parsed) =>
+    private static IEnumerable<(string Word, string Place)> OptionLikeArguments(ParseResult parsed) =>
         from argument in parsed.CommandResult.Children.OfType<ArgumentResult>()
         from word in argument.Tokens.Intersect(parsed.Tokens.TakeWhile(token => token.Type != TokenType.DoubleDash))
         where word.Value is ['-', '-', var first, ..] && char.IsAsciiLetter(first)
@@ -128,6 +136,9 @@ internal static class ParseErrors
             .Tokens.TakeWhile(token => token != parsed.CommandResult.IdentifierToken)
             .Any(token => token.Value == word);
 
+    /// <summary>
+    /// The message for a word that a command does not know, with a suggestion if there is a likely one.
+    /// </summary>
     private static string Unknown(CommandResult at, string word)
     {
         var command = at.Command;
@@ -144,7 +155,7 @@ internal static class ParseErrors
             ? Options(at)
             : [.. command.Subcommands.Where(each => !each.Hidden).Select(each => each.Name)];
         var closest = names.Select(name => (Name: name, Distance: Distance(name, word))).MinBy(each => each.Distance);
-        // Prefer another program's name for the same thing, then a close spelling.
+        // Prefer another program's name for the same thing, then a close spelling: one edit for every three letters.
         string? proposal = null;
         if (_otherNames.TryGetValue(word, out var other) && names.Contains(other.Split(' ')[0]))
         {
@@ -159,6 +170,7 @@ internal static class ParseErrors
             + (proposal is null ? "" : $"; did you mean '{proposal}'?");
     }
 
+    /// <summary>The names of a command's options, including those that it inherits from its parents.</summary>
     private static HashSet<string> Options(CommandResult command)
     {
         var names = command.Command.Options.Select(option => option.Name).ToHashSet();
@@ -211,6 +223,7 @@ internal static class ParseErrors
     /// <summary>The case-insensitive edit distance, counting a swap of adjacent letters as one edit.</summary>
     private static int Distance(string a, string b)
     {
+        // Three rows of the distance matrix: those for i - 2, i - 1 and i letters of a.
         var before = new int[b.Length + 1];
         var last = Enumerable.Range(0, b.Length + 1).ToArray();
         var next = new int[b.Length + 1];
@@ -221,13 +234,14 @@ internal static class ParseErrors
             {
                 var one = char.ToLowerInvariant(a[i - 1]);
                 var other = char.ToLowerInvariant(b[j - 1]);
+                // The cheapest of deleting, inserting and replacing a letter.
                 next[j] = Math.Min(Math.Min(last[j] + 1, next[j - 1] + 1), last[j - 1] + (one == other ? 0 : 1));
-                if (
+                var isSwap =
                     i > 1
                     && j > 1
                     && one == char.ToLowerInvariant(b[j - 2])
-                    && char.ToLowerInvariant(a[i - 2]) == other
-                )
+                    && char.ToLowerInvariant(a[i - 2]) == other;
+                if (isSwap)
                 {
                     next[j] = Math.Min(next[j], before[j - 2] + 1);
                 }

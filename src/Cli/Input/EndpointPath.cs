@@ -40,10 +40,11 @@ internal static class EndpointPath
             return $"the endpoint {endpoint} is the address of a web page: write {correctUrl}.";
         }
 
-        if (
-            parts is not ["v1" or "V1", ..]
-            || (parts.Length > 1 && !_resources.Contains(parts[1], StringComparer.OrdinalIgnoreCase))
-        )
+        // A proxy's path may start with /v1 too, so only /v1 alone or before a resource of the API is an error.
+        var isApiPath =
+            parts is ["v1" or "V1", ..]
+            && (parts.Length == 1 || _resources.Contains(parts[1], StringComparer.OrdinalIgnoreCase));
+        if (!isApiPath)
         {
             return null;
         }
@@ -54,6 +55,8 @@ internal static class EndpointPath
             return error;
         }
 
+        // With the endpoint /v1/kv/app, a put of the key "a" went to /v1/kv/app/v1/kv/a, and so wrote the key
+        // "app/v1/kv/a".
         var begins = Uri.UnescapeDataString((path[Rows.Length..] + Rows + "/").TrimStart('/'));
         return error
             + $"\nRows that were written with it have keys that begin with {begins}. "

@@ -26,6 +26,7 @@ internal static class InputFile
                     CancellationToken.None
                 )
                 .WaitAsync(cancellation);
+            // A file that can't seek is a pipe. StandardInput wraps any such stream, and makes its reads cancellable.
             return file.CanSeek ? file : new StandardInput(file);
         }
         catch (OperationCanceledException stopped)

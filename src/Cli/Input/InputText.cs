@@ -16,6 +16,7 @@ internal static class InputText
     {
         var first = new byte[4];
         var count = await file.ReadAtLeastAsync(first, first.Length, throwOnEndOfStream: false, cancellation);
+        // These two bytes start every gzip file.
         if (first is [0x1F, 0x8B, ..])
         {
             throw new InvalidDataException(
@@ -23,8 +24,9 @@ internal static class InputText
             );
         }
 
-        var (encoding, mark) = TextFile.EncodingOf(first.AsSpan(0, count));
-        var rest = new PrefixedStream(first.AsMemory(mark, Math.Max(0, count - mark)), file);
+        // The encoding is null for UTF-8. The bytes that were read are put back, without the byte-order mark.
+        var (encoding, markLength) = TextFile.EncodingOf(first.AsSpan(0, count));
+        var rest = new PrefixedStream(first.AsMemory(markLength, Math.Max(0, count - markLength)), file);
         return encoding is null ? rest : Encoding.CreateTranscodingStream(rest, encoding, Encoding.UTF8);
     }
 }

@@ -73,10 +73,14 @@ internal static class InputValue
             return (await ReadAsync(file, value[1..], cancellation), null);
         }
 
+        // An '@' here is the first of '@@', which stands for one.
         return (Encoding.UTF8.GetBytes(value.StartsWith('@') ? value[1..] : value), "text/plain; charset=utf-8");
     }
 
-    /// <summary>Reads a JSON object, and reports a syntax error with its position before anything is sent.</summary>
+    /// <summary>
+    /// Reads a JSON object, and reports a syntax error with its position before anything is sent.
+    /// <paramref name="what"/> names the value in error messages.
+    /// </summary>
     /// <exception cref="ArgumentException">The value is not a JSON object.</exception>
     internal static async Task<byte[]> ReadObjectAsync(
         Terminal terminal,
@@ -86,6 +90,8 @@ internal static class InputValue
     )
     {
         var (bytes, type) = await ReadAsync(terminal, value, cancellation);
+
+        // Only text from the command line has a type. If that text names a file, the user probably forgot the '@'.
         var hint = type is not null && File.Exists(value) ? $"; '@{value}' reads the file" : "";
         return ObjectOf(bytes, what, hint);
     }
@@ -101,6 +107,7 @@ internal static class InputValue
         CancellationToken cancellation
     )
     {
+        // Accept '@file' too, as for a value.
         file = InputFile.Named(file);
         if (file == "-" || (file.TrimStart().StartsWith('{') && !File.Exists(file)))
         {

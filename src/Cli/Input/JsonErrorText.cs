@@ -11,6 +11,7 @@ internal static class JsonErrorText
     /// <summary>Returns a message such as <c>line 3, byte 12, …</c>.</summary>
     internal static string Of(JsonException malformed)
     {
+        // Cut off the parser's own position and advice, which follow the description of the error.
         var what = malformed.Message;
         foreach (
             var end in (ReadOnlySpan<string>)
@@ -21,6 +22,8 @@ internal static class JsonErrorText
         }
 
         what = what.TrimEnd('.');
+        // The parser names the first byte of an unexpected character. In UTF-8, typographic quotes start with 0xE2, and
+        // a byte-order mark starts with 0xEF.
         if (what.StartsWith("'0xE2'", StringComparison.Ordinal))
         {
             what = "a typographic character, as the quotes “ and ” are, where JSON has \" alone";

@@ -7,8 +7,8 @@ namespace RaftCluster.Cli;
 internal static class TextErrors
 {
     /// <summary>Describes the first byte that is not UTF-8, its line, and how to fix it.</summary>
-    /// <param name="bytes">The invalid bytes.</param>
-    /// <param name="line">The line on which they begin, from 1.</param>
+    /// <param name="bytes">Input that has at least one invalid byte.</param>
+    /// <param name="line">The line on which the input begins, from 1.</param>
     internal static string NotUtf8(ReadOnlySpan<byte> bytes, long line = 1)
     {
         var at = 0;

@@ -3,10 +3,15 @@ using RaftCluster.Shared;
 
 namespace RaftCluster.Cli;
 
-/// <summary>Describes a node's archive, for <c>status</c> and <c>doctor</c>.</summary>
+/// <summary>
+/// Describes a node's archive, the backups and increments that it stores continuously, for <c>status</c> and
+/// <c>doctor</c>.
+/// </summary>
 internal static class ArchiveText
 {
-    /// <summary>Whether the lag exceeds the threshold that the alert and the console use too.</summary>
+    /// <summary>
+    /// Whether the lag exceeds two archive intervals and a minute. The alert and the console use the same threshold.
+    /// </summary>
     internal static bool IsBehind(BackupStatus backup) =>
         backup.ArchiveLagSeconds > (2 * backup.ArchiveEverySeconds) + 60;
 

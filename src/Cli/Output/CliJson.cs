@@ -5,6 +5,8 @@ using RaftCluster.Client;
 namespace RaftCluster.Cli;
 
 // Each record named *Line is one line of a command's --json output. Scripts depend on the property names.
+
+/// <summary>A command that failed. <c>Outcome</c> says whether its write was applied.</summary>
 internal sealed record FailureLine(
     string Error,
     string Message,
@@ -14,6 +16,7 @@ internal sealed record FailureLine(
     string? IdempotencyKey = null
 );
 
+/// <summary>A row of <c>kv</c>. Bytes that are no text are in <c>Key64</c> and <c>Value64</c>, as base64.</summary>
 internal sealed record RowLine(
     string? Key,
     bool Found,
@@ -29,8 +32,10 @@ internal sealed record RowLine(
     long? TtlMs = null
 );
 
+/// <summary>The node that served a read, and how fresh its replica was.</summary>
 internal sealed record SourceLine(string? Node, string? Leader, long? Revision, double? StalenessMs);
 
+/// <summary>A row of a table, whose value is JSON.</summary>
 internal sealed record JsonRowLine(
     string Key,
     bool Found,
@@ -45,6 +50,10 @@ internal sealed record JsonRowLine(
     long? TtlMs = null
 );
 
+/// <summary>
+/// The result of a write. <c>CurrentRevision</c> is set if its precondition failed, and <c>Replayed</c> if the outcome
+/// was stored under its idempotency key. <c>Copies</c> is for tables without a leader.
+/// </summary>
 internal sealed record PutLine(
     string Key,
     string Result,
@@ -97,6 +106,7 @@ internal sealed record LockLine(string Name, bool Held, LockStatus? Status = nul
 
 internal sealed record ReleaseLine(string Name, bool Released);
 
+/// <summary>An event of a program that runs under a lock: <c>running</c> or <c>lost</c>.</summary>
 internal sealed record HoldLine(
     string Event,
     string Lock,
@@ -106,12 +116,17 @@ internal sealed record HoldLine(
     int? Pid = null
 );
 
+/// <summary>A row whose conflict was resolved.</summary>
 internal sealed record ResolvedLine(string Table, string Key, string Result);
 
 internal sealed record ElectedLine(string Election, string? Value, long? Revision = null);
 
 internal sealed record CountLine(long Count);
 
+/// <summary>
+/// The row counts of an import. <c>Kept</c> rows already existed, and <c>Leased</c> ones were skipped because they were
+/// on a lease.
+/// </summary>
 internal sealed record ImportLine(
     long Written,
     long Kept,
@@ -123,6 +138,7 @@ internal sealed record ImportLine(
     long? Expired = null
 );
 
+/// <summary>The progress of an import from a running etcd. Its state is <c>copying</c> or <c>equal</c>.</summary>
 internal sealed record EtcdLine(
     string State,
     long? Revision,
@@ -160,6 +176,7 @@ internal sealed record NodeLine(
     BackupStatus? Backup = null
 );
 
+/// <summary>An event of <c>raftctl up</c>.</summary>
 internal sealed record UpLine(
     string Event,
     string? Node = null,
@@ -174,6 +191,7 @@ internal sealed record UpLine(
 
 internal sealed record UpNodeLine(string Id, string Http, string Peer, int Pid, string Data);
 
+/// <summary>The file in which <c>raftctl up</c> stores the nodes of its cluster.</summary>
 internal sealed record LayoutFile(int Format, string Cluster, IReadOnlyList<LayoutNode> Nodes);
 
 internal sealed record LayoutNode(string Id, string Http, string Peer);
@@ -182,6 +200,7 @@ internal sealed record LayoutNode(string Id, string Http, string Peer);
     PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
     DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull
 )]
+/// <summary>The generated JSON serializers for the output and the files of <c>raftctl</c>.</summary>
 [JsonSerializable(typeof(FailureLine))]
 [JsonSerializable(typeof(RowLine))]
 [JsonSerializable(typeof(PutLine))]

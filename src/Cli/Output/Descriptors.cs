@@ -61,10 +61,12 @@ internal static partial class Descriptors
                 case EPIPE:
                     return false;
                 case EINTR:
+                    // A signal has interrupted the call, so try again.
                     break;
                 case EAGAIN or EAGAINOfMac:
+                    // The descriptor is non-blocking, and full. Wait until it accepts bytes again.
                     var waiting = new PollRequest { Descriptor = descriptor, Events = POLLOUT };
-                    _ = Poll(ref waiting, 1, -1);
+                    _ = Poll(ref waiting, count: 1, milliseconds: Timeout.Infinite);
                     break;
                 default:
                     throw new IOException(Marshal.GetLastPInvokeErrorMessage());

@@ -63,6 +63,8 @@ internal sealed class ListOutput(CommandContext context, string things, params s
         var canvas = context.Terminal.Canvas;
         string[] names = [.. headings.Select(static heading => heading.TrimStart('>'))];
         int[] widths = [.. names.Select((name, at) => Math.Max(name.Length, _rows.Max(row => row[at].GetCellWidth())))];
+        // With borders, each column takes a line and two spaces, and the last line takes one more. Without them, two
+        // spaces separate the columns.
         var hasBorders = widths.Sum() + (3 * widths.Length) + 1 <= canvas.Profile.Width;
         if (!hasBorders)
         {

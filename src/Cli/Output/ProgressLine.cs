@@ -9,19 +9,15 @@ internal sealed class ProgressLine(Terminal terminal)
 
     private readonly Lock _writing = new();
     private readonly long _startedAt = terminal.Time.GetTimestamp();
+
+    // The timestamp of the last update; 0 while nothing is shown.
     private long _shownAt;
 
     /// <summary>Updates the line, at most four times a second.</summary>
     /// <param name="text">Builds the text from the elapsed seconds, which are always above 0.</param>
     internal void Show(Func<double, FormattableString> text)
     {
-        if (
-            !terminal.IsInteractive
-            || (
-                Volatile.Read(ref _shownAt) is var lastUpdate and not 0
-                && terminal.Time.GetElapsedTime(lastUpdate) < _every
-            )
-        )
+        if (!terminal.IsInteractive || WasUpdatedRecently())
         {
             return;
         }
@@ -30,6 +26,7 @@ internal sealed class ProgressLine(Terminal terminal)
         {
             Volatile.Write(ref _shownAt, terminal.Time.GetTimestamp());
             var seconds = Math.Max(0.001, terminal.Time.GetElapsedTime(_startedAt).TotalSeconds);
+            // The trailing spaces erase the end of a slightly longer previous text.
             terminal.Error.Write($"\r{text(seconds).ToString(CultureInfo.InvariantCulture)}   ");
         }
     }
@@ -47,6 +44,7 @@ internal sealed class ProgressLine(Terminal terminal)
             await terminal.Error.WriteAsync($"\r{line.PadRight(width)}");
         }
 
+        // Erase the line, if it was shown.
         if (width > 0)
         {
             await terminal.Error.WriteAsync($"\r{new string(' ', width)}\r");
@@ -58,6 +56,7 @@ internal sealed class ProgressLine(Terminal terminal)
     /// <summary>Shows the final state, if any progress was shown, and ends the line.</summary>
     internal void End(Func<double, FormattableString> text)
     {
+        // Resetting the timestamp makes Show write even right after an update.
         if (Interlocked.Exchange(ref _shownAt, 0) != 0)
         {
             Show(text);
@@ -73,4 +72,7 @@ internal sealed class ProgressLine(Terminal terminal)
             terminal.Error.WriteLine();
         }
     }
+
+    private bool WasUpdatedRecently() =>
+        Volatile.Read(ref _shownAt) is var lastUpdate and not 0 && terminal.Time.GetElapsedTime(lastUpdate) < _every;
 }

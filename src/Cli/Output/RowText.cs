@@ -11,13 +11,14 @@ internal static class RowText
     /// <summary>A row as a JSON line: its value as text when it is UTF-8, else as base64.</summary>
     internal static RowLine Line(Row row, bool withValue, Source? source = null)
     {
-        var text = withValue && Utf8.IsValid(row.Value.Span);
-        var isText = !KeyText.HasBytes(row.Key);
+        var hasTextValue = withValue && Utf8.IsValid(row.Value.Span);
+        // HasBytes means that the key has bytes that are not UTF-8. Such a key is also given as base64.
+        var hasTextKey = !KeyText.HasBytes(row.Key);
         return new RowLine(
             ForDisplay(row.Key),
             Found: true,
-            text ? row.Text : null,
-            withValue && !text ? Convert.ToBase64String(row.Value.Span) : null,
+            Value: hasTextValue ? row.Text : null,
+            Value64: withValue && !hasTextValue ? Convert.ToBase64String(row.Value.Span) : null,
             row.ContentType,
             row.Revision,
             row.Created,
@@ -26,7 +27,7 @@ internal static class RowText
                 ? null
                 : new SourceLine(source.Node, source.Leader, source.Revision, source.Staleness?.TotalMilliseconds),
             row.Lease,
-            isText ? null : KeyText.ToBytes(row.Key),
+            Key64: hasTextKey ? null : KeyText.ToBytes(row.Key),
             (long?)row.TimeLeft?.TotalMilliseconds
         );
     }
@@ -107,6 +108,7 @@ internal static class RowText
             return line;
         }
 
+        // The ellipsis takes the last position. A cut between the halves of a pair moves before the pair.
         return string.Concat(line.AsSpan(0, char.IsLowSurrogate(line[max - 1]) ? max - 2 : max - 1), "…");
     }
 
@@ -154,6 +156,7 @@ internal static class RowText
             var letter = text[at];
             _ = letter switch
             {
+                // In a key, a lone surrogate from DC80 to DCFF represents the byte 80 to FF that is not UTF-8.
                 >= '\uDC80' and <= '\uDCFF' when at == 0 || !char.IsHighSurrogate(text[at - 1]) => line.Append(
                     System.Globalization.CultureInfo.InvariantCulture,
                     $"\\x{letter - '\uDC00':x2}"

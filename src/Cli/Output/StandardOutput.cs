@@ -9,6 +9,8 @@ namespace RaftCluster.Cli;
 internal sealed class StandardOutput : Stream
 {
     private readonly int _descriptor;
+
+    /// <summary>The runtime's stream on Windows; null elsewhere, where the descriptor is written directly.</summary>
     private readonly Stream? _windows;
 
     private StandardOutput(int descriptor, Stream? windows)
@@ -56,6 +58,8 @@ internal sealed class StandardOutput : Stream
         return new StandardOutput(descriptor, windows)
         {
             OutputLossPolicy = loss,
+            // A descriptor that was not inherited was closed at the start. Its number may now belong to a file of the
+            // runtime, which must not be written.
             IsUnread = !Descriptors.IsInherited(descriptor),
         };
     }
@@ -92,6 +96,7 @@ internal sealed class StandardOutput : Stream
 
         if (IsUnread && OutputLossPolicy == OutputLossPolicy.Fatal)
         {
+            // Distinguish output that was closed before this write from a reader that has left just now.
             throw wasUnread
                 ? new OutputException("standard output is closed", inner: null)
                 : new ReaderLeftException("standard output was closed before its end");

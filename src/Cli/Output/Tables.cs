@@ -15,7 +15,7 @@ internal static class Tables
     {
         foreach (var table in tables)
         {
-            if (Fits(canvas, table) || Fits(canvas, Plain(table)))
+            if (Fits(canvas, table) || Fits(canvas, RemoveBorders(table)))
             {
                 return table;
             }
@@ -24,7 +24,8 @@ internal static class Tables
         return tables[^1];
     }
 
-    private static Table Plain(Table table)
+    /// <summary>Changes the table in place: two spaces after each column replace its borders.</summary>
+    private static Table RemoveBorders(Table table)
     {
         foreach (var column in table.Columns)
         {
@@ -34,6 +35,7 @@ internal static class Tables
         return table.Border(TableBorder.None);
     }
 
+    // Measures the width that the table takes when nothing wraps. Half of int.MaxValue stands for unlimited space.
     private static bool Fits(IAnsiConsole canvas, Table table) =>
         ((IRenderable)table).Measure(RenderOptions.Create(canvas), int.MaxValue / 2).Max <= canvas.Profile.Width;
 }

@@ -19,6 +19,8 @@ internal sealed class Cluster : IAsyncDisposable
     private readonly ClusterLayout _layout;
     private readonly ChannelWriter<UpEvent> _events;
     private readonly TimeProvider _time;
+
+    // Cancelled by a second interrupt. Nodes that are stopping are then killed.
     private readonly CancellationToken _hurry;
     private readonly RaftClusterClient _client;
     private readonly List<NodeSupervisor> _supervisors = [];
@@ -53,6 +55,7 @@ internal sealed class Cluster : IAsyncDisposable
     }
 
     /// <summary>Waits until a leader is ready, and the other nodes are ready or have timed out.</summary>
+    /// <returns>The leader's id.</returns>
     /// <exception cref="UpRejectedException">A node ended, or there was no leader before the deadline.</exception>
     internal async Task<string> BecomeReadyAsync(TimeSpan timeLimit, CancellationToken stop)
     {
@@ -109,7 +112,8 @@ internal sealed class Cluster : IAsyncDisposable
             await stop;
             if (++stopped == (_supervisors.Count / 2) + 1)
             {
-                // Without a majority, the remaining nodes can neither transfer leadership nor commit.
+                // A majority has stopped. The remaining nodes can neither transfer leadership nor commit, so they need
+                // not wait for that.
                 _supervisors.ForEach(supervisor => supervisor.Hurry());
             }
         }
@@ -120,6 +124,7 @@ internal sealed class Cluster : IAsyncDisposable
 
     private async Task WatchAsync(string leader, CancellationToken stop)
     {
+        // The last leader that was published. Its term is 0 until the first poll, and the node is null without one.
         (string? Node, long Term) known = (leader, 0);
         try
         {
@@ -187,7 +192,8 @@ internal sealed class Cluster : IAsyncDisposable
             {
                 status = await _client.GetNodeStatusAsync(supervisor.Layout.Http, _responseWithin, stop);
                 process.HasResponded = true;
-                // A drained node is as its operator wants it.
+                // A drained node counts as ready whatever its health says, because an operator has drained it on
+                // purpose.
                 ready =
                     status.Drained
                     || (await _client.GetHealthAsync(supervisor.Layout.Http, _responseWithin, stop)).Ready;

@@ -34,6 +34,7 @@ internal sealed record ClusterLayout(string Folder, string Cluster, ImmutableArr
     internal const int DefaultHttpPort = 8001;
     internal const int DefaultPeerPort = 7001;
 
+    /// <summary>The version of the layout file's format.</summary>
     private const int Format = 1;
     private const string FileName = "raftctl.json";
 
@@ -54,11 +55,13 @@ internal sealed record ClusterLayout(string Folder, string Cluster, ImmutableArr
             return Checked(Read(folder, file), options) with { Site = options.Site };
         }
 
-        if (PathText.FindMistake(options.Folder) is { } doubt)
+        // The folder is about to be created, so reject a path that looks like a mistake.
+        if (PathText.FindMistake(options.Folder) is { } mistake)
         {
-            throw new UpRejectedException($"--data '{PathText.Escape(options.Folder)}' {doubt}.");
+            throw new UpRejectedException($"--data '{PathText.Escape(options.Folder)}' {mistake}.");
         }
 
+        // A new cluster needs an empty folder. The lock file of 'raftctl up' itself does not count.
         if (
             Directory.Exists(folder)
             && Directory.EnumerateFileSystemEntries(folder).Any(entry => Path.GetFileName(entry) != FolderLock.FileName)
@@ -125,6 +128,9 @@ internal sealed record ClusterLayout(string Folder, string Cluster, ImmutableArr
         }
     }
 
+    /// <summary>
+    /// Returns the stored layout, or throws if the options specify another node count or other ports.
+    /// </summary>
     private static ClusterLayout Checked(ClusterLayout layout, LayoutOptions options)
     {
         if (options.Nodes is { } count && count != layout.Nodes.Length)

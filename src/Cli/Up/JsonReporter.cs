@@ -20,6 +20,7 @@ internal sealed class JsonReporter(Terminal terminal) : UpReporter
         }
     }
 
+    /// <summary>The line for an event; null for a periodic poll of the nodes, which is no state change.</summary>
     private static UpLine? Line(UpEvent happened) =>
         happened switch
         {

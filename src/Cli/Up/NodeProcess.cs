@@ -8,7 +8,7 @@ namespace RaftCluster.Cli.Up;
 internal sealed class NodeProcess : IDisposable
 {
     /// <summary>The prefix of the line in which the node reports why it exits.</summary>
-    private const string LastLine = "raftcluster-node: ";
+    private const string ExitMessagePrefix = "raftcluster-node: ";
 
     private readonly Process _process;
     private readonly FileStream _log;
@@ -105,12 +105,14 @@ internal sealed class NodeProcess : IDisposable
     {
         while (await from.ReadLineAsync() is { } line)
         {
-            if (isError && line.StartsWith(LastLine, StringComparison.Ordinal))
+            if (isError && line.StartsWith(ExitMessagePrefix, StringComparison.Ordinal))
             {
-                _exitMessage = line[LastLine.Length..];
+                _exitMessage = line[ExitMessagePrefix.Length..];
             }
 
             var bytes = System.Text.Encoding.UTF8.GetBytes(line + "\n");
+
+            // Standard output and standard error are copied concurrently.
             lock (_log)
             {
                 _log.Write(bytes);

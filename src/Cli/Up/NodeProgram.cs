@@ -36,6 +36,9 @@ internal sealed record NodeProgram(string FileName, string? Assembly)
         throw new UpRejectedException($"{Name} is not in {folders[0]}; build it with 'dotnet build -c Release'.");
     }
 
+    /// <summary>
+    /// Creates the start information for a node of a local cluster, with its standard streams redirected.
+    /// </summary>
     internal ProcessStartInfo Start(ClusterLayout layout, NodeLayout node, string logLevel)
     {
         var start = Start([
@@ -80,6 +83,7 @@ internal sealed record NodeProgram(string FileName, string? Assembly)
         return start;
     }
 
+    /// <summary>The path of the <c>dotnet</c> program of this process's runtime; null if it has none.</summary>
     private static string? Host()
     {
         var name = OperatingSystem.IsWindows() ? "dotnet.exe" : "dotnet";

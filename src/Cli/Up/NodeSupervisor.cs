@@ -129,6 +129,7 @@ internal sealed class NodeSupervisor(
     internal static TimeSpan PauseBefore(int earlyExits) =>
         Backoff.Of(Math.Max(earlyExits - 1, 0), _firstPause, _maxPause);
 
+    /// <summary>Replaces the ended process with a new one; false if a stop has been requested.</summary>
     private bool StartAgain(NodeProcess ended)
     {
         lock (_lock)

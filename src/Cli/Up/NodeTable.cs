@@ -3,7 +3,7 @@ using Spectre.Console;
 
 namespace RaftCluster.Cli.Up;
 
-/// <summary>The nodes as a table.</summary>
+/// <summary>Formats the nodes that <c>raftctl up</c> runs as a table for the terminal.</summary>
 internal static class NodeTable
 {
     internal static Table Of(ClusterLayout layout, IReadOnlyList<NodeState> nodes)
@@ -16,6 +16,8 @@ internal static class NodeTable
             .AddNumbers("term", "revision", "lag")
             .AddColumn("http")
             .AddNumbers("uptime");
+
+        // The highest values of any node. A node's lag is the number of entries that it has to apply to reach commit.
         var commit = nodes.Select(node => node.Status?.CommitIndex ?? 0).DefaultIfEmpty().Max();
         var term = nodes.Select(node => node.Status?.Term ?? 0).DefaultIfEmpty().Max();
         foreach (var nodeLayout in layout.Nodes)
@@ -51,6 +53,7 @@ internal static class NodeTable
             { Phase: Phase.Down } => "[red]down[/]",
             { Status: null, HasResponded: false } => "[yellow]starting[/]",
             { Status: null } => "[red]silent[/]",
+            // Only the leader of the newest term is green: a deposed one may still report that it leads.
             { Status: { Role: "leader" } status } when status.Term == term => "[green]leader[/]",
             { Status: var status, Ready: true } => Markup.Escape(status.Role),
             { Status: var status } => $"[yellow]{Markup.Escape(status.Role)}[/]",

@@ -3,7 +3,9 @@ using System.Threading.Channels;
 
 namespace RaftCluster.Cli.Up;
 
-/// <summary>One line an event, for pipes and files.</summary>
+/// <summary>
+/// Prints the progress of <c>raftctl up</c> as one line for each event, when the output is a pipe or a file.
+/// </summary>
 internal sealed class PlainReporter(Terminal terminal, ClusterLayout layout) : UpReporter
 {
     internal override async Task ReportAsync(ChannelReader<UpEvent> events)
@@ -26,6 +28,7 @@ internal sealed class PlainReporter(Terminal terminal, ClusterLayout layout) : U
                 }
             }
 
+            // Sentence returns null for an event that is not worth reporting.
             if (Sentence(happened) is { } line)
             {
                 await terminal.Out.WriteLineAsync(line);

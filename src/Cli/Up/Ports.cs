@@ -3,7 +3,7 @@ using System.Net.Sockets;
 
 namespace RaftCluster.Cli.Up;
 
-/// <summary>Whether the ports that a cluster needs are free.</summary>
+/// <summary>Checks that the ports of a local cluster are free, before <c>raftctl up</c> starts its nodes.</summary>
 internal static class Ports
 {
     /// <exception cref="UpRejectedException">One is taken.</exception>

@@ -61,6 +61,7 @@ internal static class UpCommand
                 result.AddError($"--nodes is 1 to {MaxNodes}.");
             }
 
+            // Each further node takes the next port, so the first port must leave space for all of them.
             foreach (var port in (Option<int?>[])[http, peer])
             {
                 if (result.Given(port) is < 1 or > ushort.MaxValue - MaxNodes)
@@ -89,7 +90,7 @@ internal static class UpCommand
                         context,
                         layoutOptions,
                         parsed.GetRequiredValue(logLevel),
-                        !parsed.GetValue(noRestart)
+                        restarts: !parsed.GetValue(noRestart)
                     );
                 }
             )
@@ -143,6 +144,7 @@ internal static class UpCommand
     )
     {
         var stop = context.Cancellation;
+        // Hurry is cancelled by a second Ctrl-C, which asks to stop the nodes at once.
         var cluster = new Cluster(layout, events, context.Terminal.Time, context.Terminal.Hurry);
         try
         {

@@ -34,7 +34,7 @@ internal sealed class ClientCertificate(string certificate, string key)
             var read = X509Certificate2.CreateFromPem(TextFile.Read(certificate), TextFile.Read(key));
             // Windows can't use an in-memory key for TLS.
             return OperatingSystem.IsWindows()
-                ? X509CertificateLoader.LoadPkcs12(read.Export(X509ContentType.Pkcs12), null)
+                ? X509CertificateLoader.LoadPkcs12(read.Export(X509ContentType.Pkcs12), password: null)
                 : read;
         }
         catch (CryptographicException unfit)

@@ -35,6 +35,7 @@ internal sealed class ServerTrust(Func<X509Certificate2Collection>? authorities)
             return $"The server's certificate, {certificate.Subject}, is by no authority that is known here: {unknown}";
         }
 
+        // The brackets are those around an IPv6 address.
         if (!certificate.MatchesHostname(name.Trim('[', ']'), allowCommonName: false))
         {
             return $"The server's certificate, {certificate.Subject}, does not name {name}";
@@ -43,16 +44,19 @@ internal sealed class ServerTrust(Func<X509Certificate2Collection>? authorities)
         return null;
     }
 
+    /// <summary>Returns why a certificate does not chain to a trusted CA; null if it does.</summary>
     private string? ChainError(X509Certificate2 certificate, X509Chain? sent, SslPolicyErrors errors)
     {
         if (authorities is null)
         {
+            // The TLS handshake has already checked the chain against the machine's trust store.
             return errors.HasFlag(SslPolicyErrors.RemoteCertificateChainErrors) ? Status(sent) : null;
         }
 
         using var chain = new X509Chain();
         chain.ChainPolicy.TrustMode = X509ChainTrustMode.CustomRootTrust;
         chain.ChainPolicy.CustomTrustStore.AddRange(authorities());
+        // These are the intermediate certificates that the server sent.
         chain.ChainPolicy.ExtraStore.AddRange(sent?.ChainPolicy.ExtraStore ?? []);
         chain.ChainPolicy.RevocationMode = X509RevocationMode.NoCheck;
         _ = chain.ChainPolicy.ApplicationPolicy.Add(_serverAuthentication);

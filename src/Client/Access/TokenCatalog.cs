@@ -134,7 +134,7 @@ public sealed class TokenCatalog
             Ttl = definition.Ttl is { } ttl ? Format(ttl) : null,
             Expires = definition.Expires,
 
-            // Nodes before 0.4.0 reject these members, also when they are empty.
+            // Empty collections are left out, because nodes before 0.4.0 reject these members even when they are empty.
             Limits = definition.Limits is { Count: > 0 } ? definition.Limits : null,
             Without = definition.Without is { Count: > 0 } ? definition.Without : null,
         };
@@ -161,6 +161,7 @@ public sealed class TokenCatalog
             ),
             cancellation
         );
+        // If the body is malformed, the exception still reports that the change was applied.
         return response.Status is HttpStatusCode.NotFound
             ? null
             : Requests.Body(response, ClientJson.Default.TokenInfo, Outcome.Applied);
@@ -223,7 +224,7 @@ public sealed class TokenCatalog
                 "token.revoke",
                 HttpMethod.Delete,
                 $"{Path}/{KeyPath.Encode(name)}",
-                default,
+                body: default,
                 WriteOptions.Default
             ),
             cancellation
@@ -232,6 +233,7 @@ public sealed class TokenCatalog
     }
 }
 
+/// <summary>The body of the request that creates a token. It has the hash of the secret, never the secret.</summary>
 internal sealed record NewToken(
     TokenRole Role,
     IReadOnlyList<string>? On = null,

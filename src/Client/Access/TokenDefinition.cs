@@ -4,7 +4,10 @@ namespace RaftCluster.Client;
 /// <param name="Role">What it may do.</param>
 public sealed record TokenDefinition(TokenRole Role)
 {
-    /// <summary>The rows that it is limited to, when it may read or write; null for all.</summary>
+    /// <summary>
+    /// Limits a read or write token to tables, such as <c>orders</c>, or to key prefixes, such as <c>kv/app/</c>; null
+    /// for all rows.
+    /// </summary>
     public IReadOnlyList<string>? On { get; init; }
 
     /// <summary>How long it is valid, by the nodes' clocks: from one second to 365 days. Null for no end.</summary>
@@ -16,7 +19,10 @@ public sealed record TokenDefinition(TokenRole Role)
     /// <summary>What it may use of each node, by the names of <see cref="LimitNames"/>; null for no limits.</summary>
     public IReadOnlyDictionary<string, long>? Limits { get; init; }
 
-    /// <summary>What is taken away from it: <c>monitor</c>, <c>leases</c> or <c>subscriptions</c>.</summary>
+    /// <summary>
+    /// The features that it may not use although its role allows them: <c>monitor</c>, <c>leases</c> or
+    /// <c>subscriptions</c>.
+    /// </summary>
     public IReadOnlyList<string>? Without { get; init; }
 }
 
@@ -26,23 +32,23 @@ public sealed record TokenChange
     /// <summary>The limits to set, by the names of <see cref="LimitNames"/>. A null value removes a limit.</summary>
     public IReadOnlyDictionary<string, long?>? Limits { get; init; }
 
-    /// <summary>Replaces the list of what is taken away from the token. An empty list gives everything back.</summary>
+    /// <summary>Replaces the list of features that the token may not use. An empty list allows all.</summary>
     public IReadOnlyList<string>? Without { get; init; }
 }
 
 /// <summary>The names of a caller's limits. Each node counts for itself.</summary>
 public static class LimitNames
 {
-    /// <summary>Requests a second. Each operation of a transaction, batch or upload is one.</summary>
+    /// <summary>Requests per second. Each operation of a transaction, batch or upload is one.</summary>
     public const string Requests = "requests";
 
-    /// <summary>Bytes of request bodies and of documents' updates, a second.</summary>
+    /// <summary>Bytes per second of request bodies and of documents' updates.</summary>
     public const string WriteBytes = "writeBytes";
 
-    /// <summary>Bytes of rows that are read, a second, also those that a filter drops.</summary>
+    /// <summary>Bytes per second of rows that are read, including those that a filter drops.</summary>
     public const string ReadBytes = "readBytes";
 
-    /// <summary>Requests, feeds, watches, waits for locks and documents, at a time.</summary>
+    /// <summary>How many requests, feeds, watches, waits for locks and documents may be open at once.</summary>
     public const string Open = "open";
 }
 

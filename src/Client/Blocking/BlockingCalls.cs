@@ -25,6 +25,7 @@ public static class BlockingCalls
     /// <summary>Waits between two attempts, by blocking the thread if <see cref="IsEnabled"/> is set.</summary>
     internal static Task DelayAsync(TimeSpan pause, TimeProvider time, CancellationToken cancellation)
     {
+        // A blocking wait follows the system's clock, so any other clock, such as a test's, needs a real Task.Delay.
         if (!IsEnabled || time != TimeProvider.System)
         {
             return Task.Delay(pause, time, cancellation);
@@ -40,6 +41,7 @@ public static class BlockingCalls
     private static TTask Start<TTask>(Func<TTask> calls)
     {
         ArgumentNullException.ThrowIfNull(calls);
+        // Under a custom scheduler, start the calls on the thread pool instead. They then use asynchronous I/O.
         if (TaskScheduler.Current != TaskScheduler.Default)
         {
             return Task

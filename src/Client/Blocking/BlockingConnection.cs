@@ -19,10 +19,13 @@ internal sealed class BlockingConnection(BlockingSocket socket, Stream stream) :
     private readonly BufferedStream _input = new(stream, 16 << 10);
     private bool _mustClose;
 
-    /// <summary>Whether another request may follow.</summary>
+    /// <summary>
+    /// Whether another request may follow. A stale socket is one that the server has closed while it was idle.
+    /// </summary>
     internal bool IsReusable =>
         !_mustClose && Stopwatch.GetElapsedTime(_openedAt) < Transport.ConnectionLifetime && !socket.IsStale;
 
+    /// <summary>Sends a request and reads its response. The timer limits the socket's waits meanwhile.</summary>
     /// <exception cref="IOException">The connection broke, or the server does not speak HTTP.</exception>
     internal HttpResponseMessage Exchange(HttpRequestMessage request, AttemptTimer timer)
     {
@@ -38,6 +41,8 @@ internal sealed class BlockingConnection(BlockingSocket socket, Stream stream) :
         }
 
         request.Content?.CopyTo(stream, context: null, timer.Token);
+
+        // Skip interim (1xx) responses.
         do
         {
             response?.Dispose();
@@ -54,6 +59,7 @@ internal sealed class BlockingConnection(BlockingSocket socket, Stream stream) :
     private static byte[] HeadOf(HttpRequestMessage request)
     {
         var address = request.RequestUri!;
+        // Only Host has the brackets of an IPv6 address, and only IdnHost encodes a name in ASCII.
         var host = address.HostNameType is UriHostNameType.IPv6 ? address.Host : address.IdnHost;
         var port = address.IsDefaultPort ? "" : $":{address.Port}";
         var head = new StringBuilder($"{request.Method.Method} {address.PathAndQuery} HTTP/1.1\r\n")
@@ -123,6 +129,8 @@ internal sealed class BlockingConnection(BlockingSocket socket, Stream stream) :
         using var body = new MemoryStream();
         if (Has(headers, "Transfer-Encoding", "chunked"))
         {
+            // A chunk is a line with its hexadecimal length (and perhaps ";extensions"), its bytes, and a line end. A
+            // chunk of length 0 is the last. The trailing headers after it are discarded.
             while (Number(ReadLine().Split(';')[0].Trim(), NumberStyles.AllowHexSpecifier) is > 0 and var length)
             {
                 Copy(length, body);
@@ -137,6 +145,7 @@ internal sealed class BlockingConnection(BlockingSocket socket, Stream stream) :
         }
         else
         {
+            // Without a length, the body ends when the server closes the connection.
             _mustClose = true;
             _input.CopyTo(body);
         }

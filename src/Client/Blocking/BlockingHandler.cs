@@ -10,7 +10,9 @@ namespace RaftCluster.Client;
 /// </summary>
 internal sealed class BlockingHandler(SslClientAuthenticationOptions tls, TimeSpan connectTimeout) : HttpMessageHandler
 {
-    /// <summary>The attempt that a request belongs to.</summary>
+    /// <summary>
+    /// The key of the request option with the timer that limits the attempt. The client sets it on every request.
+    /// </summary>
     internal static readonly HttpRequestOptionsKey<AttemptTimer> Timer = new(nameof(AttemptTimer));
 
     private const int MaximumIdlePerNode = 32;
@@ -23,7 +25,8 @@ internal sealed class BlockingHandler(SslClientAuthenticationOptions tls, TimeSp
         CancellationToken cancellationToken
     )
     {
-        // If the token provider completed asynchronously, this runs on a pool thread. It blocks there too.
+        // This may run on a pool thread after all, if the provider of the access token completed asynchronously. It
+        // then blocks that thread.
         _ = request.Options.TryGetValue(Timer, out var timer);
         var address = request.RequestUri!;
         var idle = _idle.GetOrAdd($"{address.Scheme}://{address.Authority}", static _ => new());
@@ -34,6 +37,7 @@ internal sealed class BlockingHandler(SslClientAuthenticationOptions tls, TimeSp
             if (idle.Count < MaximumIdlePerNode && !_isDisposed && connection.IsReusable)
             {
                 idle.Enqueue(connection);
+                // The queue owns it now, so it must not be disposed below.
                 connection = null;
             }
 
@@ -79,6 +83,7 @@ internal sealed class BlockingHandler(SslClientAuthenticationOptions tls, TimeSp
         var socket = BlockingSocket.Connect(address, connectTimeout, timer);
         if (address.Scheme == Uri.UriSchemeHttp)
         {
+            // Without TLS, the socket itself is the stream.
             return new BlockingConnection(socket, socket);
         }
 
@@ -94,6 +99,7 @@ internal sealed class BlockingHandler(SslClientAuthenticationOptions tls, TimeSp
                 }
             );
             var connection = new BlockingConnection(socket, secured);
+            // The connection owns the stream now, so it must not be disposed below.
             secured = null;
             return connection;
         }

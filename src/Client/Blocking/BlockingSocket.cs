@@ -13,7 +13,9 @@ internal sealed class BlockingSocket(Socket socket) : Stream
     /// <summary>The attempt that uses the connection; null while none does.</summary>
     internal AttemptTimer? Timer { get; set; }
 
-    /// <summary>Whether an idle connection was closed by the other side.</summary>
+    /// <summary>
+    /// Whether an idle connection was closed by the other side. No response is due on it, so it is readable only then.
+    /// </summary>
     internal bool IsStale => socket.Poll(TimeSpan.Zero, SelectMode.SelectRead);
 
     public override bool CanRead => true;
@@ -44,6 +46,7 @@ internal sealed class BlockingSocket(Socket socket) : Stream
                 socket = new Socket(host.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
                 Connect(socket, new IPEndPoint(host, address.Port), timeout, timer);
                 var connected = new BlockingSocket(socket) { Timer = timer };
+                // The stream owns the socket now, so the finally block must not dispose it.
                 socket = null;
                 return connected;
             }
@@ -80,6 +83,7 @@ internal sealed class BlockingSocket(Socket socket) : Stream
         {
             Wait(SelectMode.SelectWrite);
             var count = socket.Send(buffer, SocketFlags.None, out var error);
+            // This throws if the connection broke. If the send would block, nothing was sent, and the loop tries again.
             _ = IsDone(error);
             buffer = buffer[Math.Max(count, 0)..];
         }
@@ -112,7 +116,8 @@ internal sealed class BlockingSocket(Socket socket) : Stream
         }
         catch (SocketException begun) when (begun.SocketErrorCode is SocketError.WouldBlock or SocketError.InProgress)
         {
-            // Windows reports a failure as an error, and others as readiness to write.
+            // Wait until the connection is made or has failed. Windows signals a failure by SelectError, and other
+            // systems by SelectWrite. The socket's error code then tells which it was.
             while (
                 !socket.Poll(AttemptTimer.Period, SelectMode.SelectWrite)
                 && !socket.Poll(TimeSpan.Zero, SelectMode.SelectError)
@@ -135,6 +140,7 @@ internal sealed class BlockingSocket(Socket socket) : Stream
         Transport.Configure(socket);
     }
 
+    /// <summary>True if a socket call succeeded, and false if it would block. Any other error is thrown.</summary>
     private static bool IsDone(SocketError error) =>
         error switch
         {
@@ -143,6 +149,9 @@ internal sealed class BlockingSocket(Socket socket) : Stream
             _ => throw new IOException("The connection broke.", new SocketException((int)error)),
         };
 
+    /// <summary>
+    /// Blocks until the socket is ready. Each tick lets the timer cancel its token if the attempt has timed out.
+    /// </summary>
     private void Wait(SelectMode mode)
     {
         Timer!.Token.ThrowIfCancellationRequested();

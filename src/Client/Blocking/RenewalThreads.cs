@@ -13,7 +13,10 @@ internal sealed class RenewalThreads : TimeProvider
     /// </summary>
     internal const int MaximumThreads = 64;
 
-    /// <summary>How long a due timer waits for a thread that may block, so that a short burst needs no pool.</summary>
+    /// <summary>
+    /// The last free thread fires a timer this much later than it is due. Another thread may become free meanwhile and
+    /// take it, so that a short burst of renewals does not depend on the thread pool.
+    /// </summary>
     private static readonly TimeSpan _maximumDelay = TimeSpan.FromMilliseconds(200);
 
     private static readonly TimeSpan _idleTimeout = TimeSpan.FromSeconds(10);
@@ -23,6 +26,7 @@ internal sealed class RenewalThreads : TimeProvider
         Comparer<Timer>.Create(static (one, other) => (one.DueAt, one.Number).CompareTo((other.DueAt, other.Number)))
     );
 
+    // Numbers the timers, so that two with the same due time stay distinct in the set.
     private long _timers;
     private int _threads;
     private int _idleThreads;
@@ -35,6 +39,9 @@ internal sealed class RenewalThreads : TimeProvider
         return timer;
     }
 
+    /// <summary>
+    /// Sets when a timer fires, which is never for an infinite time. Returns false if it is disposed.
+    /// </summary>
     private bool Schedule(Timer timer, TimeSpan dueTime, bool disposes)
     {
         lock (_gate)
@@ -48,6 +55,7 @@ internal sealed class RenewalThreads : TimeProvider
 
             timer.DueAt = GetTimestamp() + (long)(dueTime.TotalSeconds * TimestampFrequency);
             _ = _due.Add(timer);
+            // The timer is due before all others, so wake a thread to shorten its wait.
             if (_due.Min == timer)
             {
                 Monitor.Pulse(_gate);
@@ -72,6 +80,7 @@ internal sealed class RenewalThreads : TimeProvider
     {
         while (Next(out var isLastThread) is { } timer)
         {
+            // The last free thread must stay free for other timers, so its renewal uses asynchronous I/O.
             BlockingCalls.IsEnabled = !isLastThread;
             timer.Fire();
             lock (_gate)
@@ -81,6 +90,7 @@ internal sealed class RenewalThreads : TimeProvider
         }
     }
 
+    /// <summary>Waits for the earliest timer. The last thread is the only idle one, when no more may start.</summary>
     /// <returns>The next timer, once it is due; null when this thread is to end.</returns>
     private Timer? Next(out bool isLastThread)
     {
@@ -97,6 +107,7 @@ internal sealed class RenewalThreads : TimeProvider
                     wait += _maximumDelay;
                 }
 
+                // Take the due timer, and have another thread wait for the next one.
                 if (wait <= TimeSpan.Zero)
                 {
                     _ = _due.Remove(first!);
@@ -106,6 +117,7 @@ internal sealed class RenewalThreads : TimeProvider
                     return first;
                 }
 
+                // End after a long idle time, unless this is the only thread that waits for a pending timer.
                 if (GetElapsedTime(idleSince) >= _idleTimeout && (first is null || _idleThreads > 1))
                 {
                     _idleThreads--;
@@ -114,6 +126,7 @@ internal sealed class RenewalThreads : TimeProvider
                     return null;
                 }
 
+                // One more millisecond keeps the cast from rounding down, which would wake the thread too early.
                 _ = Monitor.Wait(_gate, (int)Math.Min(wait.TotalMilliseconds + 1, _idleTimeout.TotalMilliseconds));
             }
         }

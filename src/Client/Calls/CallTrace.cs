@@ -12,9 +12,12 @@ internal sealed class CallTrace : IDisposable
 
     private static readonly ActivitySource _source = new(SourceName);
 
+    // Null if nothing listens to the source. The call is then only counted in the metrics.
     private readonly Activity? _activity;
     private readonly Call _call;
     private readonly ClientTelemetry _telemetry;
+
+    // The timestamp of the call's start; null if nothing listens to the duration metric.
     private readonly long? _started;
     private int _attempts;
     private Uri? _endpoint;
@@ -105,6 +108,7 @@ internal sealed class CallTrace : IDisposable
         }
     }
 
+    /// <summary>Ends the call: records it in the metrics, and stops its activity.</summary>
     public void Dispose()
     {
         _telemetry.Ended(_call, _started, _endpoint, _error);

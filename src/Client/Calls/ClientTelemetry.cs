@@ -60,6 +60,7 @@ internal sealed partial class ClientTelemetry
         return tags;
     }
 
+    /// <summary>An attempt's result as a label: the error code of its response, or else how far it got.</summary>
     internal static string ResultOf(Attempt attempt) =>
         attempt switch
         {
@@ -72,6 +73,9 @@ internal sealed partial class ClientTelemetry
     /// <summary>Returns the start timestamp of a call; null if the duration metric has no listener.</summary>
     internal long? Start() => _duration.Enabled ? _time.GetTimestamp() : null;
 
+    /// <summary>
+    /// Records the duration of a call. <paramref name="started"/> is the result of <see cref="Start"/>.
+    /// </summary>
     internal void Ended(Call call, long? started, Uri? endpoint, string? error)
     {
         if (started is not { } start)

@@ -8,9 +8,14 @@ namespace RaftCluster.Client;
 /// </summary>
 internal sealed class EndpointSelector(ImmutableArray<Uri> endpoints, bool followLeader, NodeMonitor monitor)
 {
+    // The index of the current endpoint.
     private int _current;
     private volatile Uri? _leader;
+
+    // The members' addresses by their ids.
     private volatile ImmutableDictionary<string, Uri> _urls = ImmutableDictionary<string, Uri>.Empty;
+
+    // The id of a leader whose address is unknown, until a caller starts to look it up.
     private string? _unresolved;
     private volatile bool _mayResolve = true;
 
@@ -41,7 +46,10 @@ internal sealed class EndpointSelector(ImmutableArray<Uri> endpoints, bool follo
         }
     }
 
-    /// <summary>Records the leader that a response named by id or by address.</summary>
+    /// <summary>
+    /// Records the leader. <paramref name="named"/> is its id or its address, as a response named it.
+    /// <paramref name="url"/> is its address, if the caller knows that.
+    /// </summary>
     internal void LearnLeader(string? named, Uri? url)
     {
         if (!followLeader || (named is null && url is null))
@@ -58,6 +66,7 @@ internal sealed class EndpointSelector(ImmutableArray<Uri> endpoints, bool follo
             url = address;
         }
 
+        // The name is an id. If its address is unknown, leave it for TakeUnresolvedLeader.
         if (url is null && named is not null && !_urls.TryGetValue(named, out url))
         {
             Volatile.Write(ref _unresolved, named);
@@ -70,6 +79,7 @@ internal sealed class EndpointSelector(ImmutableArray<Uri> endpoints, bool follo
             return;
         }
 
+        // Most responses name the same leader, so avoid a write to the shared field.
         if (_leader != url)
         {
             _leader = url;
@@ -103,7 +113,9 @@ internal sealed class EndpointSelector(ImmutableArray<Uri> endpoints, bool follo
         LearnLeader(status.Leader?.Id, status.Leader?.Url);
     }
 
-    /// <summary>The first endpoint from this one on that is not silent; this one if all are.</summary>
+    /// <summary>
+    /// The first endpoint from this one on that the monitor does not avoid as unresponsive; this one if it avoids all.
+    /// </summary>
     private int FirstUsableIndex(int current)
     {
         for (var step = 0; step < endpoints.Length; step++)

@@ -14,13 +14,14 @@ internal sealed class Failures
     /// <summary>The error of a node that reported the write as applied. No later failure overrides it.</summary>
     internal RaftClusterException? Applied { get; private set; }
 
+    /// <summary>Records a failed attempt. A node may respond with an error although it has applied the write.</summary>
     internal void Record(Uri endpoint, Attempt attempt, bool mayBeApplied)
     {
         _last[endpoint] = attempt;
         _lastEndpoint = endpoint;
-        if (attempt is Attempt.Responded { Problem.Outcome: Outcome.Applied } late)
+        if (attempt is Attempt.Responded { Problem.Outcome: Outcome.Applied } response)
         {
-            Applied = new RaftClusterException(late.Failure, endpoint);
+            Applied = new RaftClusterException(response.Failure, endpoint);
         }
 
         MayBeApplied |= mayBeApplied || Applied is not null;
@@ -45,6 +46,7 @@ internal sealed class Failures
             );
     }
 
+    // NotSent: the request certainly never reached the node. Lost: it may have, and no response arrived.
     private static Exception? Cause(Attempt attempt) =>
         attempt switch
         {

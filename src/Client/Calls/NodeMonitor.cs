@@ -21,9 +21,14 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
     private readonly ConcurrentDictionary<Uri, Node> _nodes = new();
     private readonly TimeProvider _time = options.Time;
     private readonly Lock _gate = new();
+
+    // Whether any node was ever unusable. Until then, calls skip the lookup of their node.
     private volatile bool _hasSeenSilence;
 
-    /// <summary>How long an attempt waits before its node is probed, and how long the probe may take.</summary>
+    /// <summary>
+    /// How long an attempt waits before its node is probed, and how long the node then has to respond. The two together
+    /// make up the option <c>SilenceTimeout</c>.
+    /// </summary>
     internal TimeSpan Interval { get; } = Timeouts.Of(options.SilenceTimeout) / 2;
 
     internal TimeProvider Time => _time;
@@ -59,18 +64,18 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
             return false;
         }
 
-        Probe(node, unlessSince: null);
+        Probe(node);
         return true;
     }
 
     /// <summary>
     /// Advances failure detection for a node at which an attempt has waited for at least one interval.
     /// </summary>
-    /// <returns>Whether the node is silent.</returns>
+    /// <returns>Whether the node is silent or cut off, so that the attempt should be abandoned.</returns>
     internal bool Check(Uri endpoint)
     {
         var node = NodeAt(endpoint);
-        Probe(node, unlessSince: null);
+        Probe(node);
         if (node.IsUnusable)
         {
             return true;
@@ -78,12 +83,14 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
 
         if (SuspectedAt(node) is { } suspectedAt && !IsRecent(suspectedAt))
         {
+            // The node has been suspect for a full interval. Only a witness that responds after that time counts.
             var overdueAt = suspectedAt + (long)(Interval.TotalSeconds * _time.TimestampFrequency);
-            // The slower the witness responded, the more time the suspect gets.
+            // A slow witness hints at a slow network, so the suspect gets three times as long as the witness took.
             if (HasWitness(node, overdueAt, probe => _time.GetElapsedTime(probe.SentAt) >= probe.Duration * 3))
             {
                 lock (_gate)
                 {
+                    // Bytes may have arrived meanwhile and cleared the suspicion.
                     node.IsSilent = node.IsSuspect;
                 }
             }
@@ -136,7 +143,7 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
             }
             else
             {
-                Probe(witness, unlessSince: since);
+                Probe(witness, notBefore: since);
             }
         }
 
@@ -145,12 +152,12 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
 
     /// <summary>Probes a node, unless a probe is in flight or one was sent within the interval.</summary>
     /// <param name="node">The node.</param>
-    /// <param name="unlessSince">A probe sent before this time does not count as recent.</param>
-    private void Probe(Node node, long? unlessSince)
+    /// <param name="notBefore">A probe sent before this timestamp does not count as recent.</param>
+    private void Probe(Node node, long notBefore = long.MinValue)
     {
         lock (_gate)
         {
-            if (node.IsProbeInFlight || (IsRecent(node.ProbedAt) && node.ProbedAt >= (unlessSince ?? long.MinValue)))
+            if (node.IsProbeInFlight || (IsRecent(node.ProbedAt) && node.ProbedAt >= notBefore))
             {
                 return;
             }
@@ -186,10 +193,11 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
             return await http.SendAsync(request, cancellation);
         }
 
-        // The timer gets a monitor of its own: a probe starts no probes, and a proxy's bytes are not the node's.
+        // A blocking request needs an AttemptTimer, which reports to a monitor. It gets a throwaway one, so that this
+        // probe starts no further probes, and an error page from a proxy does not count as a sign of life.
         var unwatched = new NodeMonitor(options with { Endpoints = [endpoint] }, http);
         var limit = _probeTimeout + Interval;
-        var limits = new AttemptLimits(limit, limit, AbandonsSilentNode: false);
+        var limits = new AttemptLimits(Idle: limit, Total: limit, AbandonsSilentNode: false);
         using var timer = new AttemptTimer(unwatched, endpoint, limits, cancellation);
         return await transport.SendAsync(request, endpoint, timer);
     }
@@ -199,6 +207,7 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
         try
         {
             using var timeout = new CancellationTokenSource(_probeTimeout + Interval, _time);
+            // The check "store" is excluded, because it would make the node write to its disk for each probe.
             using var request = Requests.Message(options, HttpMethod.Get, node.Endpoint, "/readyz?exclude=store");
             using var response = await SendProbeAsync(request, node.Endpoint, timeout.Token);
             // A node that is not ready, or rejects the probe, is still alive. A 502 or 504 may come from a proxy in
@@ -210,6 +219,7 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
 
             await response.Content.LoadIntoBufferAsync(MaxProbeResponseLength, timeout.Token);
             var checks = await response.Content.ReadAsStringAsync(timeout.Token);
+            // The response has a line "[-]name: reason" for each failed check.
             var hasLeader = !checks.Contains("[-]leader:", StringComparison.Ordinal);
             node.Responded = new ProbeResult(node.ProbedAt, _time.GetElapsedTime(node.ProbedAt), hasLeader);
             node.IsCutOff &= !hasLeader;
@@ -240,9 +250,13 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
         internal long ProbedAt = long.MinValue;
         internal long SuspectedAt;
         internal bool IsProbeInFlight;
+
+        // Nothing was received from it for an interval. It becomes silent only once a witness confirms that.
         internal volatile bool IsSuspect;
         internal volatile bool IsSilent;
         internal volatile bool IsCutOff;
+
+        // The last probe that got a response; null for none.
         internal volatile ProbeResult? Responded;
 
         internal Uri Endpoint => endpoint;

@@ -11,10 +11,18 @@ internal sealed class PageSizes(int? specified)
     private const int TargetBytes = 1 << 20;
     private const int MaxRows = 100_000;
 
-    /// <summary>The size of the next page.</summary>
+    /// <summary>A page is at most this many times as large as the last one, because later rows may be longer.</summary>
+    private const long MaxGrowth = 8;
+
+    private const int ShrinkDivisor = 16;
+
+    /// <summary>The size of the next page, in rows.</summary>
     internal int Next { get; private set; } = specified ?? First;
 
-    /// <summary>The maximum response size in bytes; null for no limit.</summary>
+    /// <summary>
+    /// The maximum response size in bytes; null for no limit. There is none if the page can't be made smaller, because
+    /// the caller has specified its size, or it has one row.
+    /// </summary>
     internal int? Max => specified is null && Next > 1 ? MaxResponseLength : null;
 
     /// <summary>Adjusts the size after a page was read.</summary>
@@ -22,12 +30,13 @@ internal sealed class PageSizes(int? specified)
     {
         if (specified is null && rows > 0)
         {
-            Next = (int)Math.Clamp((long)TargetBytes * rows / Math.Max(1, bytes), 1, Math.Min(MaxRows, 8L * Next));
+            var rowsForTarget = (long)TargetBytes * rows / Math.Max(1, bytes);
+            Next = (int)Math.Clamp(rowsForTarget, 1, Math.Min(MaxRows, MaxGrowth * Next));
         }
     }
 
     /// <summary>Reduces the size after a response exceeded <see cref="Max"/>.</summary>
-    internal void WasTooLong() => Next = Math.Max(1, Next / 16);
+    internal void WasTooLong() => Next = Math.Max(1, Next / ShrinkDivisor);
 }
 
 /// <summary>A response exceeded the call's size limit.</summary>

@@ -16,6 +16,7 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
 
     internal bool ThrowsOnRejection(WriteOptions write) => write.ThrowOnRefusal ?? options.ThrowOnRefusal;
 
+    /// <summary>Builds a read. The name is that of the operation in traces, and the target is path and query.</summary>
     internal Call Read(string name, string target, ReadOptions read)
     {
         var consistency =
@@ -36,6 +37,8 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
                 ("Raft-R", read.R?.ToString()),
                 ("Raft-Sloppy", BooleanText(read.Sloppy))
             ),
+            // Only a session read sends the client's token. A session or linearizable response is at least as new as
+            // all that this client has seen, so it advances the token.
             Session = consistency is Consistency.Session ? session.Token : null,
             FollowsSession = consistency is Consistency.Session,
             PrefersLeader = consistency is Consistency.Linearizable,
@@ -44,6 +47,7 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
         };
     }
 
+    /// <summary>Builds a write. The name is that of the operation in traces, such as <c>kv.put</c>.</summary>
     internal Call Write(string name, HttpMethod method, string target, ReadOnlyMemory<byte> body, WriteOptions write)
     {
         var headers = new List<(string, string)>(2);
@@ -54,7 +58,8 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
 
         if (name == "table.define")
         {
-            // Without this header, a 0.3.0 node interprets some definitions as a 0.2.0 request to stop sharing.
+            // The client of release 0.2.0 stopped sharing a table by writing a definition without sites, and sent no
+            // User-Agent. A 0.3.0 node recognizes that by the missing header, so without it the node might unshare.
             headers.Add(("User-Agent", "RaftCluster.Client"));
         }
 
@@ -63,12 +68,14 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
             headers.Add(("Raft-Durability", WireNames.Of(write.Durability)));
         }
 
-        string? granted = null;
+        // The session token of a fence's grant. It is sent along, so that a restored cluster, which reuses fence
+        // numbers, rejects the write.
+        string? grantSession = null;
         foreach (var fence in write.Fences.IsDefault ? [] : write.Fences)
         {
             headers.Add(("Raft-Fence", Header(fence)));
             // Use only this client's grants: another client's may come from another site, the row's home.
-            granted ??= fence.Grant?.Client == session ? fence.Grant?.Session : null;
+            grantSession ??= fence.Grant?.Client == session ? fence.Grant?.Session : null;
         }
 
         headers.AddRange(
@@ -84,12 +91,14 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
             Body = body,
             ContentType = HeaderText.OrNone(write.ContentType, "The content type"),
             Headers = [.. headers],
-            Session = granted,
-            IsFenced = granted is not null,
+            Session = grantSession,
+            IsFenced = grantSession is not null,
             PrefersLeader = true,
             AdvancesSession = true,
             Timeout = write.Patience,
             IdempotencyKey = write.Idempotency.KeyOf(options.Idempotent),
+            // RepeatsAfter is set if an earlier call, that long ago, may have made this same write. The first attempt
+            // is then dated back to that call.
             IsRepeat = write.RepeatsAfter is null ? FirstAttemptFlag(method, target, write) : true,
             RepeatsOtherCall = write.RepeatsAfter is not null,
             FirstTriedAt =
@@ -100,7 +109,11 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
         };
     }
 
-    /// <summary>The value of <c>Idempotency-Repeat</c>; null for no header.</summary>
+    /// <summary>
+    /// The value of <c>Idempotency-Repeat</c>; null for no header. A table without a leader stores no idempotency keys,
+    /// so the client tells it whether this is a retry, how many milliseconds ago the first attempt started, and whether
+    /// all attempts had the same key.
+    /// </summary>
     internal static string? RepeatOf(Call call, TimeProvider time) =>
         call switch
         {

@@ -35,6 +35,11 @@ internal static class RetryPolicy
     /// <summary>The error code of a node that is low on disk space.</summary>
     internal const string DiskFullCode = "disk-full";
 
+    /// <summary>
+    /// Decides what follows an attempt. <c>NotSent</c> never reached a node, whereas <c>Lost</c> may have, and got no
+    /// response. A <c>RepeatableWrite</c> is applied once even if it is sent twice, and a plain <c>Write</c> may be
+    /// applied twice.
+    /// </summary>
     internal static Verdict Decide(CallKind kind, Attempt attempt) =>
         (attempt, kind) switch
         {
@@ -43,7 +48,8 @@ internal static class RetryPolicy
             (Attempt.Lost, _) => Verdict.Retry,
             (Attempt.Responded response, _) when IsResult(response) => Verdict.Done,
             (Attempt.Responded response, CallKind.Read) => AfterRead(response),
-            // A table without a leader stores no idempotency keys, so a retry would be a new write.
+            // Too few replicas of a table without a leader had the write in time. Such a table stores no idempotency
+            // keys, so a retry would be a new write.
             (Attempt.Responded { Problem.Code: "copies-timeout" }, _) => Verdict.Unknown,
             // The write is applied at its home site. A retry with the same key keeps waiting until it has replicated to
             // this site.
@@ -95,6 +101,7 @@ internal static class RetryPolicy
         || response.Status switch
         {
             _ when response.Problem?.Outcome is Outcome.Unknown => false,
+            // The first attempt itself may have made the context (Raft-Resolve) stale.
             HttpStatusCode.PreconditionFailed => response.Problem?.Field is not "Raft-Resolve",
             // The state machine returns these codes only after it has checked the key.
             HttpStatusCode.Conflict => response.Problem?.Code
@@ -118,6 +125,7 @@ internal static class RetryPolicy
         || response.Status is HttpStatusCode.NotModified
         // A missing row is a valid result. An unknown path is a client bug or an older node.
         || (response.Status is HttpStatusCode.NotFound && response.Problem?.Code is not "no-such-resource")
+        // A failed condition on a row is a valid result too, but a stale fence is an error.
         || (response.Status is HttpStatusCode.PreconditionFailed && response.Problem?.Code is not FencedCode);
 
     private static Verdict AfterRead(Attempt.Responded response) =>
@@ -131,6 +139,7 @@ internal static class RetryPolicy
         response.Failure.Outcome switch
         {
             Outcome.Unknown => Verdict.Unknown,
+            // The write is applied, although the response is an error. It must not be sent again.
             Outcome.Applied => Verdict.Fail,
             // The caller of a lock chooses its own wait, so don't retry "held". A full disk may clear, but not within a
             // call's timeout.

@@ -9,6 +9,7 @@ namespace RaftCluster.Client;
 /// </summary>
 internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, Requests requests)
 {
+    // Whether this is kv, whose keys may be any bytes, and longer than those of other tables.
     private readonly bool _isOpaque = path == "/v1/kv";
 
     internal async Task<GetResult> GetAsync(string key, ReadOptions? options, CancellationToken cancellation)
@@ -90,7 +91,11 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
         CancellationToken cancellation
     )
     {
-        options = (options ?? WriteOptions.Default) with { ContentType = "application/merge-patch+json" };
+        // A patch may set a TTL, which goes into the query, but no lease. So the check below sees no TTL.
+        options = (options ?? WriteOptions.Default) with
+        {
+            ContentType = "application/merge-patch+json",
+        };
         var target = $"{path}/{KeyPath.Encode(key, _isOpaque)}{TtlQuery(options.TimeToLive)}";
         var call = requests.Write(
             $"{name}.patch",
@@ -120,6 +125,7 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
         options ??= WriteOptions.Default;
         var call = requests.Write($"{name}.insert", HttpMethod.Post, path, value, RequireNoExpiry(options));
         var response = await dispatcher.SendAsync(call, cancellation);
+        // An insert creates its row, so the missing thing is the table.
         if (response.Status is HttpStatusCode.NotFound)
         {
             throw new RaftClusterException(response.Failure with { Outcome = Outcome.NotApplied }, endpoint: null);
@@ -139,10 +145,14 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
     internal Task<DeleteResult> DeletePrefixAsync(string prefix, WriteOptions? options, CancellationToken cancellation)
     {
         ArgumentNullException.ThrowIfNull(prefix);
+        // An empty prefix deletes all rows, which the node does only if "all" confirms it.
         var target = prefix.Length == 0 ? $"{path}?prefix=&all=true" : $"{path}?prefix={KeyText.Escape(prefix)}";
         return DeleteTargetAsync(target, key: null, options, cancellation);
     }
 
+    /// <summary>
+    /// Lists a range page by page. Unless the query has a page size, that adapts to the size of the rows.
+    /// </summary>
     internal async IAsyncEnumerable<Row> ListAsync(
         RangeQuery query,
         ReadOptions? options,
@@ -173,6 +183,7 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
             }
             catch (ResponseTooLongException)
             {
+                // Request the same page again, with fewer rows.
                 sizes.WasTooLong();
                 continue;
             }
@@ -199,13 +210,13 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
         string? after,
         ReadOptions? options,
         CancellationToken cancellation
-    ) => (await ReadPageAsync(query, after, options, max: null, cancellation)).Page;
+    ) => (await ReadPageAsync(query, after, options, maxResponseBytes: null, cancellation)).Page;
 
     private async Task<(RangePage Page, int Bytes)> ReadPageAsync(
         RangeQuery query,
         string? after,
         ReadOptions? options,
-        int? max,
+        int? maxResponseBytes,
         CancellationToken cancellation
     )
     {
@@ -215,7 +226,7 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
         var response = await dispatcher.SendAsync(
             requests.Read($"{name}.list", target, options) with
             {
-                MaxResponse = max,
+                MaxResponse = maxResponseBytes,
             },
             cancellation
         );
@@ -233,6 +244,7 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
         return ListBody(response).Count ?? throw Requests.Malformed("a count");
     }
 
+    // Deletes one row, or the rows of a prefix if the key is null.
     private async Task<DeleteResult> DeleteTargetAsync(
         string target,
         string? key,
@@ -294,6 +306,7 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
         && options.When == Precondition.None
         && !options.Idempotency.IsGiven;
 
+    // A failed precondition is an ordinary result, unless the caller has chosen to get exceptions.
     private void ThrowIfRejected(Attempt.Responded response, string? key, WriteOptions options)
     {
         if (response.Status is HttpStatusCode.PreconditionFailed && requests.ThrowsOnRejection(options))
@@ -310,6 +323,7 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
         var replayed = response.Headers.Replayed;
         switch (response.Status)
         {
+            // Without a replica count, 202 means that only the leader has the write.
             case HttpStatusCode.Accepted when response.Headers.Copies is null:
                 return new PutResult.Accepted { Replayed = replayed };
             case HttpStatusCode.PreconditionFailed:
@@ -319,6 +333,7 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
                 throw new RaftClusterException(response.Failure with { Outcome = Outcome.NotApplied }, endpoint: null);
             default:
                 var body = Requests.Body(response, ClientJson.Default.PutBody, Outcome.Applied);
+                // A sloppy write that missed its quorum gets 202 in place of 201, so only its version tells.
                 var isNew =
                     response.Status is HttpStatusCode.Created
                     || (response.Status is HttpStatusCode.Accepted && body.Version == 1);

@@ -38,6 +38,8 @@ internal static class RowUpdate
         {
             var read = (await get(key, fresh, cancellationToken)).Row;
             var value = change(read);
+            // A lost race must come back as a result and not as an exception, so that the loop can retry. The row keeps
+            // its content type and its lease, unless the caller specifies others or a TTL.
             var write = options with
             {
                 When = read is null ? Precondition.Absent : Precondition.AtRevision(read.Revision),
@@ -58,7 +60,8 @@ internal static class RowUpdate
             }
             catch (RaftClusterException ended) when (ended.Code is "lease-absent" && write.Lease != options.Lease)
             {
-                // The row's lease ended after the read, which deleted the row. Read again.
+                // The lease was the row's and not the caller's. It ended after the read, which deleted the row, so
+                // read again.
             }
 
             var pause = Backoff.Of(pauses, _firstPause, _maxPause, Random.Shared.NextDouble());
@@ -79,8 +82,8 @@ internal static class RowUpdate
     }
 
     /// <summary>
-    /// Merges versions into one row. Columns that the type lacks come from the version that equals the result, or else
-    /// from the first.
+    /// Resolves a conflict by merging its versions into one row. Columns that the type lacks come from the version that
+    /// equals the result, or else from the first. There are no versions if all of them were deletes.
     /// </summary>
     internal static byte[] Merged<T>(List<JsonElement> versions, Func<IReadOnlyList<T>, T> merge, JsonTypeInfo<T> type)
     {
@@ -89,7 +92,7 @@ internal static class RowUpdate
         var after = Columns(merge(values), type);
         var baseVersion = Math.Max(0, before.FindIndex(one => JsonNode.DeepEquals(one, after)));
         return versions.Count == 0
-            ? Overlay([], [], after)
+            ? Overlay(row: [], before: [], after)
             : Overlay(JsonObject.Create(versions[baseVersion])!, before[baseVersion], after);
     }
 
@@ -104,6 +107,10 @@ internal static class RowUpdate
             var ttl => ttl == Timeout.InfiniteTimeSpan ? null : ttl,
         };
 
+    /// <summary>
+    /// Applies the difference between <paramref name="before"/> and <paramref name="after"/> to a row, and returns its
+    /// JSON. The other columns of the row stay as they are.
+    /// </summary>
     private static byte[] Overlay(JsonObject row, JsonObject before, JsonObject after)
     {
         foreach (var (name, _) in before.Where(column => !after.ContainsKey(column.Key)))

@@ -22,6 +22,7 @@ internal sealed class SessionTracker
 
     private volatile TokenState? _current;
 
+    /// <summary>The newest token; null for none. Setting it adopts the session of another client.</summary>
     internal string? Token
     {
         get => _current?.Token;
@@ -50,17 +51,22 @@ internal sealed class SessionTracker
             return;
         }
 
+        // A node at revision 0 may not have the marker yet, so a different marker from it proves nothing, unless it
+        // has rejected the token.
         var length = rejects || revision > 0 ? MarkedHistoryLength : HistoryLength;
+
+        // Try again whenever a concurrent response has replaced the token first.
         while (true)
         {
             var current = _current;
-            var shouldReplace =
-                current is null
-                || (
-                    current.Revision is { } known
-                        ? revision >= known || IsOtherHistory(token, current.Token, length)
-                        : advances
-                );
+            var shouldReplace = current switch
+            {
+                null => true,
+                // Revisions of different histories can't be compared, so the token of another history always wins.
+                { Revision: { } known } => revision >= known || IsOtherHistory(token, current.Token, length),
+                // The current token has no revision to compare with.
+                _ => advances,
+            };
             if (
                 !shouldReplace
                 || current?.Token == token
@@ -72,6 +78,10 @@ internal sealed class SessionTracker
         }
     }
 
+    /// <summary>
+    /// Whether two tokens differ in their first <paramref name="length"/> characters. A token that is too short to name
+    /// a history differs from none.
+    /// </summary>
     private static bool IsOtherHistory(string one, string other, int length) =>
         Math.Min(one.Length, other.Length) > HistoryLength && string.CompareOrdinal(one, 0, other, 0, length) != 0;
 

@@ -43,7 +43,11 @@ internal sealed class WriteBatcher(TimeProvider time, Func<Call, Uri, TimeSpan, 
     internal const int MaxItems = 256;
 
     private const int MaxBytes = 1 << 20;
+
+    /// <summary>An estimate of an item's bytes besides its value.</summary>
     private const int ItemOverheadBytes = 512;
+
+    /// <summary>How long writes are sent individually to a node that does not support batches.</summary>
     private static readonly TimeSpan _unbatchedPeriod = TimeSpan.FromSeconds(30);
 
     private static readonly JsonWriterOptions _writing = new()
@@ -113,6 +117,7 @@ internal sealed class WriteBatcher(TimeProvider time, Func<Call, Uri, TimeSpan, 
         }
     }
 
+    /// <summary>Takes the next batch from the queue; null if none should be sent now.</summary>
     private List<PendingWrite>? TakeBatch(NodeQueue queue, Uri endpoint)
     {
         lock (queue)
@@ -283,6 +288,7 @@ internal sealed class WriteBatcher(TimeProvider time, Func<Call, Uri, TimeSpan, 
         var problem = item.TryGetProperty("problem", out var problemJson)
             ? problemJson.Deserialize(ClientJson.Default.Problem)
             : null;
+        // A batch reports the delete of a missing row as a success. Sent alone, it would get 404.
         if (item.TryGetProperty("deleted", out var deleted) && deleted.ValueKind == JsonValueKind.False)
         {
             status = HttpStatusCode.NotFound;
@@ -389,6 +395,7 @@ internal sealed class WriteBatcher(TimeProvider time, Func<Call, Uri, TimeSpan, 
         public TaskCompletionSource<Attempt?> Completion { get; } =
             new(TaskCreationOptions.RunContinuationsAsynchronously);
 
+        /// <summary>The time until its limit, but always more than zero.</summary>
         public TimeSpan Left(TimeProvider time) =>
             limit - time.GetElapsedTime(since) is { Ticks: > 0 } left ? left : TimeSpan.FromMilliseconds(1);
 

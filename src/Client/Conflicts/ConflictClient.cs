@@ -72,6 +72,8 @@ public sealed class ConflictClient
                 _requests.Read("conflict.list", target, ReadOptions.Default),
                 cancellation
             );
+
+            // The dispatcher returns a 404 instead of throwing. Here it means that the table does not exist.
             var page =
                 response.Status is HttpStatusCode.NotFound
                     ? throw new RaftClusterException(response.Failure, endpoint: null)
@@ -147,6 +149,8 @@ public sealed class ConflictClient
         call =
             read.Context.Length == 0 ? call : call with { Headers = [.. call.Headers, ("Raft-Resolve", read.Context)] };
         var response = await _dispatcher.SendAsync(call, cancellation);
+
+        // For a delete, a 404 is no error: the row is gone already.
         if (response.Status is HttpStatusCode.NotFound && value is not null)
         {
             throw new RaftClusterException(response.Failure with { Outcome = Outcome.NotApplied }, endpoint: null);
@@ -210,19 +214,19 @@ public sealed class ConflictClient
             return "";
         }
 
-        // Use the expiry of the versions that equal the new value, or else of all versions. Null means no expiry, and 0
-        // an explicit "never".
+        // Use the latest expiry of the versions that equal the new value, or else of all versions. Two values mean
+        // "never", and win: null in a table without a default TTL, which needs no parameter, and 0 in one with it.
         var matching = versions.Where(version => IsSame(version.Value, value)).ToList();
-        var left = (matching.Count > 0 ? matching : versions).Select(static version => version.TtlMs).ToList();
-        if (left.Contains(null))
+        var ttls = (matching.Count > 0 ? matching : versions).Select(static version => version.TtlMs).ToList();
+        if (ttls.Contains(null))
         {
             return "";
         }
 
         // Nodes reject a TTL below 100 ms.
-        return left.Contains(0)
+        return ttls.Contains(0)
             ? "?ttl=never"
-            : string.Create(CultureInfo.InvariantCulture, $"?ttl={Math.Max(100, left.Max()!.Value)}ms");
+            : string.Create(CultureInfo.InvariantCulture, $"?ttl={Math.Max(100, ttls.Max()!.Value)}ms");
     }
 
     private static bool IsSame(JsonElement version, ReadOnlyMemory<byte> value)

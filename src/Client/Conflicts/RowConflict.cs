@@ -19,6 +19,7 @@ public sealed record RowConflict(string Key, string Context, IReadOnlyList<RowVe
     public RowVersion? Find(string id)
     {
         ArgumentNullException.ThrowIfNull(id);
+        // Two matches suffice to show that a prefix is ambiguous.
         var found = Versions.Where(version => version.Id.StartsWith(id, StringComparison.Ordinal)).Take(2).ToList();
         return found.Find(version => version.Id == id) ?? (found.Count == 1 ? found[0] : null);
     }

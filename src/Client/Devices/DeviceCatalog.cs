@@ -18,7 +18,8 @@ public sealed record DeviceInfo(string Key, string? Token, long Number, long Rev
 public sealed class DeviceCatalog
 {
     /// <summary>
-    /// Device keys are hexadecimal, so they sort before "g". The rows after them track the tokens' quota usage.
+    /// The request for a page of devices. Their keys are hexadecimal, so <c>end=g</c> includes them all. It leaves out
+    /// the later rows of the table, which track the tokens' quota usage.
     /// </summary>
     private const string Rows = "/v1/tables/$devices/rows?end=g&limit=100";
 
@@ -68,8 +69,9 @@ public sealed class DeviceCatalog
     public async Task<bool> ForgetAsync(string key, CancellationToken cancellation = default)
     {
         var target = $"/v1/devices/{KeyPath.Encode(key)}";
-        var call = _requests.Write("device.forget", HttpMethod.Delete, target, default, WriteOptions.Default);
+        var call = _requests.Write("device.forget", HttpMethod.Delete, target, body: default, WriteOptions.Default);
         var response = await _dispatcher.SendAsync(call, cancellation);
+        // Only the code "absent" means that there is no such device. Any other 404 is an error.
         if (response.Status is HttpStatusCode.NotFound && response.Failure.Code != "absent")
         {
             throw new RaftClusterException(response.Failure, endpoint: null);

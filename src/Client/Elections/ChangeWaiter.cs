@@ -24,6 +24,8 @@ internal sealed class ChangeWaiter(Dispatcher dispatcher, Requests requests)
         var call = requests.Read("changes.wait", target, ReadOptions.Default) with
         {
             Headers = [("Accept", "application/json")],
+            // The URL already has the time limit. Any node can serve the feed, and its response may be older than what
+            // this client has seen.
             SendsWaitHeader = false,
             PrefersLeader = false,
             AdvancesSession = false,

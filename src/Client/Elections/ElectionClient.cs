@@ -10,7 +10,7 @@ namespace RaftCluster.Client;
 /// </summary>
 public class ElectionClient
 {
-    private static readonly TimeSpan _pause = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan _retryDelay = TimeSpan.FromSeconds(1);
 
     private readonly LockClient _locks;
     private readonly RowCalls _kv;
@@ -115,6 +115,7 @@ public class ElectionClient
                 yield return leader;
             }
 
+            // Wait for a change of the row after the revision that was read. A spurious wake-up only repeats the read.
             await _changes.WaitAsync("kv", key, (source.Revision ?? 0) + 1, cancellation);
         }
     }
@@ -129,7 +130,7 @@ public class ElectionClient
             }
             catch (ClusterUnavailableException)
             {
-                await Task.Delay(_pause, _locks.Leases.Time, cancellation);
+                await Task.Delay(_retryDelay, _locks.Leases.Time, cancellation);
             }
         }
     }

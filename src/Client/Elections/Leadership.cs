@@ -2,7 +2,10 @@ using System.Text;
 
 namespace RaftCluster.Client;
 
-/// <summary>Represents leadership of an election, until it is resigned or lost.</summary>
+/// <summary>
+/// Represents leadership of an election, until it is resigned or lost. An election is a lock, and its holder is the
+/// leader.
+/// </summary>
 public class Leadership : IAsyncDisposable
 {
     private readonly LockHandle _held;
@@ -38,6 +41,7 @@ public class Leadership : IAsyncDisposable
     /// <exception cref="FencedException">Leadership was lost.</exception>
     public virtual async Task ProclaimAsync(string value, CancellationToken cancellation = default)
     {
+        // The lease removes the value when the leadership ends, and the fence rejects a write of a former leader.
         var options = new WriteOptions
         {
             ContentType = "text/plain; charset=utf-8",
@@ -62,6 +66,7 @@ public class Leadership : IAsyncDisposable
         return _held.DisposeAsync();
     }
 
+    /// <summary>The key, in <c>kv</c>, of the value that an election's leader publishes.</summary>
     internal static string KeyOf(string election)
     {
         ArgumentException.ThrowIfNullOrEmpty(election);

@@ -11,8 +11,8 @@ internal sealed class FeedConnection : IDisposable
     /// A node sends a line at least every 10 s, so a connection that is idle for much longer is dead.
     /// </summary>
     private static readonly AttemptLimits _limits = new(
-        TimeSpan.FromSeconds(30),
-        Timeouts.Endless,
+        Idle: TimeSpan.FromSeconds(30),
+        Total: Timeouts.Endless,
         AbandonsSilentNode: true
     );
 
@@ -21,6 +21,8 @@ internal sealed class FeedConnection : IDisposable
     private readonly NodeMonitor _monitor;
     private readonly Uri _endpoint;
     private byte[] _buffer = new byte[16 << 10];
+
+    // Offsets in the buffer: where the next line starts, up to where it has no line break, and where the data ends.
     private int _begin;
     private int _searched;
     private int _length;
@@ -65,11 +67,13 @@ internal sealed class FeedConnection : IDisposable
             response = await dispatcher.Http.SendAsync(request, timer.Token);
             if (response.StatusCode != HttpStatusCode.OK)
             {
-                return (null, await ResponseReader.ReadAsync(response, dispatcher.Time, timer, null, timer.Token));
+                return (null, await ResponseReader.ReadAsync(response, dispatcher.Time, timer, max: null, timer.Token));
             }
 
             var body = await response.Content.ReadAsStreamAsync(timer.Token);
             var feed = new FeedConnection(response, body, dispatcher.Monitor, endpoint);
+
+            // The feed owns the response now, so the finally block must not dispose it.
             response = null;
             return (feed, null);
         }
@@ -77,7 +81,7 @@ internal sealed class FeedConnection : IDisposable
             when (failed is HttpRequestException or SocketException or IOException or OperationCanceledException)
         {
             cancellation.ThrowIfCancellationRequested();
-            return (null, Lost(failed, timer.Reason, ""));
+            return (null, Lost(failed, timeoutReason: timer.Reason, errorPrefix: ""));
         }
         finally
         {
@@ -115,16 +119,20 @@ internal sealed class FeedConnection : IDisposable
             when (failed is HttpRequestException or IOException or OperationCanceledException or JsonException)
         {
             cancellation.ThrowIfCancellationRequested();
-            return (null, Lost(failed, "the feed fell silent", "the feed broke: "));
+            return (null, Lost(failed, timeoutReason: "the feed fell silent", errorPrefix: "the feed broke: "));
         }
     }
 
     /// <inheritdoc/>
     public void Dispose() => _response.Dispose();
 
-    private static Attempt.Lost Lost(Exception failed, string late, string broken) =>
-        new(failed is OperationCanceledException ? late : broken + failed.GetBaseException().Message, failed);
+    private static Attempt.Lost Lost(Exception failed, string timeoutReason, string errorPrefix) =>
+        new(
+            failed is OperationCanceledException ? timeoutReason : errorPrefix + failed.GetBaseException().Message,
+            failed
+        );
 
+    /// <summary>Removes the next line from the buffer; null if it is not complete yet.</summary>
     private byte[]? TakeLine()
     {
         var end = _buffer.AsSpan(_searched, _length - _searched).IndexOf((byte)'\n');

@@ -18,7 +18,9 @@ public sealed record FeedCursor
     /// <summary>The first revision that has not been delivered yet.</summary>
     public long Next { get; }
 
-    /// <summary>A session token of the history.</summary>
+    /// <summary>
+    /// Identifies the history: a session token that was issued in it, and that a cluster with another history rejects.
+    /// </summary>
     internal string History { get; }
 
     /// <summary>Parses the output of <see cref="ToString"/>.</summary>
@@ -31,6 +33,7 @@ public sealed record FeedCursor
     /// <summary>Tries to parse the output of <see cref="ToString"/>, ignoring surrounding white space.</summary>
     public static bool TryParse([NotNullWhen(true)] string? text, [NotNullWhen(true)] out FeedCursor? cursor)
     {
+        // U+FEFF is the byte-order mark with which a cursor from a text file may start.
         cursor =
             text?.Trim().TrimStart('\uFEFF').Split('@') is [var revision, { Length: > 0 } history]
             && long.TryParse(revision, NumberStyles.None, CultureInfo.InvariantCulture, out var next)

@@ -45,8 +45,9 @@ internal abstract record FeedLine
             "progress" => new Progress(root.GetProperty("revision").GetInt64()),
             "closed" => new Closed(root.GetProperty("reason").GetString() ?? "", root.GetProperty("next").GetInt64()),
             "error" => new Error(JsonSerializer.Deserialize(line.Span, ClientJson.Default.Problem)!),
-            // A newer node may send other kinds of lines, which are safe to ignore.
-            _ => new Progress(0),
+            // A newer node may send other kinds of lines, which are safe to ignore. Progress up to revision 0 has no
+            // effect, because the reader never moves backwards.
+            _ => new Progress(Revision: 0),
         };
 
     private static ChangeEvent EventOf(JsonElement root, ReadOnlyMemory<byte> line)
@@ -102,7 +103,8 @@ internal abstract record FeedLine
             return null;
         }
 
-        // A row of a table is the object itself; a table may well have a column called "value".
+        // A row of kv is wrapped, as {"value":…,"contentType":…}, with value64 for bytes that are not text. A row of
+        // any other table is the object itself. The table's name decides, because a column may be called "value" too.
         return table != "kv"
             ? new RowValue(JsonMarshal.GetRawUtf8Value(version).ToArray(), "application/json")
             : new RowValue(

@@ -26,8 +26,8 @@ internal sealed class FeedOutage(Dispatcher dispatcher, TimeSpan? timeout)
     }
 
     /// <summary>
-    /// Records a failed attempt and moves on to the next node. Backs off after every endpoint has been tried. At a
-    /// limit of the caller it waits, and stays with the node.
+    /// Records a failed attempt and moves on to the next node. Backs off after every endpoint has been tried. If the
+    /// client has hit its rate limit, the node is healthy, so this waits and stays with it.
     /// </summary>
     /// <exception cref="RaftClusterException">The failure is permanent, or the timeout has expired.</exception>
     internal async Task HandleFailureAsync(Uri endpoint, Attempt failed, CancellationToken cancellation)
@@ -43,6 +43,7 @@ internal sealed class FeedOutage(Dispatcher dispatcher, TimeSpan? timeout)
         if (!isLimited)
         {
             dispatcher.Selector.Avoid(endpoint);
+            // Some endpoints have not been tried in this round, so the next one is tried without a pause.
             if (_attempts % dispatcher.Selector.Endpoints.Length != 0)
             {
                 return;

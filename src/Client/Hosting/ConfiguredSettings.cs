@@ -5,7 +5,10 @@ using Microsoft.Extensions.Primitives;
 
 namespace RaftCluster.Client;
 
-/// <summary>Reads a client's settings from the host's configuration, unless code has already set an endpoint.</summary>
+/// <summary>
+/// Reads a client's settings from the host's configuration, unless code has already set an endpoint. <c>client</c> is
+/// the name under which the client is registered.
+/// </summary>
 internal sealed class ConfiguredSettings(string client, IConfiguration? configuration)
     : IPostConfigureOptions<RaftClusterSettings>,
         IOptionsChangeTokenSource<RaftClusterSettings>
@@ -25,6 +28,9 @@ internal sealed class ConfiguredSettings(string client, IConfiguration? configur
         }
     }
 
+    /// <summary>
+    /// Makes the settings reload when the configuration changes. Without a configuration, the token never fires.
+    /// </summary>
     public IChangeToken GetChangeToken() =>
         configuration?.GetReloadToken() ?? new CancellationChangeToken(CancellationToken.None);
 

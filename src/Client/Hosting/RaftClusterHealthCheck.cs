@@ -16,6 +16,7 @@ internal sealed class RaftClusterHealthCheck(RaftClusterClient client) : IHealth
     )
     {
         ArgumentNullException.ThrowIfNull(context);
+        // Use three quarters of the time, so that the result arrives before the check itself times out.
         var timeout = (context.Registration.Timeout is { Ticks: > 0 } specified ? specified : _defaultTimeout) * 0.75;
         // Run both reads concurrently, so that they share one timeout.
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
@@ -29,7 +30,8 @@ internal sealed class RaftClusterHealthCheck(RaftClusterClient client) : IHealth
             return HealthCheckResult.Healthy("A majority serves.", Data(served));
         }
 
-        // A token that may read no rows still sees a node's view of the cluster.
+        // Degraded means that only the local read worked. But "forbidden" is a failure: a token that may read no rows
+        // can still pass the local probe, which falls back to the node's view of the cluster.
         return (await localRead).Served is { } localSource && failed is not RaftClusterException { Code: "forbidden" }
             ? HealthCheckResult.Degraded(
                 $"Only a node's replica can be read: " + $"{failed!.Message}",
@@ -41,7 +43,7 @@ internal sealed class RaftClusterHealthCheck(RaftClusterClient client) : IHealth
 
     /// <summary>
     /// Reads in the normal way and, once <paramref name="hedgeDelay"/> completes, also at every endpoint. Returns the
-    /// first success.
+    /// first success, or else the failure of the normal read.
     /// </summary>
     private async Task<(Source? Served, Exception? Failed)> HedgedReadAsync(
         Consistency consistency,
@@ -99,6 +101,7 @@ internal sealed class RaftClusterHealthCheck(RaftClusterClient client) : IHealth
         CancellationToken cancellation
     )
     {
+        // The delay takes a quarter of the timeout, which leaves three quarters for this read.
         await hedgeDelay.WaitAsync(cancellation);
         try
         {

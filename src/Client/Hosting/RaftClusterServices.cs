@@ -120,11 +120,14 @@ public static partial class RaftClusterServices
             }
         }
 
+        // The monitor has validated the settings already.
         var options = settings.ToUncheckedOptions() with
         {
             LoggerFactory = provider.GetService<ILoggerFactory>(),
             MeterFactory = provider.GetService<IMeterFactory>(),
         };
+        // Unless the token has a source of its own, read it from the current settings each time, so that a changed
+        // token takes effect without a restart.
         return new RaftClusterClient(
             options is { TokenProvider: null, TokenFile: null }
                 ? options with

@@ -7,6 +7,7 @@ namespace RaftCluster.Client;
 /// <summary>A mutable counterpart of <see cref="RaftClusterOptions"/> that can be bound from configuration.</summary>
 public sealed class RaftClusterSettings
 {
+    // Null until it is set. Only the default timeout lets a transfer that is making progress continue beyond it.
     private TimeSpan? _timeout;
 
     /// <summary>The base URLs of one or more nodes: <c>http://host:port</c>.</summary>
@@ -98,7 +99,7 @@ public sealed class RaftClusterSettings
     /// <summary>Validates these settings and converts them to client options.</summary>
     /// <exception cref="OptionsValidationException">A setting is wrong; the message names it.</exception>
     public RaftClusterOptions ToOptions() =>
-        new SettingsValidation().Validate(null, this).Failures is { } errors
+        new SettingsValidation().Validate(name: null, this).Failures is { } errors
             ? throw new OptionsValidationException(Options.DefaultName, typeof(RaftClusterSettings), errors)
             : ToUncheckedOptions();
 
@@ -165,6 +166,7 @@ internal sealed class SettingsValidation : IValidateOptions<RaftClusterSettings>
             options.CertificateFile,
             file => new ClientCertificate(file, options.KeyFile ?? file).Newest()
         );
+        // The key was read with its certificate above, so this only checks that the file exists.
         CheckReadable(nameof(options.KeyFile), options.KeyFile, file => file);
         if (options is { KeyFile: not null, CertificateFile: null })
         {
@@ -201,11 +203,15 @@ internal sealed class SettingsValidation : IValidateOptions<RaftClusterSettings>
                 file => File.Exists(file) ? read(file) : throw new IOException($"there is no file '{file}'.")
             );
 
+        // Tries to use a setting, unless it is null, and records the error if that fails.
         void CheckUsable(string setting, string? text, Func<string, object> use)
         {
             try
             {
-                (text is null ? null : use(text) as IDisposable)?.Dispose();
+                if (text is not null && use(text) is IDisposable disposable)
+                {
+                    disposable.Dispose();
+                }
             }
             catch (Exception wrong) when (wrong is IOException or UnauthorizedAccessException or ArgumentException)
             {

@@ -56,7 +56,8 @@ internal static class SettingsReader
             {
                 if (!setting.Key.Equals(ConnectionName, StringComparison.OrdinalIgnoreCase))
                 {
-                    // An environment variable replaces the list from a file.
+                    // A setting has a single value, or a list of children, as "Endpoints" in a JSON file. With both,
+                    // the single value wins, so that an environment variable replaces the list from a file.
                     var text = setting.Value is { Length: > 0 } value
                         ? value
                         : string.Join(',', setting.GetChildren().Select(item => item.Value));
@@ -65,6 +66,7 @@ internal static class SettingsReader
             }
         }
 
+        // The connection string is read last, so it overrides the section.
         var connectionPath = $"ConnectionStrings:{connection}";
         try
         {
@@ -106,6 +108,7 @@ internal static class SettingsReader
         }
     }
 
+    // Splits "Endpoints=…;Token=…" into its settings. A string without an equals sign is just the endpoints.
     private static IEnumerable<(string Key, string Text)> Parts(string connection)
     {
         if (!connection.Contains('=', StringComparison.Ordinal))

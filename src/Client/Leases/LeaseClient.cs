@@ -31,6 +31,7 @@ public class LeaseClient
 
     internal TimeProvider Time => _dispatcher.Time;
 
+    /// <summary>The clock for keep-alives. Its timers work even while the thread pool is busy.</summary>
     internal TimeProvider RenewalTime => _dispatcher.RenewalTime;
 
     /// <summary>Grants a lease and keeps it alive in the background. Disposing of the handle revokes it.</summary>
@@ -156,13 +157,14 @@ public class LeaseClient
         CancellationToken cancellation
     )
     {
-        var call = _requests.Write("lease.revoke", HttpMethod.Delete, Target(id), default, options);
+        var call = _requests.Write("lease.revoke", HttpMethod.Delete, Target(id), body: default, options);
         var response = await _dispatcher.SendAsync(call with { Session = session ?? call.Session }, cancellation);
         return response.Status is not HttpStatusCode.NotFound;
     }
 
     /// <summary>
-    /// Returns the options for a final revoke or release. If the lease is already presumed lost, the timeout is short.
+    /// Returns the options for a final revoke or release. If the lease is already presumed lost, the timeout is short,
+    /// because the cluster may be unreachable and the lease ends anyway.
     /// </summary>
     internal static WriteOptions ReleaseOptions(CancellationToken lost) =>
         new() { Patience = lost.IsCancellationRequested ? TimeSpan.FromSeconds(1) : null };
@@ -173,8 +175,9 @@ public class LeaseClient
     /// </summary>
     internal async Task<long?> RenewAsync(long id, TimeSpan? timeout, string? session, CancellationToken cancellation)
     {
+        // Renewing twice does no harm, so the call is retried without an idempotency key.
         var options = new WriteOptions { Idempotency = Idempotency.None, Patience = timeout };
-        var call = _requests.Write("lease.keep-alive", HttpMethod.Put, Target(id), default, options);
+        var call = _requests.Write("lease.keep-alive", HttpMethod.Put, Target(id), body: default, options);
         try
         {
             var response = await _dispatcher.SendAsync(
@@ -189,10 +192,15 @@ public class LeaseClient
         }
         catch (RaftClusterException rejected) when (SessionTracker.IsRejected(rejected.Problem))
         {
+            // The cluster was restored since the grant, so a lease with this id would be another one.
             return null;
         }
     }
 
+    /// <summary>
+    /// Grants a lease. It also returns the timestamp at which the request was sent, from which the TTL can safely be
+    /// counted, and the session token that ties later calls to this history of the cluster.
+    /// </summary>
     private async Task<(LeaseGrant Grant, long SentAt, string? Session)> GrantCoreAsync(
         TimeSpan timeToLive,
         string? owner,
@@ -216,12 +224,14 @@ public class LeaseClient
             }
         );
         var response = await _dispatcher.SendAsync(call, cancellation);
+
+        // The dispatcher returns a 404 as an ordinary response, but for a grant it is an error.
         if (response.Status is HttpStatusCode.NotFound)
         {
             throw new RaftClusterException(response.Failure, endpoint: null);
         }
 
-        var body = Requests.Body(response, ClientJson.Default.LeaseBody, Outcome.Applied);
+        var body = Requests.Body(response, ClientJson.Default.LeaseBody, outcome: Outcome.Applied);
         var grant = new LeaseGrant(body.Id, body.Ttl) { Replayed = response.Headers.Replayed };
         return (grant, response.SentAt, response.Headers.Session);
     }

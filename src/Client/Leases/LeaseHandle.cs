@@ -35,10 +35,13 @@ public class LeaseHandle : IAsyncDisposable
     public virtual async ValueTask DisposeAsync()
     {
         GC.SuppressFinalize(this);
+        // Stop returns true only the first time, so a second disposal revokes nothing.
         if (_renewer.Stop())
         {
             try
             {
+                // If the lease is already presumed lost, the options have a short timeout. The grant's session keeps
+                // the call from revoking another lease that has got this id after a restore.
                 _ = await _leases.RevokeAsync(
                     Id,
                     LeaseClient.ReleaseOptions(Lost),

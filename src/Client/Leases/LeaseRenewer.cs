@@ -18,6 +18,8 @@ internal sealed class LeaseRenewer : IDisposable
     private readonly CancellationTokenSource _lost = new();
     private readonly CancellationTokenSource _stop = new();
     private readonly ITimer _expiryTimer;
+
+    // The monotonic timestamp at which the grant or the last successful renewal was sent.
     private long _countedFrom;
     private int _stopped;
 
@@ -44,6 +46,7 @@ internal sealed class LeaseRenewer : IDisposable
         }
     }
 
+    /// <summary>Cancelled when the lease no longer exists, or its TTL has elapsed without a renewal.</summary>
     internal CancellationToken Lost { get; }
 
     /// <summary>
@@ -111,6 +114,8 @@ internal sealed class LeaseRenewer : IDisposable
         }
     }
 
+    /// <summary>Renews the lease once.</summary>
+    /// <returns>The timestamp at which the successful request was sent; null if the lease does not exist.</returns>
     private async Task<long?> RenewAsync(TimeSpan timeout, CancellationToken stop)
     {
         // In tests this runs on the thread that advances the clock. Don't inherit its trace.

@@ -17,18 +17,21 @@ internal sealed class LockAcquisition(
 )
 {
     /// <summary>
-    /// The maximum wait of one request. It is well below the node's limit, but long, because the position in the queue
-    /// ends with it.
+    /// The maximum wait of one request. It is well below the node's limit. It is long, because a waiter can lose its
+    /// position in the lock's queue when its request ends.
     /// </summary>
     private static readonly TimeSpan _maxWait = TimeSpan.FromMinutes(30);
 
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(100);
 
+    /// <summary>The time that a request may take on top of its wait for the lock.</summary>
     private readonly TimeSpan _timeout = Timeouts.Of(options.Patience ?? requests.Timeout);
 
     internal abstract record Result;
 
-    /// <summary>The lock was granted. Its lease started no earlier than <paramref name="CountedFrom"/>.</summary>
+    /// <summary>
+    /// The lock was granted. Its lease started no earlier than the timestamp <paramref name="CountedFrom"/>.
+    /// </summary>
     internal sealed record Granted(long Fence, long Lease, long CountedFrom) : Result
     {
         /// <summary>
@@ -47,9 +50,10 @@ internal sealed class LockAcquisition(
         var started = dispatcher.Time.GetTimestamp();
         for (var first = true; ; first = false)
         {
-            var end = await RequestAsync(RemainingWait(started), first, cancellation);
-            if (end is Granted granted)
+            var result = await RequestAsync(RemainingWait(started), first, cancellation);
+            if (result is Granted granted)
             {
+                // If the grant's lease has ended already, the lock is lost again, and the loop requests it once more.
                 if (await ConfirmAsync(granted, cancellation) is { } confirmed)
                 {
                     return confirmed;
@@ -57,7 +61,7 @@ internal sealed class LockAcquisition(
             }
             else if (RemainingWait(started) == TimeSpan.Zero)
             {
-                return end;
+                return result;
             }
 
             // A node may end a wait early, when it stops or loses its leadership. The same owner keeps its position in
@@ -84,17 +88,19 @@ internal sealed class LockAcquisition(
 
     private async Task<Result> RequestAsync(TimeSpan left, bool first, CancellationToken cancellation)
     {
+        // The request needs no idempotency key: a retry by the same owner gets the same grant.
         var write = new WriteOptions { Idempotency = Idempotency.None, Patience = left + _timeout };
         var call = requests.Write(
             "lock.acquire",
             HttpMethod.Put,
             LockTarget.Acquire(name, owner, options, left),
-            default,
+            body: default,
             write
         ) with
         {
             IsRepeatable = true,
-            // The wait is in the query, reduced by the time that earlier attempts waited.
+            // The wait is sent in the query. Each attempt asks only for the wait that is left: its remaining time, less
+            // the part that is set aside for the request itself.
             SendsWaitHeader = false,
             TargetWithin = remaining =>
                 LockTarget.Acquire(name, owner, options, remaining - _timeout < left ? remaining - _timeout : left),
@@ -102,6 +108,7 @@ internal sealed class LockAcquisition(
         try
         {
             var response = await dispatcher.SendAsync(call, cancellation);
+            // The dispatcher returns these two as ordinary results, as they are for rows. For a lock they are errors.
             if (response.Status is HttpStatusCode.NotFound or HttpStatusCode.PreconditionFailed)
             {
                 throw new RaftClusterException(response.Failure, endpoint: null);
@@ -114,6 +121,7 @@ internal sealed class LockAcquisition(
                 response.SentAt
             )
             {
+                // An owner name that the caller chose may have held the lock before this request.
                 IsNew = first && response.Attempts == 1 && options.Owner is null,
                 Session = response.Headers.Session,
             };
@@ -131,6 +139,7 @@ internal sealed class LockAcquisition(
     /// </summary>
     private async Task<Granted?> ConfirmAsync(Granted granted, CancellationToken cancellation)
     {
+        // A new lease needs no renewal, unless the wait has used up a third of its TTL.
         if (granted.IsNew && dispatcher.Time.GetElapsedTime(granted.CountedFrom) < options.TimeToLive / 3)
         {
             return granted;

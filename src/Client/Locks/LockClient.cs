@@ -114,6 +114,7 @@ public class LockClient
     )
     {
         ArgumentNullException.ThrowIfNull(prefix);
+        // Each page names the start of the next one, and the last page names none.
         for (string? start = ""; start is not null; )
         {
             var target =
@@ -147,7 +148,8 @@ public class LockClient
     ) => ReleaseAsync(name, release, session: null, cancellation);
 
     /// <summary>
-    /// Releases a lock only within the session token's history, because a restore reuses fence numbers.
+    /// Releases a lock. A restored cluster uses fence numbers again, so an old fence could name another client's grant.
+    /// A handle therefore passes the session token of its grant, which such a cluster rejects.
     /// </summary>
     internal async Task<bool> ReleaseAsync(
         string name,
@@ -162,7 +164,7 @@ public class LockClient
             "lock.release",
             HttpMethod.Delete,
             target,
-            default,
+            body: default,
             new WriteOptions { Patience = release.Patience }
         );
         try
@@ -173,6 +175,7 @@ public class LockClient
         catch (RaftClusterException another)
             when (another.Problem?.Status is (int)HttpStatusCode.Conflict || SessionTracker.IsRejected(another.Problem))
         {
+            // The lock has another holder or fence (409), or the cluster was restored. Either way, that hold has ended.
             return false;
         }
     }
@@ -225,6 +228,7 @@ public class LockClient
         }
     }
 
+    /// <summary>Removes an owner from a lock or its queue. A null timeout means the client's default.</summary>
     /// <returns>False when no node has responded, so the owner may stay until its time to live ends.</returns>
     private async Task<bool> TryReleaseOwnerAsync(string name, string owner, TimeSpan? timeout)
     {

@@ -26,6 +26,8 @@ public class LockHandle : IAsyncDisposable
         Fence = fence;
         Owner = owner;
         Lease = granted.Lease;
+
+        // The lease started no earlier than CountedFrom, so counting its time to live from there is safe.
         _renewer = new LeaseRenewer(locks.Leases, granted.Lease, timeToLive, granted.CountedFrom, granted.Session);
     }
 
@@ -54,6 +56,8 @@ public class LockHandle : IAsyncDisposable
     /// <param name="cancellation">Cancels the call. The lock then ends when its time to live expires.</param>
     /// <returns>Whether it was held until now; false when it had been lost, or released before.</returns>
     public virtual async Task<bool> ReleaseAsync(CancellationToken cancellation = default) =>
+        // Only the call that stops the renewals sends the release. Its timeout (Patience) is short if the lock is
+        // already presumed lost. The grant's session keeps it from releasing another lock after a restore.
         _renewer.Stop()
         && await _locks.ReleaseAsync(
             Name,

@@ -124,6 +124,7 @@ public abstract record LockResult
     /// <param name="Since">When the holder acquired the lock.</param>
     public sealed record Held(string? Owner, long? Fence, DateTimeOffset? Since) : LockResult
     {
+        /// <summary>Names the holder, as the words that follow "held" in a message.</summary>
         internal string By =>
             (EscapedOwner, Since) switch
             {

@@ -3,7 +3,7 @@ using System.Text;
 
 namespace RaftCluster.Client;
 
-/// <summary>Paths and queries of locks.</summary>
+/// <summary>Builds the targets (path and query) of HTTP requests for locks.</summary>
 internal static class LockTarget
 {
     internal static string Of(string name) => $"/v1/locks/{KeyPath.Encode(name)}";

@@ -50,7 +50,7 @@ public sealed class ClusterMembers
     /// <param name="id">The member.</param>
     /// <param name="cancellation">Cancels the call.</param>
     public Task<MembershipInfo> RemoveAsync(string id, CancellationToken cancellation = default) =>
-        SendAsync(Change(HttpMethod.Delete, Target(id), []), cancellation);
+        SendAsync(Change(HttpMethod.Delete, Target(id), body: []), cancellation);
 
     /// <summary>
     /// Removes a member that is permanently lost, even one that had started to hand its rows over. Rows of tables
@@ -60,7 +60,7 @@ public sealed class ClusterMembers
     /// <param name="id">The member.</param>
     /// <param name="cancellation">Cancels the call.</param>
     public Task<MembershipInfo> RemoveDeadAsync(string id, CancellationToken cancellation = default) =>
-        SendAsync(Change(HttpMethod.Delete, $"{Target(id)}?dead=true", []), cancellation);
+        SendAsync(Change(HttpMethod.Delete, $"{Target(id)}?dead=true", body: []), cancellation);
 
     /// <summary>
     /// Raises the cluster's state version to the newest, after which a downgrade is no longer possible. It is rejected
@@ -68,7 +68,7 @@ public sealed class ClusterMembers
     /// </summary>
     /// <param name="cancellation">Cancels the call.</param>
     public Task<MembershipInfo> FinishUpgradeAsync(CancellationToken cancellation = default) =>
-        SendAsync(Change(HttpMethod.Post, "/v1/cluster/upgrade", []), cancellation);
+        SendAsync(Change(HttpMethod.Post, "/v1/cluster/upgrade", body: []), cancellation);
 
     private static string Target(string id)
     {
@@ -87,6 +87,8 @@ public sealed class ClusterMembers
     private async Task<MembershipInfo> SendAsync(Call call, CancellationToken cancellation)
     {
         var response = await _dispatcher.SendAsync(call, cancellation);
+        // The dispatcher returns a 404 instead of throwing, because a missing row is a valid result. A missing member
+        // is an error.
         if (response.Status is HttpStatusCode.NotFound)
         {
             throw new RaftClusterException(response.Failure with { Outcome = Outcome.NotApplied }, endpoint: null);

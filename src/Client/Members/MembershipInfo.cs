@@ -15,13 +15,16 @@ public sealed record MembershipInfo
     /// <summary>The cluster's state version: the newest format of log entries that it may use.</summary>
     public int StateVersion { get; init; }
 
-    /// <summary>After a removal without a hand-over: which writes may be lost. Otherwise null.</summary>
+    /// <summary>
+    /// After the removal of a member that could not hand its rows of tables without a leader to the others: which
+    /// writes may be lost. Otherwise null.
+    /// </summary>
     public string? Warning { get; init; }
 
     /// <summary>All members, by id.</summary>
     public IReadOnlyList<ListedMember> Members
     {
-        get => field ?? []; // What is read from JSON without it has null here.
+        get => field ?? []; // Deserializing JSON that lacks this member leaves the field null.
         init;
     }
 }

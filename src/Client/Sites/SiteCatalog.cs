@@ -88,7 +88,7 @@ public sealed class SiteCatalog
                 "site.remove",
                 HttpMethod.Delete,
                 $"{Path}/{KeyPath.Encode(name)}",
-                default,
+                body: default,
                 WriteOptions.Default
             ),
             cancellation
@@ -202,6 +202,7 @@ public sealed class SiteCatalog
 
         return await RemoveAsync(name, cancellation) || shared.Count > 0;
 
+        // A table stays shared only if at least two sites remain.
         TableDefinition Without(TableDefinition found) =>
             found.Sites?.Where(site => site != name).ToList() is { Count: > 1 } rest
                 ? found with
@@ -216,6 +217,10 @@ public sealed class SiteCatalog
                 : Unshared(found);
     }
 
+    /// <summary>
+    /// The definition that ends a sharing: an empty list of sites, and none of the settings that only a shared table
+    /// has. A table that is not shared stays as it is.
+    /// </summary>
     private static TableDefinition Unshared(TableDefinition found) =>
         found.Sites is null
             ? found
@@ -229,6 +234,10 @@ public sealed class SiteCatalog
                     : null,
             };
 
+    /// <summary>
+    /// Reads a table's definition, changes it, and writes it back. If another client has changed it in between, the
+    /// write is rejected (<c>Refused</c>), and this starts again.
+    /// </summary>
     private async Task ChangeAsync(
         string table,
         Func<TableDefinition, TableDefinition> change,
@@ -262,7 +271,7 @@ public sealed class SiteCatalog
             }
             catch (RaftClusterException rejected) when (changed.Sites is [] && rejected.Code == "malformed")
             {
-                // A node of 0.2.0 ends a sharing when the definition has no sites.
+                // A node of release 0.2.0 rejects an empty list of sites. It ends a sharing if the list is omitted.
                 result = await tables.ReplaceAsync(
                     table,
                     changed with
@@ -293,4 +302,8 @@ public sealed class SiteCatalog
         );
 }
 
+/// <summary>The body of a put of a site. One of its members is set.</summary>
+/// <param name="Urls">The HTTP APIs of another site, to link it.</param>
+/// <param name="Own">True to make the name in the path this cluster's site name.</param>
+/// <param name="Join">A table that is to join the other sites' table.</param>
 internal sealed record SiteBody(IReadOnlyList<string>? Urls = null, bool? Own = null, string? Join = null);

@@ -16,8 +16,10 @@ internal sealed class Claim : IAsyncDisposable
     private readonly TimeSpan _duration;
     private readonly CancellationTokenSource _lost;
     private readonly CancellationTokenSource _ended = new();
-    private readonly SemaphoreSlim _sending = new(1);
     private readonly Task _extending;
+
+    // Lets one settlement be in flight at a time, so that no verdict is sent twice.
+    private readonly SemaphoreSlim _sending = new(1);
 
     private readonly Lock _lock = new();
 
@@ -37,6 +39,7 @@ internal sealed class Claim : IAsyncDisposable
         _duration = duration;
         Events = events;
         _open = events.ToDictionary(taken => taken.Id, _ => false, StringComparer.Ordinal);
+        // The claim counts as lost after its duration. Each extension restarts that timer.
         _lost = new CancellationTokenSource(duration, Time);
         Lost = _lost.Token;
         _extending = ExtendLoopAsync();
@@ -73,7 +76,10 @@ internal sealed class Claim : IAsyncDisposable
         }
     }
 
-    /// <summary>Marks an event as failed, unless it already has a verdict.</summary>
+    /// <summary>
+    /// Marks an event as failed, unless it already has a verdict. It is delivered again after <paramref name="after"/>,
+    /// or for null after the subscription's own delay.
+    /// </summary>
     internal void Fail(string id, TimeSpan? after, string? why)
     {
         lock (_lock)
@@ -103,11 +109,13 @@ internal sealed class Claim : IAsyncDisposable
             }
 
             var verdicts = new Settlement(_id, OrNone(done), OrNone(failed), OrNone(released));
-            if (verdicts != new Settlement(_id) && !await SendAsync("settle", verdicts, cancellationToken))
+            var hasVerdicts = done.Length > 0 || failed.Length > 0 || released.Length > 0;
+            if (hasVerdicts && !await SendAsync("settle", verdicts, cancellationToken))
             {
                 return false;
             }
 
+            // Remove only what was sent. The worker may have added verdicts meanwhile.
             lock (_lock)
             {
                 _done.RemoveRange(0, done.Length);
@@ -134,7 +142,8 @@ internal sealed class Claim : IAsyncDisposable
             await _extending;
             if (BlockingCalls.IsEnabled)
             {
-                // An extension was in flight. Don't let the worker continue on the renewal thread.
+                // The extension loop may have resumed this method on one of the client's renewal threads, where calls
+                // block. Those threads keep all leases and claims alive, so the worker's code must not run on them.
                 await Task.Yield();
             }
 
@@ -179,6 +188,7 @@ internal sealed class Claim : IAsyncDisposable
                 var extendSentAt = Time.GetTimestamp();
                 if (HasOpenEvents() && await SendAsync("extend", new Settlement(_id), _ended.Token))
                 {
+                    // Count from the sending, the earliest time at which the cluster can have extended the claim.
                     var left = _duration - Time.GetElapsedTime(extendSentAt);
                     _lost.CancelAfter(left > TimeSpan.Zero ? left : TimeSpan.Zero);
                 }
@@ -217,6 +227,8 @@ internal sealed class Claim : IAsyncDisposable
         }
         catch (RaftClusterException ended) when (ended.Problem?.Status is 404 or 409 or 410)
         {
+            // The cluster no longer has this claim, or its subscription. That concerns the worker only if it still has
+            // events to process.
             if (HasOpenEvents())
             {
                 await _lost.CancelAsync();

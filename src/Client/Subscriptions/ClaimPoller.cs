@@ -41,15 +41,23 @@ internal sealed class ClaimPoller
         );
     }
 
+    /// <summary>The maximum number of events in a claim.</summary>
     internal int Max { get; }
 
-    /// <summary>How many events the worker finishes in about a second, but at most four times the last batch.</summary>
+    /// <summary>
+    /// The size of the next batch: as many events as the worker finishes in about a second, but at most four times the
+    /// last batch.
+    /// </summary>
     internal int NextSize(int finished, TimeSpan took)
     {
         var fitting = took > TimeSpan.Zero ? finished * (_targetBatchTime / took) : Max;
         return (int)Math.Clamp(Math.Min(fitting, finished * 4), 1, Max);
     }
 
+    /// <summary>
+    /// Waits for a claim of up to <paramref name="max"/> events. It throws if the cluster has not responded for the
+    /// whole timeout.
+    /// </summary>
     internal async Task<Claim> TakeAsync(int max, CancellationToken cancellationToken)
     {
         var time = _calls.Dispatcher.Time;
@@ -62,6 +70,7 @@ internal sealed class ClaimPoller
         // A claim whose response was lost expires on its own, so a retry loses nothing.
         var call = SubscriptionCalls.Write("take", HttpMethod.Post, target) with
         {
+            // The URL has the wait already. The response gets some extra time to arrive, at most another wait.
             SendsWaitHeader = false,
             Timeout = _wait + (_calls.Timeout < _wait ? _calls.Timeout : _wait),
         };
@@ -73,10 +82,12 @@ internal sealed class ClaimPoller
             {
                 if (await _calls.SendAsync(call, Read, cancellationToken) is { } claim)
                 {
+                    // An event that the worker abandons because it stops does not count as failed.
                     claim.Stopping = cancellationToken;
                     return claim;
                 }
 
+                // The poll ended without events. The cluster has responded, so the timeout starts again.
                 responded = time.GetTimestamp();
                 failures = 0;
             }
@@ -93,6 +104,7 @@ internal sealed class ClaimPoller
     internal static bool IsOutage(RaftClusterException failed) =>
         failed is ClusterUnavailableException or OutcomeUnknownException || failed.Retryable;
 
+    /// <summary>Parses the response to a poll; null if it has no events.</summary>
     private Claim? Read(JsonElement response)
     {
         List<SubscriptionEvent> events =

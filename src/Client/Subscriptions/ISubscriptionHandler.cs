@@ -1,6 +1,9 @@
 namespace RaftCluster.Client;
 
-/// <summary>Handles the events of a subscription in a host. Each event gets a handler in a scope of its own.</summary>
+/// <summary>
+/// Handles the events of a subscription in a .NET host. Each event gets a handler from a dependency injection scope of
+/// its own.
+/// </summary>
 public interface ISubscriptionHandler<T>
 {
     /// <summary>Handles one event. The event is done if this returns, and is redelivered if this throws.</summary>
@@ -26,6 +29,6 @@ public sealed record SubscriptionWorkerOptions
     /// <summary>The name under which the client was registered; null for the default client.</summary>
     public string? Client { get; init; }
 
-    /// <summary>How events are taken.</summary>
+    /// <summary>The options with which the worker claims events from the cluster.</summary>
     public TakeOptions Take { get; init; } = new();
 }

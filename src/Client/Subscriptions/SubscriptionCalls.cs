@@ -8,7 +8,10 @@ internal sealed class SubscriptionCalls(Dispatcher dispatcher, Requests requests
 {
     internal const string Path = "/v1/subscriptions";
 
-    /// <summary>A row may already be nested to the reader's default limit, and an event wraps it.</summary>
+    /// <summary>
+    /// Allows deep JSON, because a row may already be nested to the parser's default limit, and an event nests it
+    /// further.
+    /// </summary>
     private static readonly JsonDocumentOptions _deep = new() { MaxDepth = 256 };
 
     internal Dispatcher Dispatcher => dispatcher;
@@ -30,7 +33,10 @@ internal sealed class SubscriptionCalls(Dispatcher dispatcher, Requests requests
             IsRepeatable = true,
         };
 
-    /// <summary>Reads a response. A missing subscription is a failure here.</summary>
+    /// <summary>
+    /// Parses a response. The dispatcher returns 404 and 412 as ordinary responses, but here a missing subscription or
+    /// a failed precondition throws.
+    /// </summary>
     internal static T Body<T>(Attempt.Responded response, Func<JsonElement, T> read)
     {
         if (response.Status is HttpStatusCode.NotFound or HttpStatusCode.PreconditionFailed)

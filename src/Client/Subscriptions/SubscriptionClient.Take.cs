@@ -67,6 +67,8 @@ public sealed partial class SubscriptionClient
         while (true)
         {
             await using var claim = await poller.TakeAsync(poller.Max, cancellationToken);
+
+            // The reader returns null for an event that it has failed as unreadable, and OfType leaves those out.
             List<TakenEvent<T>> batch = [.. claim.Events.Select(taken => read(claim, taken)).OfType<TakenEvent<T>>()];
             if (batch.Count > 0)
             {
@@ -114,6 +116,10 @@ public sealed partial class SubscriptionClient
         };
     }
 
+    /// <summary>
+    /// Claims batches of events, and yields them one by one. Disposing a claim settles its events: those that were
+    /// finished are done, one that was begun and not finished has failed, and the rest are released to other workers.
+    /// </summary>
     private async IAsyncEnumerable<TEvent> TakeEachAsync<TEvent>(
         Func<Claim, SubscriptionEvent, TEvent?> read,
         TakeOptions? options,
@@ -132,6 +138,8 @@ public sealed partial class SubscriptionClient
             foreach (var taken in claim.Events)
             {
                 cancellationToken.ThrowIfCancellationRequested();
+
+                // Release the rest of the batch if the claim has expired, or this worker is too slow for it.
                 if (claim.Lost.IsCancellationRequested || time.GetElapsedTime(begun) > ClaimPoller.MaxBatchTime)
                 {
                     break;

@@ -77,14 +77,17 @@ public sealed partial class SubscriptionClient
     public Task<SubscriptionStatus> ResumeAsync(CancellationToken cancellationToken = default) =>
         _calls.SendAsync(Post("resume"), SubscriptionJson.StatusOf, cancellationToken);
 
-    /// <summary>Restarts delivery from another revision. This also recovers a lost subscription.</summary>
+    /// <summary>
+    /// Restarts delivery from another revision. This also recovers a lost subscription: one whose undelivered history
+    /// was compacted.
+    /// </summary>
     /// <param name="from">The first revision: 0 for all rows first, null for the next change.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     public Task<DefinedSubscription> ReplayAsync(long? from, CancellationToken cancellationToken = default)
     {
         var call = Post("replay", $"{{\"from\":{from?.ToString(CultureInfo.InvariantCulture) ?? "\"now\""}}}");
 
-        // On a retry, "now" would be later and skip the changes in between.
+        // A call with "now" must not be retried: "now" would be later then, and skip the changes in between.
         return StoreAsync(call with { IsRepeatable = from is not null }, cancellationToken);
     }
 
@@ -97,7 +100,7 @@ public sealed partial class SubscriptionClient
     /// <param name="cancellationToken">Cancels the call.</param>
     public Task<SubscriptionStatus> DiscardDeadLettersAsync(CancellationToken cancellationToken = default)
     {
-        // A retry could discard dead letters that nobody has seen.
+        // The call must not be retried, because a retry could discard new dead letters that nobody has seen.
         var call = SubscriptionCalls.Write("discard", HttpMethod.Delete, $"{_path}/dead") with
         {
             IsRepeatable = false,
@@ -145,6 +148,7 @@ public sealed partial class SubscriptionClient
     private Call Post(string action, string body = "") =>
         SubscriptionCalls.Write(action, HttpMethod.Post, $"{_path}/{action}", Encoding.UTF8.GetBytes(body));
 
+    // Sends a call whose response is the subscription's stored definition.
     private async Task<DefinedSubscription> StoreAsync(Call call, CancellationToken cancellationToken)
     {
         var response = await _calls.Dispatcher.SendAsync(call, cancellationToken);

@@ -40,7 +40,7 @@ public sealed record SubscriptionDefinition
     /// </summary>
     public string? Owner { get; init; }
 
-    /// <summary>How long the cluster holds history for it.</summary>
+    /// <summary>How long compaction keeps the revisions that the subscription has not delivered yet.</summary>
     public TimeSpan? Hold { get; init; }
 
     /// <summary>How long a worker's claim lasts unless the worker extends it.</summary>

@@ -34,6 +34,7 @@ internal sealed partial class SubscriptionJson : JsonSerializerContext
             json.GetProperty("revision").GetInt64(),
             json.GetProperty("at").GetDateTimeOffset(),
             json.TryGetProperty("attempt", out var attempt) ? attempt.GetInt32() : 1,
+            // The feed's parser takes the member "revision" for the row's. Here it is the event's, so discard it.
             FeedLine.ChangeOf(json) with
             {
                 RowRevision = null,
@@ -57,6 +58,10 @@ internal sealed class WireWord<T>() : JsonStringEnumConverter<T>(JsonNamingPolic
     where T : struct, Enum;
 
 /// <summary>The body of <c>settle</c>, and with the claim alone that of <c>extend</c>.</summary>
+/// <param name="Claim">The claim's id.</param>
+/// <param name="Done">The ids of the events that are done.</param>
+/// <param name="Again">The events that have failed.</param>
+/// <param name="Release">The ids of the events that were not started.</param>
 internal sealed record Settlement(
     long Claim,
     IReadOnlyList<string>? Done = null,
@@ -64,5 +69,5 @@ internal sealed record Settlement(
     IReadOnlyList<string>? Release = null
 );
 
-/// <summary>An event that failed.</summary>
+/// <summary>An event that failed, with the delay before its next attempt and the reason. Both are optional.</summary>
 internal sealed record Retry(string Id, TimeSpan? After, string? Why);

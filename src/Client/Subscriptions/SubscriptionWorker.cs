@@ -81,8 +81,11 @@ internal sealed class SubscriptionWorker<T, THandler>(
                 }
             },
         };
+
+        // Moving on to the next event settles the previous one as done, unless Again has marked it as failed.
         await foreach (var taken in _client.Subscriptions[name].Take(type, take, stoppingToken))
         {
+            // The handler is also cancelled when the claim is lost, because another worker may have the event then.
             using var either = CancellationTokenSource.CreateLinkedTokenSource(stoppingToken, taken.Lost);
             try
             {

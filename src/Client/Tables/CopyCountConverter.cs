@@ -4,8 +4,8 @@ using System.Text.Json.Serialization;
 namespace RaftCluster.Client;
 
 /// <summary>
-/// Converts the replica count of a table definition to and from JSON. It is public for programs that use JSON source
-/// generation.
+/// Converts the replica count of a table definition to and from JSON: a number, "all", or "majority", which is null. It
+/// is public for programs that use JSON source generation.
 /// </summary>
 public sealed class CopyCountConverter : JsonConverter<int?>
 {
@@ -30,6 +30,7 @@ public sealed class CopyCountConverter : JsonConverter<int?>
         }
         else
         {
+            // The value is never null here, because the serializer handles null without the converter.
             writer.WriteNumberValue(value.GetValueOrDefault());
         }
     }

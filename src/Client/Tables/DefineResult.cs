@@ -22,7 +22,10 @@ public abstract record DefineResult
         /// <summary>The node's warnings about effects of the definition that you may not expect.</summary>
         public IReadOnlyList<string> Warnings { get; init; } = [];
 
-        /// <summary>Compares the outcome, without <see cref="Kept"/> and <see cref="Warnings"/>.</summary>
+        /// <summary>
+        /// Compares the outcome. <see cref="Kept"/> and <see cref="Warnings"/> are left out, because lists would be
+        /// compared by reference.
+        /// </summary>
         /// <param name="other">Another result.</param>
         public bool Equals(Defined? other) =>
             other is not null && (Revision, Created, Replayed) == (other.Revision, other.Created, other.Replayed);

@@ -39,6 +39,7 @@ internal static class DefinitionMerge
     /// <returns>Null when nothing is missing.</returns>
     internal static JsonObject? Of(JsonObject found, JsonObject requested, bool onlyAdds)
     {
+        // ReportedMembers are the status that a node adds, such as the row count. They are no part of the definition.
         var before = (JsonObject)found.DeepClone();
         foreach (var name in TableDefinition.ReportedMembers)
         {
@@ -101,6 +102,7 @@ internal static class DefinitionMerge
         (name, found, requested) switch
         {
             (_, null, _) => requested,
+            // An older build never changes a quota, and a merge that only adds never lowers one.
             ("maxRows" or "maxBytes", _, _) when isOlder || (onlyAdds && Number(requested) < Number(found)) => found,
             ("sites", JsonArray existing, JsonArray specified) => Sites(existing, specified),
             // The rows' homes may have moved since the program was built.
@@ -123,6 +125,7 @@ internal static class DefinitionMerge
         {
             if (SettingOf(requested, setting) is not { } value)
             {
+                // The program asks for the default, which a definition expresses by omitting the setting.
                 merged.Remove(setting);
             }
             else if (!JsonNode.DeepEquals(SettingOf(found, setting), value))
@@ -131,6 +134,7 @@ internal static class DefinitionMerge
             }
             else
             {
+                // Both mean the same, as "60s" and "1m" do. Keep the stored spelling, so that it counts as no change.
                 merged[setting] = found[setting]!.DeepClone();
             }
         }
@@ -161,6 +165,7 @@ internal static class DefinitionMerge
         }
     }
 
+    /// <summary>Returns the table's sites, followed by the requested ones that it lacks.</summary>
     private static JsonArray Sites(JsonArray found, JsonArray requested)
     {
         var added = requested.Where(site => !found.Any(known => JsonNode.DeepEquals(known, site)));

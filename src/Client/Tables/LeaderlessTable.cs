@@ -97,7 +97,7 @@ public sealed record TableCopies(string Table, IReadOnlyList<TableCopy> Copies);
 /// Whether the replica has everything it ever acknowledged. If not, the other replicas are filling it, and it serves no
 /// reads.
 /// </param>
-/// <param name="Waiting">The number of hinted rows that the responding node holds for this replica.</param>
+/// <param name="Waiting">The number of rows that the responding node has yet to deliver to this replica.</param>
 /// <param name="Hash">A hash of all records. Equal replicas have equal hashes.</param>
 public sealed record TableCopy(
     string Node,
@@ -179,6 +179,6 @@ public sealed record PlacedInfo(string Table, int Unsettled, bool Paused, IReadO
 
 /// <summary>Another voter's replica, as a node sees it.</summary>
 /// <param name="Node">The voter.</param>
-/// <param name="Hints">The number of hinted rows waiting for that voter.</param>
+/// <param name="Hints">The number of rows whose writes that voter has missed, and that wait to be sent to it.</param>
 /// <param name="ComparedAgoMs">The time since the last complete comparison with it, in milliseconds.</param>
 public sealed record CopyPeerInfo(string Node, long Hints, double ComparedAgoMs);

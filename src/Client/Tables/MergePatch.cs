@@ -21,6 +21,7 @@ internal static class MergePatch
         var patch = Object(value, type);
         foreach (var member in type.Properties)
         {
+            // Add each readable property that the serializer has omitted: its value, or null, which clears the column.
             if (member is { Get: { } get, IsExtensionData: false } && !patch.ContainsKey(member.Name))
             {
                 patch[member.Name] = get(value!) is { } omitted
@@ -39,6 +40,7 @@ internal static class MergePatch
         {
             if (!after.ContainsKey(name))
             {
+                // In a merge patch, null removes a property.
                 patch[name] = null;
             }
         }
@@ -47,7 +49,8 @@ internal static class MergePatch
         {
             if (!before.TryGetPropertyValue(name, out var old) || !JsonNode.DeepEquals(old, value))
             {
-                // A patch merges into the existing object, so removed properties must be named.
+                // A nested object is merged into the existing one, so it needs a patch that names its removed
+                // properties.
                 patch[name] = (old, value) is (JsonObject oldObject, JsonObject newObject)
                     ? Between(oldObject, newObject)
                     : value?.DeepClone();

@@ -8,6 +8,7 @@ namespace RaftCluster.Client;
 /// </summary>
 public readonly record struct Quorum
 {
+    // Null means a majority, so that the default value of this type is Majority.
     private readonly string? _text;
 
     private Quorum(string text) => _text = text;
@@ -44,6 +45,7 @@ public readonly record struct CopyCount(int Having, int Total)
     /// <summary>The count as <c>Raft-Copies</c> has it, as 2/3.</summary>
     public override string ToString() => string.Create(CultureInfo.InvariantCulture, $"{Having}/{Total}");
 
+    /// <summary>Parses a <c>Raft-Copies</c> header, such as <c>2/3</c>; null if it is missing or malformed.</summary>
     internal static CopyCount? Read(string? header, long? standIns = null) =>
         header?.Split('/') is [var first, var second]
         && int.TryParse(first, CultureInfo.InvariantCulture, out var having)

@@ -4,8 +4,8 @@ using System.Text.Json;
 namespace RaftCluster.Client;
 
 /// <summary>
-/// A change to one column of a row in a merged table without a leader. Concurrent changes by several writers all take
-/// effect.
+/// A change to one column of a row, in a table without a leader whose conflicts are merged column by column. Concurrent
+/// changes by several writers all take effect.
 /// </summary>
 public sealed class RowChange
 {

@@ -40,12 +40,15 @@ public partial class TableCatalog
     public virtual Task PauseMovesAsync(CancellationToken cancellation = default) =>
         PutMovesAsync("""{"paused":true}"""u8.ToArray(), cancellation);
 
-    /// <summary>Lets partitions move again, also after a recovery.</summary>
+    /// <summary>Lets partitions move again after a pause, or after a recovery of the cluster.</summary>
     /// <param name="cancellation">Cancels the call.</param>
     public virtual Task ResumeMovesAsync(CancellationToken cancellation = default) =>
         PutMovesAsync("""{"paused":false}"""u8.ToArray(), cancellation);
 
-    /// <summary>Merges rows of a backup into the placed tables that wait for them. It can be repeated.</summary>
+    /// <summary>
+    /// Merges rows of a backup into the placed tables that were restored without their rows (<c>--rows-later</c>).
+    /// Sending the same rows again does no harm.
+    /// </summary>
     /// <param name="rows">Complete rows, as <c>raftcluster-node backup rows</c> prints them.</param>
     /// <param name="cancellation">Cancels the call.</param>
     /// <returns>The number of rows that belonged to such tables.</returns>

@@ -72,6 +72,8 @@ public partial class TableCatalog
     )
     {
         ArgumentNullException.ThrowIfNull(definition);
+
+        // Only a definition that was read from the cluster has a revision.
         return definition.Revision is null
             ? DefineAsync(name, Json(definition), options, cancellation)
             : ReplaceAsync(name, definition, options, cancellation);
@@ -141,7 +143,7 @@ public partial class TableCatalog
         ReadOnlyMemory<byte> definition,
         WriteOptions? options = null,
         CancellationToken cancellation = default
-    ) => ReplaceAsync(name, definition, options, "", cancellation);
+    ) => ReplaceAsync(name, definition, options, query: "", cancellation);
 
     /// <summary>Replaces a definition. With <paramref name="force"/>, it takes rows over from a lost site.</summary>
     internal Task<DefineResult> ReplaceAsync(
@@ -256,7 +258,7 @@ public partial class TableCatalog
     /// <param name="cancellation">Cancels the call.</param>
     /// <exception cref="RaftClusterException">There is no such table, or it has a leader.</exception>
     public Task<ComparedCopies> CompareAsync(string name, CancellationToken cancellation = default) =>
-        CompareAsync(name, "", cancellation);
+        CompareAsync(name, query: "", cancellation);
 
     /// <summary>
     /// Synchronizes the reachable replicas and declares them complete. Use this when a table serves no reads because a
@@ -273,7 +275,7 @@ public partial class TableCatalog
                 "table.compare",
                 HttpMethod.Post,
                 $"{Path}/{KeyPath.Encode(name)}/copies{query}",
-                default,
+                body: default,
                 new WriteOptions { Idempotency = Idempotency.None }
             ),
             cancellation
@@ -298,7 +300,7 @@ public partial class TableCatalog
                 "table.drop",
                 HttpMethod.Delete,
                 $"{Path}/{KeyPath.Encode(name)}",
-                default,
+                body: default,
                 options ?? WriteOptions.Default
             ),
             cancellation
@@ -319,7 +321,9 @@ public partial class TableCatalog
     }
 
     /// <summary>
-    /// Reads the definition, merges in what is missing, and writes it back if it is unchanged. Otherwise retries.
+    /// Reads the definition, merges in what is missing, and writes it back on the condition that no other client has
+    /// changed it since. Otherwise retries. With <paramref name="onlyAdds"/>, the table keeps the settings for which
+    /// the caller has other values.
     /// </summary>
     private async Task<DefineResult> MergeAsync(
         string name,
@@ -330,6 +334,9 @@ public partial class TableCatalog
     )
     {
         options ??= WriteOptions.Default;
+
+        // Any other precondition says which definition the caller expects, so it is sent as it is. So is one that can't
+        // be parsed, for the node to report the error.
         var merges = options.When == Precondition.None || options.When == Precondition.Exists;
         if (!merges || DefinitionMerge.Read(definition.Span) is not { } requested)
         {
@@ -339,7 +346,7 @@ public partial class TableCatalog
         var read = new ReadOptions { Consistency = Consistency.Linearizable, Patience = options.Patience };
         // The request depends on the current definition, so the caller's idempotency key can't identify it. The merge
         // is idempotent anyway.
-        var unchanged = options.Idempotency.IsGiven ? options with { Idempotency = Idempotency.Automatic } : options;
+        var writeOptions = options.Idempotency.IsGiven ? options with { Idempotency = Idempotency.Automatic } : options;
         for (var tries = 1; ; tries++)
         {
             var response = await _dispatcher.SendAsync(
@@ -359,19 +366,21 @@ public partial class TableCatalog
             var revision = response.Headers.ETag ?? (long?)found?["revision"];
             var merged = found is null ? requested : DefinitionMerge.Of(found, requested, onlyAdds);
             var differing = DefinitionMerge.DifferingSettings(merged ?? found!, requested);
+
+            // The table lacks nothing, so no write is needed.
             if (merged is null)
             {
                 return new DefineResult.Defined(revision ?? 0, Created: false) { Kept = differing };
             }
 
-            unchanged = unchanged with
+            writeOptions = writeOptions with
             {
                 When = exists && revision is { } at ? Precondition.AtRevision(at) : Precondition.Absent,
             };
             var result = await ReplaceAsync(
                 name,
                 Encoding.UTF8.GetBytes(merged.ToJsonString()),
-                unchanged,
+                writeOptions,
                 cancellation
             );
             if (result is DefineResult.Defined defined)
@@ -379,6 +388,7 @@ public partial class TableCatalog
                 return defined with { Kept = [.. differing.Union(defined.Kept)] };
             }
 
+            // The precondition has failed: another client has changed the definition since the read.
             if (tries == MaxTries)
             {
                 return result;

@@ -15,7 +15,7 @@ public class TableClient
     internal TableClient(string name, Dispatcher dispatcher, Requests requests)
     {
         Name = name;
-        _rows = new RowCalls("rows", $"/v1/tables/{KeyPath.Encode(name)}/rows", dispatcher, requests);
+        _rows = new RowCalls(name: "rows", $"/v1/tables/{KeyPath.Encode(name)}/rows", dispatcher, requests);
     }
 
     /// <summary>The table's name.</summary>
@@ -95,7 +95,13 @@ public class TableClient
     )
     {
         ArgumentNullException.ThrowIfNull(changes);
-        options = (options ?? WriteOptions.Default) with { Idempotency = Idempotency.None };
+
+        // Without an idempotency key, the client never resends a write whose outcome is unknown, which could add to a
+        // sum twice.
+        options = (options ?? WriteOptions.Default) with
+        {
+            Idempotency = Idempotency.None,
+        };
         return _rows.PatchAsync(key, RowChange.ToJson(changes), options, cancellation);
     }
 
@@ -118,7 +124,7 @@ public class TableClient
     ) =>
         _rows.PatchAsync(
             key,
-            default,
+            patch: default,
             (options ?? WriteOptions.Default) with
             {
                 TimeToLive = timeToLive ?? options?.TimeToLive,

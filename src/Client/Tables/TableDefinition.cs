@@ -66,6 +66,9 @@ public sealed record TableDefinition : IJsonOnDeserialized
     [JsonExtensionData]
     public IDictionary<string, JsonElement>? OtherMembers { get; set; }
 
+    /// <summary>
+    /// Drops the reported status from <see cref="OtherMembers"/>, so that it is not sent back as part of a definition.
+    /// </summary>
     void IJsonOnDeserialized.OnDeserialized()
     {
         foreach (var name in ReportedMembers)

@@ -54,4 +54,5 @@ public sealed record RowHolders(
     IReadOnlyList<string> StandIns
 );
 
+/// <summary>The response to loading a backup into placed tables: how many rows were loaded.</summary>
 internal sealed record LoadedBody(int Loaded);

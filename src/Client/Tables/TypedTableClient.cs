@@ -93,8 +93,8 @@ public class TableClient<T>
     /// Updates a row that was read earlier. Only the changed columns are sent, so the others keep their current values.
     /// </summary>
     /// <remarks>
-    /// It sets the sums and sets that it sends. <see cref="ChangeAsync"/> keeps what others have added to them since
-    /// the read.
+    /// A changed column with the merge rule <c>sum</c> or <c>set</c> is overwritten. Use <see cref="ChangeAsync"/> to
+    /// keep what others have added to it since the read.
     /// </remarks>
     /// <param name="read">The row, as it was read.</param>
     /// <param name="changed">The new value.</param>
@@ -120,7 +120,7 @@ public class TableClient<T>
     )
     {
         ArgumentNullException.ThrowIfNull(read);
-        // If the caller mutated the object that was read, its original value is unknown.
+        // If the caller mutated the object that was read, its original value is unknown, so all columns are sent.
         return ReferenceEquals(read.Value, changed)
             ? PatchAsync(read.Key, changed, options, cancellation)
             : Rows.PatchAsync(read.Key, MergePatch.Between(read.Value, changed, _type), options, cancellation);
@@ -142,6 +142,11 @@ public class TableClient<T>
         CancellationToken cancellation = default
     ) => Rows.PatchAsync(key, MergePatch.Full(value, _type), options, cancellation);
 
+    /// <summary>
+    /// Atomically changes sums and sets of a row in a merged table without a leader. Changes that add create a missing
+    /// row from its defaults. No change is counted twice: if a response is lost, the call throws
+    /// <see cref="OutcomeUnknownException"/>.
+    /// </summary>
     /// <inheritdoc cref="TableClient.ChangeAsync"/>
     public virtual Task<PutResult> ChangeAsync(
         string key,
@@ -150,6 +155,7 @@ public class TableClient<T>
         CancellationToken cancellation = default
     ) => Rows.ChangeAsync(key, changes, options, cancellation);
 
+    /// <summary>Changes the expiry of a row in a table without a leader, and writes no value.</summary>
     /// <inheritdoc cref="TableClient.TouchAsync"/>
     public virtual Task<PutResult> TouchAsync(
         string key,

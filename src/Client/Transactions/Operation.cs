@@ -67,6 +67,7 @@ public abstract class Operation
         writer.WriteEndObject();
     }
 
+    /// <summary>Validates a range, and returns the action that writes its table and its bounds.</summary>
     private static Action<Utf8JsonWriter> Writing(string table, RangeQuery query)
     {
         ArgumentException.ThrowIfNullOrEmpty(table);

@@ -29,7 +29,7 @@ public readonly record struct RowAddress
     {
         ArgumentException.ThrowIfNullOrEmpty(table);
         // Encoding validates the key. A kv key may contain NUL in a transaction, although a URL can't carry one.
-        _ = KeyPath.Encode(table == "kv" ? key.Replace('\0', ' ') : key, table == "kv");
+        _ = KeyPath.Encode(table == "kv" ? key.Replace('\0', ' ') : key, isOpaque: table == "kv");
         return new RowAddress(table, key);
     }
 
@@ -204,6 +204,10 @@ public readonly record struct RowAddress
         );
     }
 
+    /// <summary>
+    /// Writes the table and the key. Operations first turn this method into a delegate, because a lambda in a struct
+    /// can't use <c>this</c>.
+    /// </summary>
     internal void Write(Utf8JsonWriter writer)
     {
         writer.WriteString("table", Table);

@@ -76,6 +76,7 @@ public class Transaction
         CancellationToken cancellation = default
     ) => SendAsync(_dispatcher, _requests, Json(), _then, _else, options, cancellation);
 
+    /// <summary>Runs one addition as a transaction of its own, and returns its result.</summary>
     internal async Task<AddResult> AddAsync(
         Operation<AddResult> operation,
         WriteOptions? options,
@@ -86,6 +87,9 @@ public class Transaction
         return result.Of(operation) with { Replayed = result.Replayed };
     }
 
+    /// <summary>
+    /// Sends an encoded transaction. The two lists of operations are needed only to match them with their results.
+    /// </summary>
     internal static async Task<TransactionResult> SendAsync(
         Dispatcher dispatcher,
         Requests requests,
@@ -116,13 +120,17 @@ public class Transaction
             }
         );
         var response = await dispatcher.SendAsync(call, cancellation);
+        // The dispatcher returns these two statuses instead of throwing, because they are normal for single rows. For a
+        // transaction they are errors, such as a missing table. A false condition gives 200.
         if (response.Status is HttpStatusCode.NotFound or HttpStatusCode.PreconditionFailed)
         {
             throw new RaftClusterException(response.Failure with { Outcome = Outcome.NotApplied }, endpoint: null);
         }
 
         var body = Requests.Body(response, ClientJson.Default.TransactionBody, Outcome.Applied);
+        // With 202, only the leader has the transaction so far, and it has not been evaluated.
         var isDecided = response.Status is not HttpStatusCode.Accepted;
+        // With ThrowOnRefusal, a false condition throws, unless there were Else operations to handle it.
         if (isDecided && !body.Succeeded && body.Results is null or [] && requests.ThrowsOnRejection(options))
         {
             throw new WriteRefusedException("The conditions of the transaction do not hold.", currentRevision: null);

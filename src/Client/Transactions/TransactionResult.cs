@@ -5,6 +5,7 @@ namespace RaftCluster.Client;
 /// <summary>The result of a transaction.</summary>
 public sealed class TransactionResult
 {
+    // The operations of the branch that ran, and their results in the same order.
     private readonly IReadOnlyList<Operation> _done;
     private readonly JsonElement[] _results;
 
@@ -12,7 +13,7 @@ public sealed class TransactionResult
     /// <param name="succeeded">Whether the conditions held.</param>
     /// <param name="revision">The revision.</param>
     public TransactionResult(bool succeeded, long revision)
-        : this([], new TransactionBody(succeeded, revision, Results: null), []) { }
+        : this(json: [], new TransactionBody(succeeded, revision, Results: null), done: []) { }
 
     internal TransactionResult(byte[] json, TransactionBody body, IReadOnlyList<Operation> done)
     {
@@ -66,6 +67,8 @@ public sealed class TransactionResult
     }
 }
 
+/// <summary>The JSON of a node's response to a transaction.</summary>
 internal sealed record TransactionBody(bool Succeeded, long Revision, JsonElement[]? Results);
 
+/// <summary>The JSON of a range operation's result within that response.</summary>
 internal sealed record RangeResultBody(RangeItem[]? Items, long? Count, bool More);

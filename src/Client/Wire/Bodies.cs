@@ -5,6 +5,10 @@ using System.Text.Json.Serialization;
 
 namespace RaftCluster.Client;
 
+// The JSON bodies of the HTTP API for rows, tables, leases and locks. A member that ends in 64 is base64, and is
+// sent for bytes that are not UTF-8. Next is the token for the next page of a list, and null on the last page.
+
+/// <summary>The response to a write of a row. <c>Sums</c> has the result of each addition to a sum column.</summary>
 internal sealed record PutBody(long Revision, long Version, JsonElement[]? Sums = null, long? Created = null);
 
 /// <summary><c>deleted</c> is <c>true</c> for one row and a count for a prefix.</summary>
@@ -19,10 +23,12 @@ internal sealed record DeleteBody(long Revision, JsonElement Deleted)
         };
 }
 
+/// <summary>A page of rows, or only their count if that was requested.</summary>
 internal sealed record RangeBody(long Revision, RangeItem[]? Items, string? Next, long? Count);
 
 /// <summary>
-/// A row in a list: <c>value</c> is text of a row of <c>kv</c>, and the JSON itself of a table's row.
+/// A row in a list. <c>value</c> is a JSON string for a row of <c>kv</c>, and the JSON object itself for a row of
+/// another table. It is absent if only keys were requested.
 /// </summary>
 internal sealed record RangeItem(
     string? Key,

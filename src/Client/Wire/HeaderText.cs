@@ -17,6 +17,7 @@ internal static class HeaderText
     /// </exception>
     internal static string Of(string text, string what)
     {
+        // U+FEFF is the byte-order mark with which some editors start a file.
         var trimmed = text.AsSpan().Trim().Trim('\uFEFF').Trim();
         var wrong = trimmed.IndexOfAnyExceptInRange(' ', '~');
         if (wrong < 0)
@@ -61,6 +62,7 @@ internal static class HeaderText
         }
     }
 
+    /// <summary>Describes the first character of a text, for an error message.</summary>
     private static string Named(ReadOnlySpan<char> rest) =>
         rest[0] switch
         {
@@ -77,6 +79,7 @@ internal static class HeaderText
     /// <summary>Adds a received header to a response, without validation.</summary>
     internal static void PutReceived(this HttpResponseMessage response, string name, string value)
     {
+        // .NET keeps headers such as Content-Type with the content, and rejects them on the response itself.
         if (!response.Headers.TryAddWithoutValidation(name, value))
         {
             _ = response.Content.Headers.TryAddWithoutValidation(name, value);

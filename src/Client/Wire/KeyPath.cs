@@ -9,7 +9,7 @@ internal static class KeyPath
     /// <summary>The longest key of a table, and the longest name, in bytes of UTF-8.</summary>
     private const int MaxNameLength = 1024;
 
-    /// <summary>The longest key of <c>kv</c>, in bytes.</summary>
+    /// <summary>The longest key of <c>kv</c>, in bytes: 1.5 MiB.</summary>
     private const int MaxKeyLength = 3 << 19;
 
     private static readonly SearchValues<char> _plain = SearchValues.Create(
@@ -39,7 +39,7 @@ internal static class KeyPath
         }
 
         // Proxies may normalize "/./", "/../" and "//", but they leave a percent-encoded slash or dot alone.
-        var escapesSeparators = HasFoldableSegment(key);
+        var escapesSeparators = HasEmptyOrDotSegment(key);
         if (!escapesSeparators && key.Length <= maxBytes && !key.AsSpan().ContainsAnyExcept(_plain))
         {
             return key;
@@ -58,6 +58,7 @@ internal static class KeyPath
 
     private static byte[] Bytes(string key, bool isOpaque, int maxLength)
     {
+        // Half a surrogate pair stands for a byte that is not valid UTF-8, which only keys of kv may have.
         if (!isOpaque && KeyText.HasBytes(key))
         {
             throw new ArgumentException("A key is text: this one has half a surrogate pair.", nameof(key));
@@ -72,7 +73,7 @@ internal static class KeyPath
             );
     }
 
-    private static bool HasFoldableSegment(string key)
+    private static bool HasEmptyOrDotSegment(string key)
     {
         foreach (var segment in key.AsSpan().Split('/'))
         {

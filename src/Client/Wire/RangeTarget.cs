@@ -9,9 +9,13 @@ internal static class RangeTarget
     /// <summary>The maximum number of rows that a node returns in one page.</summary>
     private const long MaxPageLength = 100_000;
 
+    /// <summary>
+    /// The target for one page of rows. <paramref name="after"/> continues a listing; null starts it.
+    /// </summary>
     internal static string Page(string path, RangeQuery query, string? after, long? revision)
     {
         var target = Rows(path, query, revision);
+        // PageSize limits one page, and Limit the whole listing. With neither, the node chooses the size.
         var limit = (query.PageSize, query.Limit) switch
         {
             ({ } size, { } max) => Math.Min(size, max),

@@ -16,6 +16,7 @@ internal static class ResponseReader
     private const int MaxFirstBufferLength = 4 << 20;
 
     /// <summary>Reads a response, and reports its progress to the attempt's timer, if there is one.</summary>
+    /// <remarks><paramref name="max"/> is the maximum length of the body in bytes; null for no limit.</remarks>
     internal static async Task<Attempt.Responded> ReadAsync(
         HttpResponseMessage response,
         TimeProvider time,
@@ -39,6 +40,7 @@ internal static class ResponseReader
         );
     }
 
+    /// <summary>Reads a body piece by piece, and reports each piece to the timer as progress.</summary>
     /// <exception cref="ResponseTooLongException">The body exceeds the limit.</exception>
     private static async Task<byte[]> ReadLongAsync(
         HttpContent content,
@@ -51,6 +53,7 @@ internal static class ResponseReader
         await using var body = await content.ReadAsStreamAsync(cancellation);
         var buffer = new byte[Math.Clamp(contentLength ?? ShortBody, 1, MaxFirstBufferLength)];
         var length = 0;
+        // Without a Content-Length, the loop runs until the stream ends.
         while (length != contentLength)
         {
             if (length == buffer.Length)
@@ -101,6 +104,7 @@ internal static class ResponseReader
         };
     }
 
+    /// <summary>Parses the error in a response's body; null if the body has none.</summary>
     private static Problem? ProblemIn(HttpResponseMessage response, byte[] body)
     {
         if (

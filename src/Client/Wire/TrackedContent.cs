@@ -9,7 +9,10 @@ namespace RaftCluster.Client;
 /// </summary>
 internal sealed class TrackedContent(ReadOnlyMemory<byte> body, AttemptTimer timer) : HttpContent
 {
-    /// <summary>A longer body is sent in chunks, each of which reports progress to the timer.</summary>
+    /// <summary>
+    /// A longer body is sent in chunks. Each reports progress to the timer, so that a slow upload is not mistaken for a
+    /// node that hangs. The timer is given the length of the complete body, not that of the chunk.
+    /// </summary>
     internal const int PartLength = 16 << 10;
 
     private volatile bool _hasStarted;

@@ -68,8 +68,9 @@ internal sealed partial class Rebuild(
     public string? Reason => _isComplete ? null : storage.RebuildReason;
 
     /// <summary>
-    /// The revision up to which the node may have acknowledged data that it no longer has, other than the rows; 0 for
-    /// none.
+    /// The revision up to which the node may have lost acknowledged data that the leader does not refill: its replicas
+    /// of tables without a leader. It is 0 for none, and <see cref="long.MaxValue"/> while unknown, until the node has
+    /// caught up.
     /// </summary>
     public long LostUpTo => Volatile.Read(ref _lostUpTo);
 
@@ -148,10 +149,15 @@ internal sealed partial class Rebuild(
         Volatile.Write(ref _lostUpTo, storage.Applied.Revision);
         storage.EndRebuild();
         _isComplete = true;
+
+        // Leave the library's standby mode, which has kept the node from campaigning.
         await raft.RevertToNormalModeAsync(token).ConfigureAwait(false);
         Log.Ended(logger, progress.Applied.Reached);
     }
 
+    /// <summary>
+    /// Catches up with an existing cluster, unless the node stops being new first, by voting in a bootstrap.
+    /// </summary>
     private async Task CatchUpAsNewNodeAsync(CancellationToken token)
     {
         while (_isNew && !await HasCaughtUpAsync(token).ConfigureAwait(false)) { }
@@ -163,6 +169,7 @@ internal sealed partial class Rebuild(
         }
     }
 
+    /// <summary>Makes one attempt at both stages. Returns false, after a wait, if it must be repeated.</summary>
     private async Task<bool> HasCaughtUpAsync(CancellationToken token)
     {
         var leader = await leaders.WaitAsync(token).ConfigureAwait(false);
@@ -206,8 +213,12 @@ internal sealed partial class Rebuild(
             return true;
         }
 
-        var request = new VoteRequest(VoteKind.PreVote, raft.Term, 0, 0);
-        if (await leader.RequestVoteAsync(request, static () => true, token).ConfigureAwait(false) is not { } reply)
+        // Only the term in the reply matters, so the request names an empty log.
+        var request = new VoteRequest(VoteKind.PreVote, raft.Term, LastIndex: 0, LastTerm: 0);
+        if (
+            await leader.RequestVoteAsync(request, isNeeded: static () => true, token).ConfigureAwait(false)
+            is not { } reply
+        )
         {
             return false;
         }

@@ -10,7 +10,7 @@ namespace RaftCluster.Node.Consensus.CatchUp;
 /// rest. Until then, the node must not help to elect a candidate that lacks entries that this node has lost.
 /// </summary>
 /// <param name="log">The log.</param>
-/// <param name="votes">The term.</param>
+/// <param name="votes">Stores the current term and vote.</param>
 /// <param name="progress">How much is applied.</param>
 /// <param name="isComplete">Whether the node believes that it has all that it ever acknowledged.</param>
 /// <param name="enterTerm">Moves the node to a later term.</param>
@@ -34,7 +34,10 @@ internal sealed partial class RollbackDetector(
     /// </summary>
     public VoteFloor Floor => _floor;
 
-    /// <summary>Why this node's rows are older than they once were; null when they are not.</summary>
+    /// <summary>
+    /// Why this node's rows are older than they once were; null when they are not, or when the node has applied the
+    /// lost entries again.
+    /// </summary>
     public string? Reason => _loss is { } loss && progress.Applied.Reached < loss.Index ? loss.Why : null;
 
     /// <summary>Processes another node's testimony.</summary>
@@ -60,7 +63,13 @@ internal sealed partial class RollbackDetector(
                 return;
             }
 
-            _floor = _floor with { ForgottenTerm = Math.Max(_floor.ForgottenTerm, seen.Term) };
+            // The node was rolled back. It may have voted in any term up to the one that the witness saw, and must not
+            // vote twice in a term.
+            _floor = _floor with
+            {
+                ForgottenTerm = Math.Max(_floor.ForgottenTerm, seen.Term),
+            };
+            // Keep the loss that reaches furthest, because the node has caught up only when it has that entry.
             if (_loss is null || _loss.Index < seen.Index)
             {
                 var why =
@@ -77,6 +86,9 @@ internal sealed partial class RollbackDetector(
         }
     }
 
+    /// <summary>
+    /// The highest log index that this node is known to have had, and the message that reports the loss.
+    /// </summary>
     private sealed record Loss(long Index, string Why);
 
     private static partial class Log

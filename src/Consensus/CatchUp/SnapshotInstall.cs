@@ -46,6 +46,7 @@ internal sealed partial class SnapshotInstall(
         using var pause = await applying.PauseAsync().ConfigureAwait(false);
         try
         {
+            // The node may have caught up from the log while the snapshot was received and verified.
             if (Has(new LogPosition(position.Index, position.Term)))
             {
                 folders.DiscardIncoming();
@@ -62,11 +63,13 @@ internal sealed partial class SnapshotInstall(
             // Restart the log at the snapshot, and publish the new position, while no entry can be appended.
             using (await raft.HoldAppendsAsync().ConfigureAwait(false))
             {
+                // Keep a log that has received the snapshot's last entry meanwhile, with the entries after it.
                 if (folders.Pointer.IsLogBehind(log))
                 {
                     await log.ResetAsync(position.Index, position.Term).ConfigureAwait(false);
                 }
 
+                // Mark the index as committed and applied, and release the reads that wait for the revision.
                 progress.Install(position.Index);
                 revisions.Advance(position.Revision);
             }
@@ -74,7 +77,7 @@ internal sealed partial class SnapshotInstall(
             // Make Raft use the snapshot's list of members.
             await raft.Adopt().ConfigureAwait(false);
 
-            // Wait for the deletion only if no reader still uses the old rows.
+            // Wait for the deletion only if no reader still uses the old rows. Otherwise it finishes in the background.
             var removal = RemoveAsync(before, released.Task);
             if (released.Task.IsCompleted)
             {

@@ -40,6 +40,8 @@ internal sealed class CallerMembership(ConfigurationStore configurations, IRaftL
             return new CallerStanding.Accepted();
         }
 
+        // The index 0 is the initial configuration, which has removed nobody. A caller that knows a newer configuration
+        // than the committed one may have been added since.
         if (committed.Index > 0 && knownIndex <= committed.Index)
         {
             return new CallerStanding.Removed(committed);

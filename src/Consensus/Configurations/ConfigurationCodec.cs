@@ -10,6 +10,9 @@ namespace RaftCluster.Node.Consensus.Configurations;
 /// </summary>
 internal static class ConfigurationCodec
 {
+    /// <summary>
+    /// The newest format. It adds the origin, a random number that a new cluster draws once; 0 means that it has none.
+    /// </summary>
     private const byte Format = 4;
 
     /// <summary>The format without an origin, in which members may have DNS names.</summary>
@@ -70,6 +73,7 @@ internal static class ConfigurationCodec
             members.Add(ReadMember(ref reader));
         }
 
+        // Reject trailing bytes, an impossible number of members, and duplicate names.
         if (
             reader.Remaining > 0
             || members.Count is 0 or > ClusterConfiguration.MaximumMembers
@@ -100,6 +104,8 @@ internal static class ConfigurationCodec
         var id = reader.Text();
         var url = reader.Text();
         var peer = reader.Text();
+
+        // ReadUrl and ReadPeer return an error message, or null for a valid address.
         if (
             !Enum.IsDefined(role)
             || !Enum.IsDefined(promotion)

@@ -18,6 +18,13 @@ internal sealed class ConfigurationStore
 
     private const int Version = 1;
 
+    // The file's layout: magic (8 bytes), version (4), count (4); for each configuration its index (8), term (8),
+    // length (4) and bytes; a checksum (8) of all that.
+    private const int VersionOffset = 8;
+    private const int CountOffset = 12;
+    private const int HeaderLength = 16;
+    private const int ChecksumLength = 8;
+
     private readonly IDisk _disk;
     private readonly string _path;
     private readonly Action<int, string> _stop;
@@ -56,11 +63,12 @@ internal sealed class ConfigurationStore
 
         if (NewerFormat(bytes) is { } newer)
         {
-            throw new NewerFormatException(path, 0, newer);
+            throw new NewerFormatException(path, offset: 0, newer);
         }
 
         var known =
-            Decode(bytes) ?? throw new LogDamageException(path, 0, index: null, "it does not say who the members are");
+            Decode(bytes)
+            ?? throw new LogDamageException(path, offset: 0, index: null, "it does not say who the members are");
         return new ConfigurationStore(disk, path, known, stop);
     }
 
@@ -104,6 +112,7 @@ internal sealed class ConfigurationStore
             }
         }
 
+        // The first one is committed, so it counts even if the log no longer has its entry.
         return known[0];
     }
 
@@ -114,7 +123,8 @@ internal sealed class ConfigurationStore
     {
         lock (_gate)
         {
-            // A node that received a later configuration when it joined is also sent the earlier ones as it catches up.
+            // Skip one that is known already, or that is not after the committed one. The latter happens to a node that
+            // received a later configuration when it joined, and is sent the earlier ones as it catches up.
             if (
                 pending.Index > _known[0].Index
                 && !_known.Any(other => other.Index == pending.Index && other.Term == pending.Term)
@@ -172,14 +182,12 @@ internal sealed class ConfigurationStore
 
     private static byte[] Encode(ConfigurationAt[] known)
     {
-        // The layout: magic (8 bytes), version (4), count (4); for each configuration its index (8), term (8), length
-        // (4) and bytes; a checksum (8).
         var payloads = known.Select(one => ConfigurationCodec.Encode(one.Configuration)).ToArray();
-        var bytes = new byte[8 + 4 + 4 + payloads.Sum(payload => 8 + 8 + 4 + payload.Length) + 8];
+        var bytes = new byte[HeaderLength + payloads.Sum(payload => 8 + 8 + 4 + payload.Length) + ChecksumLength];
         Magic.CopyTo(bytes);
-        BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(8), Version);
-        BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(12), known.Length);
-        var rest = bytes.AsSpan(16);
+        BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(VersionOffset), Version);
+        BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(CountOffset), known.Length);
+        var rest = bytes.AsSpan(HeaderLength);
         for (var at = 0; at < known.Length; at++)
         {
             BinaryPrimitives.WriteInt64LittleEndian(rest, known[at].Index);
@@ -189,14 +197,18 @@ internal sealed class ConfigurationStore
             rest = rest[(20 + payloads[at].Length)..];
         }
 
-        BinaryPrimitives.WriteUInt64LittleEndian(rest, XxHash3.HashToUInt64(bytes.AsSpan(0, bytes.Length - 8)));
+        BinaryPrimitives.WriteUInt64LittleEndian(
+            rest,
+            XxHash3.HashToUInt64(bytes.AsSpan(0, bytes.Length - ChecksumLength))
+        );
         return bytes;
     }
 
     private static bool IsIntact(ReadOnlySpan<byte> bytes) =>
-        bytes.Length >= 24
-        && bytes[..8].SequenceEqual(Magic)
-        && XxHash3.HashToUInt64(bytes[..^8]) == BinaryPrimitives.ReadUInt64LittleEndian(bytes[^8..]);
+        bytes.Length >= HeaderLength + ChecksumLength
+        && bytes[..VersionOffset].SequenceEqual(Magic)
+        && XxHash3.HashToUInt64(bytes[..^ChecksumLength])
+            == BinaryPrimitives.ReadUInt64LittleEndian(bytes[^ChecksumLength..]);
 
     /// <summary>
     /// Describes the content of an intact file that only a newer version writes; null if there is none.
@@ -208,16 +220,16 @@ internal sealed class ConfigurationStore
             return null;
         }
 
-        if (BinaryPrimitives.ReadInt32LittleEndian(bytes[8..]) is var version && version > Version)
+        if (BinaryPrimitives.ReadInt32LittleEndian(bytes[VersionOffset..]) is var version && version > Version)
         {
             return $"format version {version}";
         }
 
         // Stop at the first configuration of a newer format. The rest need not be read.
-        var reader = new FrameReader(bytes[16..^8]);
+        var reader = new FrameReader(bytes[HeaderLength..^ChecksumLength]);
         try
         {
-            for (var left = BinaryPrimitives.ReadInt32LittleEndian(bytes[12..]); left > 0; left--)
+            for (var left = BinaryPrimitives.ReadInt32LittleEndian(bytes[CountOffset..]); left > 0; left--)
             {
                 var index = reader.Int64();
                 _ = reader.Int64(); // The term.
@@ -235,18 +247,19 @@ internal sealed class ConfigurationStore
         return null;
     }
 
+    /// <summary>Parses the file; null if it is damaged.</summary>
     private static ConfigurationAt[]? Decode(ReadOnlySpan<byte> bytes)
     {
-        if (!IsIntact(bytes) || BinaryPrimitives.ReadInt32LittleEndian(bytes[8..]) != Version)
+        if (!IsIntact(bytes) || BinaryPrimitives.ReadInt32LittleEndian(bytes[VersionOffset..]) != Version)
         {
             return null;
         }
 
         try
         {
-            var reader = new FrameReader(bytes[16..^8]);
+            var reader = new FrameReader(bytes[HeaderLength..^ChecksumLength]);
             var known = new List<ConfigurationAt>();
-            for (var left = BinaryPrimitives.ReadInt32LittleEndian(bytes[12..]); left > 0; left--)
+            for (var left = BinaryPrimitives.ReadInt32LittleEndian(bytes[CountOffset..]); left > 0; left--)
             {
                 var index = reader.Int64();
                 var term = reader.Int64();

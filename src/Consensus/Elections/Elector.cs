@@ -9,7 +9,8 @@ namespace RaftCluster.Node.Consensus.Elections;
 /// <summary>
 /// Runs elections by carrying out what <see cref="ElectionRules"/> decide. The rules are pure logic; this class
 /// supplies their lock, their timer and the connections to the voters, and decides nothing itself. A <see cref="Poll"/>
-/// is one round of requests to the other voters.
+/// is one round of requests to the other voters. A campaign starts with a pre-vote, or right after startup with a roll
+/// call: a pre-vote that needs every voter. Winning it clears this node to run the real election.
 /// </summary>
 internal sealed partial class Elector(
     ElectionRules rules,
@@ -29,6 +30,7 @@ internal sealed partial class Elector(
     /// </summary>
     private const int MaxTries = 5;
 
+    /// <summary>Added to each wait, so that the timer is never set to fire at once.</summary>
     private static readonly TimeSpan _minWait = TimeSpan.FromMilliseconds(1);
 
     private readonly CancellationTokenSource _stopping = new();
@@ -39,12 +41,14 @@ internal sealed partial class Elector(
     // Null before the start and after the disposal, when no step may be taken.
     private ITimer? _timer;
     private Poll? _currentPoll;
+
+    // The newest election, whose task completes with the voters who elected this node, or with none.
     private (long Term, TaskCompletionSource<string[]> Votes)? _election;
     private Task _campaigning = Task.CompletedTask;
     private Task _steppingDown = Task.CompletedTask;
     private string _lastResponses = "";
 
-    /// <inheritdoc cref="ElectionRules.IsDrained"/>
+    /// <summary>Whether this node leaves leading to the others, for maintenance.</summary>
     public bool IsDrained
     {
         get => rules.IsDrained;
@@ -56,7 +60,7 @@ internal sealed partial class Elector(
     /// </summary>
     public Func<VoteFloor>? Floor { private get; set; }
 
-    /// <inheritdoc cref="ElectionRules.Rejection"/>
+    /// <summary>Why this node does not campaign, even on request; null when it may.</summary>
     public string? Rejection => Locked(() => rules.Rejection(View));
 
     /// <summary>The last responses of the other voters, as text for operators.</summary>
@@ -97,7 +101,8 @@ internal sealed partial class Elector(
     /// </summary>
     public void Evaluate()
     {
-        // Forgetting a leader calls this method again while the lock is held.
+        // The step ForgetLeader calls this method again while the lock is held. That inner call must do nothing,
+        // because the outer one continues with the next step.
         while (!_gate.IsHeldByCurrentThread && NextPoll() is { } poll)
         {
             SendPoll(poll);
@@ -111,7 +116,7 @@ internal sealed partial class Elector(
         Evaluate();
     }
 
-    /// <inheritdoc cref="ElectionRules.LeaderGone"/>
+    /// <summary>Records that the leader's process has certainly ended, so there is no timeout to wait for.</summary>
     public void LeaderGone(string leader)
     {
         lock (_gate)
@@ -122,7 +127,8 @@ internal sealed partial class Elector(
         Evaluate();
     }
 
-    /// <inheritdoc cref="IPeerHandler.TakeOverAsync"/>
+    /// <summary>Starts an election on the order of the leader of <paramref name="term"/>.</summary>
+    /// <returns>The reason to decline; null when this node campaigns.</returns>
     public async ValueTask<string?> TakeOverAsync(long term, CancellationToken token)
     {
         if (Locked(() => rules.AcceptTakeOver(term, View, contact.Now)) is { } rejection)
@@ -135,7 +141,7 @@ internal sealed partial class Elector(
         return null;
     }
 
-    /// <inheritdoc cref="IPeerHandler.VoteAsync"/>
+    /// <summary>Responds to a candidate's request for a vote or a pre-vote.</summary>
     public async ValueTask<VoteReply> RespondAsync(string candidate, VoteRequest request, CancellationToken token)
     {
         for (var tries = 1; ; tries++)
@@ -169,10 +175,10 @@ internal sealed partial class Elector(
         }
     }
 
-    /// <inheritdoc/>
+    /// <summary>Whether the library may begin an election in the term after this one.</summary>
     public bool IsCleared(long term) => Locked(() => raft.Term == term && rules.IsCleared(View, contact.Now));
 
-    /// <inheritdoc/>
+    /// <summary>Runs the election of a term, and returns the voters who elected this node; none if it lost.</summary>
     public Task<string[]> CollectVotesAsync(long term)
     {
         Poll poll;
@@ -202,7 +208,7 @@ internal sealed partial class Elector(
         return votes.Task;
     }
 
-    /// <inheritdoc/>
+    /// <summary>Steps down, because another node has responded with a later term.</summary>
     public void OnLaterTerm(long term)
     {
         lock (_gate)
@@ -257,16 +263,17 @@ internal sealed partial class Elector(
                         raft.ForgetLeader();
                         break;
                     case Step.SendPoll { Poll: var poll }:
-                        Announce(poll.Kind == PollKind.PreVote, view);
+                        Announce(isNewCampaign: poll.Kind == PollKind.PreVote, view);
                         _currentPoll = poll;
                         return poll;
 
                     // A pre-vote was announced when it was sent. A roll call is announced only now that it is won.
                     case Step.Campaign { ClearedBy: var poll } when _campaigning.IsCompleted:
-                        Announce(poll.Kind == PollKind.RollCall, view);
+                        Announce(isNewCampaign: poll.Kind == PollKind.RollCall, view);
                         _campaigning = StartChange(() => raft.CampaignAsync(poll.Request.Term, _stopping.Token));
                         break;
                     case Step.Count count:
+                        // The election has ended, so pass its votes to the library.
                         _election?.Votes.TrySetResult(count.Votes);
                         break;
                 }
@@ -276,6 +283,7 @@ internal sealed partial class Elector(
         }
     }
 
+    // Runs a change of this node's role on the thread pool, outside the lock.
     private Task StartChange(Func<Task> change) =>
         BackgroundTasks.WatchAsync("election", OnFailure.EndNode, Task.Run(() => ChangeAsync(change)));
 
@@ -305,7 +313,8 @@ internal sealed partial class Elector(
         var ballot = Ballot.Unreachable;
         try
         {
-            // Requests must not pile up for a voter that hangs, so a later poll replaces them.
+            // Requests must not pile up for a voter that hangs, so a later poll replaces them. The callback tells
+            // a queued request whether its poll is still the current one.
             if (
                 peers.Find(voter) is { } peer
                 && await peer.RequestVoteAsync(poll.Request, () => Locked(() => _currentPoll == poll), _stopping.Token)

@@ -27,6 +27,7 @@ internal sealed partial class FailureDetector(
     /// <summary>Called when a node's replication connection has closed. Probes that node if it is the leader.</summary>
     public void OnDisconnected(string other)
     {
+        // contact.Last is the leader that this node has last heard from.
         if (contact.Last == other && peers.Find(other) is { Link: { } link } peer)
         {
             BackgroundTasks.Forget("failure detector", OnFailure.EndNode, ProbeAsync(peer.Member, link));
@@ -50,7 +51,7 @@ internal sealed partial class FailureDetector(
         }
         catch (OperationCanceledException)
         {
-            // The result is unknown.
+            // The node is stopping, or the time is up without proof that the leader is gone.
         }
     }
 

@@ -13,7 +13,7 @@ namespace RaftCluster.Node.Consensus.Elections;
 /// the whole log, and tells it to campaign. This node leads until it is voted out, so if the successor fails, writes
 /// simply resume here.
 /// </summary>
-/// <param name="raft">This node.</param>
+/// <param name="raft">This node. It can hand over only once it has committed in its term (LeadsWithCommit).</param>
 /// <param name="log">Its log.</param>
 /// <param name="peers">The voters, this node among them.</param>
 /// <param name="proposer">Accepts the writes.</param>
@@ -31,6 +31,8 @@ internal sealed class HandOver(
 )
 {
     private readonly AsyncLock _transferLock = new();
+
+    // For each successor, the object that waits for its log to catch up. An entry goes away with its member.
     private readonly ConditionalWeakTable<PeerMember, VoterMatches> _matches = [];
 
     /// <summary>Hands over to one node.</summary>
@@ -57,6 +59,7 @@ internal sealed class HandOver(
                 return await ToAsync(successor, cancellation).ConfigureAwait(false);
             }
 
+            // The successor is this node, which already leads.
             return new LeadershipResult.Done(successor.Member);
         }
     }
@@ -68,6 +71,8 @@ internal sealed class HandOver(
         {
             var rejections = new List<string>();
             var term = leaderTerm();
+
+            // Unreachable voters come last, and are tried only so that the rejection lists them too.
             foreach (
                 var successor in peers
                     .Where(peer => peer.IsRemote)
@@ -103,6 +108,7 @@ internal sealed class HandOver(
             return new LeadershipResult.Rejected($"{id} can't be reached");
         }
 
+        // While writes continue, wait until the successor has the log as it is now, so that the pause is short.
         if (
             !await WaitForMatchAsync(successor, term, log.LastIndex, options.ElectionTimeout * 2, cancellation)
                 .ConfigureAwait(false)

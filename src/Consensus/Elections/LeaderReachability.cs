@@ -25,7 +25,10 @@ internal sealed partial class LeaderReachability(
     /// </summary>
     private static readonly TimeSpan _betweenHandOvers = TimeSpan.FromMinutes(1);
 
+    // The failed probes of the current leader; null after a successful one.
     private volatile Failure? _failure;
+
+    // The timestamp of the last hand-over; 0 for none.
     private long _handedOverAt;
 
     /// <summary>Why this node can't connect to the given leader; null when it can.</summary>
@@ -37,8 +40,11 @@ internal sealed partial class LeaderReachability(
     {
         while (true)
         {
+            // Probe four times as often after a failure, to confirm it or to notice the recovery soon.
             await Task.Delay(options.ElectionTimeout * (_failure is null ? 2 : 0.5), time, token).ConfigureAwait(false);
             var leader = known.Leader;
+
+            // Only other nodes have a link (a connection), so this branch is for a follower.
             if (leader is not null && peers.Find(leader.Id)?.Link is { } link)
             {
                 await ProbeAsync(leader.Id, link, token).ConfigureAwait(false);
@@ -85,9 +91,13 @@ internal sealed partial class LeaderReachability(
     /// </summary>
     private async Task YieldIfUnreachableAsync(CancellationToken token)
     {
+        // The other voters that report the problem. Only those that still respond count, because an old report may be
+        // stale.
         var disconnected = peers
             .Others.Where(peer => peer.CannotConnectToLeader && peer.LastContact < options.ElectionTimeout)
             .ToList();
+
+        // Keep leading if only an operator may move the leadership, if they are no majority, or soon after a hand-over.
         if (
             options.Failover == FailoverMode.Manual
             || 2 * disconnected.Count <= peers.Voters.Length
@@ -100,7 +110,8 @@ internal sealed partial class LeaderReachability(
         _handedOverAt = time.GetTimestamp();
         var names = string.Join(", ", disconnected.Select(peer => peer.Member.Id));
         Log.HandsOver(logger, names);
-        await changes.HandOverAsync(null, token).ConfigureAwait(false);
+        // Without a named successor, the member with the longest log takes over.
+        await changes.HandOverAsync(to: null, token).ConfigureAwait(false);
     }
 
     private sealed record Failure(string Leader, int Count, string Why);

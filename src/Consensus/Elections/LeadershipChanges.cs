@@ -28,9 +28,14 @@ internal sealed partial class LeadershipChanges(
 {
     private readonly AsyncLock _drains = new();
     private readonly CancellationTokenSource _disposing = new();
+
+    // The hand-over that started when this node was last elected although it is drained.
     private Task _leaving = Task.CompletedTask;
 
-    /// <inheritdoc cref="ILeadership.HandOverAsync"/>
+    /// <summary>
+    /// Hands the leadership over to the node <paramref name="to"/>, or if that is null to the one with the longest log.
+    /// If the transfer fails, this node continues to lead.
+    /// </summary>
     public async ValueTask<LeadershipResult> HandOverAsync(string? to, CancellationToken cancellation)
     {
         if (known.Leader?.Id != options.Self.Id)
@@ -55,7 +60,7 @@ internal sealed partial class LeadershipChanges(
         return result;
     }
 
-    /// <inheritdoc cref="ILeadership.FailOverAsync"/>
+    /// <summary>Makes this node campaign on an operator's request, even if automatic failover is off.</summary>
     public async ValueTask<LeadershipResult> FailOverAsync(CancellationToken cancellation)
     {
         // A failover is only for a cluster without a working leader.
@@ -66,6 +71,7 @@ internal sealed partial class LeadershipChanges(
                 : new LeadershipResult.Rejected($"{alive.Id} leads, and proved it: it can hand over");
         }
 
+        // This node may be unable to campaign, for example because it is drained.
         if (elector.Rejection is { } rejection)
         {
             return new LeadershipResult.Rejected($"{options.Self.Id} {rejection}");
@@ -76,9 +82,10 @@ internal sealed partial class LeadershipChanges(
         {
             while (true)
             {
-                elector.RequestCampaign(true);
+                // Wait until a leader is known, but at most about as long as one election takes.
+                elector.RequestCampaign(isRequested: true);
                 await known
-                    .Watch.WaitForChangeAsync(null, ElectionRules.SlotOf(options.ElectionTimeout), cancellation)
+                    .Watch.WaitForChangeAsync(known: null, ElectionRules.SlotOf(options.ElectionTimeout), cancellation)
                     .ConfigureAwait(false);
                 if (known.Leader is { } leader)
                 {
@@ -97,11 +104,13 @@ internal sealed partial class LeadershipChanges(
         }
         finally
         {
-            elector.RequestCampaign(false);
+            elector.RequestCampaign(isRequested: false);
         }
     }
 
-    /// <inheritdoc cref="ILeadership.DrainAsync"/>
+    /// <summary>
+    /// Drains this node, so that it hands over the leadership and avoids it from then on, or ends that.
+    /// </summary>
     public async ValueTask<LeadershipResult> DrainAsync(bool drained, CancellationToken cancellation)
     {
         using (await _drains.AcquireAsync(cancellation).ConfigureAwait(false))
@@ -118,7 +127,8 @@ internal sealed partial class LeadershipChanges(
             // If no other node can lead, undo the drain.
             if (
                 drained
-                && await HandOverAsync(null, cancellation).ConfigureAwait(false) is LeadershipResult.Rejected rejected
+                && await HandOverAsync(to: null, cancellation).ConfigureAwait(false)
+                    is LeadershipResult.Rejected rejected
             )
             {
                 elector.IsDrained = false;
@@ -130,7 +140,9 @@ internal sealed partial class LeadershipChanges(
         }
     }
 
-    /// <inheritdoc cref="IClusterStatus.LeadsSoonAsync"/>
+    /// <summary>
+    /// Whether this node leads and accepts proposals. If it was just elected, this waits for its first commit.
+    /// </summary>
     public async ValueTask<bool> LeadsSoonAsync(CancellationToken cancellation)
     {
         try
@@ -145,12 +157,12 @@ internal sealed partial class LeadershipChanges(
         return known.Leader?.Id == options.Self.Id && !proposer.IsPaused;
     }
 
-    /// <inheritdoc cref="IConsensus.ResignAsync"/>
+    /// <summary>Hands the leadership over before this node stops, if there is another voter.</summary>
     public async ValueTask ResignAsync(CancellationToken cancellation)
     {
         if (peers.Voters.Length > 1)
         {
-            await HandOverAsync(null, cancellation).ConfigureAwait(false);
+            await HandOverAsync(to: null, cancellation).ConfigureAwait(false);
         }
     }
 
@@ -206,8 +218,9 @@ internal sealed partial class LeadershipChanges(
             while (elector.IsDrained && raft.IsLeading)
             {
                 await known.WaitForFirstCommitAsync(token).ConfigureAwait(false);
-                if (await HandOverAsync(null, token).ConfigureAwait(false) is not LeadershipResult.Done)
+                if (await HandOverAsync(to: null, token).ConfigureAwait(false) is not LeadershipResult.Done)
                 {
+                    // Try again after an election timeout, or as soon as the leader changes.
                     await known
                         .Watch.WaitForChangeAsync(known.Leader, options.ElectionTimeout, token)
                         .ConfigureAwait(false);

@@ -20,6 +20,8 @@ internal static class ForwardedProposals
     )
     {
         using var timeouts = new Timeouts(time);
+
+        // Deferred proposals are only queued. ProposeWaiting then proposes them all, so that they can share an entry.
         var proposals = new Task<Proposal[]>[batches.Length];
         for (var at = 0; at < batches.Length; at++)
         {

@@ -26,7 +26,11 @@ internal sealed class ForwardingQueue(IPeerLink link, long maxWaitingBytes)
     /// <summary>Returns a token that cancels the wait for a frame's response when another leader is known.</summary>
     public Func<CancellationToken> WhenReplaced { get; init; } = static () => CancellationToken.None;
 
-    /// <summary>See <see cref="ProposalForwarder.ProposeAsync"/>.</summary>
+    /// <summary>Queues a batch, and waits for the leader's response.</summary>
+    /// <returns>
+    /// A result for each transaction. Null if the batch can't be forwarded like this: nothing was then proposed, and
+    /// the caller may forward the request itself.
+    /// </returns>
     public async ValueTask<Proposal[]?> ProposeAsync(ProposalBatch batch, CancellationToken cancellation)
     {
         var pending = new PendingBatch(batch);
@@ -70,6 +74,7 @@ internal sealed class ForwardingQueue(IPeerLink link, long maxWaitingBytes)
             _closed = true;
             while (_waiting.TryDequeue(out var queued))
             {
+                // Nothing is sent here. The mark only keeps a concurrent cancellation from also withdrawing the batch.
                 if (queued.TryMarkSent())
                 {
                     queued.CompleteAll(new Proposal.NotLeader());
@@ -88,6 +93,9 @@ internal sealed class ForwardingQueue(IPeerLink link, long maxWaitingBytes)
         }
     }
 
+    /// <summary>
+    /// Takes the batches for the next frame, and skips the cancelled ones. Null if a frame is in flight, or none waits.
+    /// </summary>
     private List<PendingBatch>? TakeFrame()
     {
         lock (_gate)
@@ -120,6 +128,8 @@ internal sealed class ForwardingQueue(IPeerLink link, long maxWaitingBytes)
         Proposal[]?[]? responses = null;
         PeerUnavailableException? lost = null;
         var replaced = WhenReplaced();
+        // If the leader was replaced already, nothing is sent. After this point, a cancellation leaves the outcome
+        // unknown.
         var isSent = !replaced.IsCancellationRequested;
         try
         {

@@ -4,7 +4,7 @@ namespace RaftCluster.Node.Consensus.Forwarding;
 
 /// <summary>
 /// A batch in a <see cref="ForwardingQueue"/>, and the task that its caller awaits. If the caller cancels, the batch is
-/// withdrawn, unless it was already sent.
+/// withdrawn, unless it was already sent. The task's result is null if the batch must be forwarded in another way.
 /// </summary>
 internal sealed class PendingBatch(ProposalBatch batch)
     : TaskCompletionSource<Proposal[]?>(TaskCreationOptions.RunContinuationsAsynchronously)
@@ -28,6 +28,7 @@ internal sealed class PendingBatch(ProposalBatch batch)
     {
         if (Interlocked.CompareExchange(ref _state, Cancelled, Waiting) == Waiting)
         {
+            // NotLeader is the result that says that nothing was appended, so that a retry is safe.
             CompleteAll(new Proposal.NotLeader());
         }
         else

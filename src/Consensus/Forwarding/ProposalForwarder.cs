@@ -4,8 +4,8 @@ using RaftCluster.Node.Consensus.Transport;
 namespace RaftCluster.Node.Consensus.Forwarding;
 
 /// <summary>
-/// Forwards a follower's transactions to the leader over the peer connection, without the requests that they came from.
-/// All transactions that arrive while one frame is in flight share the next frame.
+/// Forwards a follower's transactions to the leader over the peer connection, instead of forwarding the clients'
+/// requests that they came from. All transactions that arrive while one frame is in flight share the next frame.
 /// </summary>
 internal sealed class ProposalForwarder(PeerTable peers, LeaderReplacement replacement, ConsensusOptions options)
 {
@@ -41,6 +41,9 @@ internal sealed class ProposalForwarder(PeerTable peers, LeaderReplacement repla
         }
     }
 
+    /// <summary>
+    /// Returns the queue for the leader's connection, and closes a queue for another one. The usual case takes no lock.
+    /// </summary>
     private ForwardingQueue QueueTo(IPeerLink link, Member leader)
     {
         if (Volatile.Read(ref _queue) is { } known && known.Link == link)

@@ -61,14 +61,17 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
     /// <inheritdoc/>
     public ulong HistoryId => _parts.Replicas.HistoryId;
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// The random number that the cluster drew before its first write, by which session tokens of another cluster are
+    /// recognized. It is 0 if the cluster drew none then, and null while this node can't know yet.
+    /// </summary>
     public ulong? SessionOrigin
     {
         get
         {
-            // The origin is the random number that a new cluster draws, and session tokens use it only if it was logged
-            // before the first write. A node with a write, or a leader, would have that configuration by now. Read in
-            // this order: a node that has a write also has the configurations before it.
+            // The number is stored in a configuration. A node that has applied a write, or that leads (LedTerm is not
+            // 0), would have that configuration by now. Check this before reading the configuration, or both could
+            // arrive in between, and the result would wrongly be 0.
             var wouldKnowOrigin = _parts.Revisions.Reached > 0 || LedTerm != 0;
             if (Core.Callers.Current is { OriginPrecedesWrites: true } configuration)
             {
@@ -85,7 +88,10 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
     /// <inheritdoc/>
     public IReadOnlyList<MemberStatus> VotersLowOnSpace => _parts.Report.VotersLowOnSpace;
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// On a leader, the maximum disk space in bytes that a transaction may need now; unlimited if space is not
+    /// monitored.
+    /// </summary>
     public long CostLimit => Core.Proposer.Admission?.MaxCost ?? long.MaxValue;
 
     /// <inheritdoc/>
@@ -142,7 +148,10 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
     /// <inheritdoc/>
     public TokenBucket? CopyRate => _parts.SnapshotRate;
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Returns a snapshot of the rows' files with everything that is applied now. Disposing of it returns it to the
+    /// cache of snapshots.
+    /// </summary>
     public async ValueTask<RowSnapshot> TakeCopyAsync(CancellationToken token)
     {
         var copy = await _parts

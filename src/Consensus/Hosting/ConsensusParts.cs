@@ -14,6 +14,9 @@ namespace RaftCluster.Node.Consensus.Hosting;
 /// </summary>
 internal sealed partial class ConsensusParts : IAsyncDisposable
 {
+    /// <summary>The rate limit of snapshots allows a burst of at least two of their 64 KiB chunks.</summary>
+    private const int MinSnapshotBurstBytes = 128 << 10;
+
     private readonly ApplyLoop _applying;
     private readonly SnapshotReceiver _receiver;
     private readonly LogCompactor _compactor;
@@ -34,6 +37,8 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
         var logger = loggers.CreateLogger("RaftCluster.Consensus");
         StopOnStoreFailure = (code, why) => stop(code, code == ExitCode.Corrupt ? storage.RecordDamage(why) : why);
         var stopOnStoreFailure = StopOnStoreFailure;
+
+        // To recover from a suspension of this machine, the clock gets the latest time in the log, and the time slept.
         var time = Clock = new ClusterClock(machineTime, options.MaximumClockSkew)
         {
             History = () => UnixTime.FromMicroseconds(rows.Applied.Time),
@@ -54,6 +59,7 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
         {
             Lineage = () => LineageOf(options, storage),
             Testify = other => new Testimony(MarkOf(rows.Applied), Core!.Peers.Find(other)?.Watermark.Mark ?? default),
+            // Called with the other node's testimony, that is, with what it has seen of this node.
             Testified = (other, lineage, testimony) =>
                 Core!.RollbackDetector.Receive(
                     other,
@@ -61,6 +67,7 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
                     sharesHistory: LineageOf(options, storage).IsSharedWith(lineage)
                 ),
             LacksWritesOf = other => storage.FirstWrite.LacksWritesOf(other, rows.Applied),
+            // Called before a snapshot is installed, so that this node adopts the lineage of its sender.
             Inherit = sender => storage.FirstWrite.Inherit(sender.FirstWriteTime),
         };
         var core = Core = new RaftCore(
@@ -93,14 +100,19 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
             TermApplied = core.Proposer.TermApplied,
             FirstWrite = storage.FirstWrite.Record,
         };
+
+        // Both indexes are known to be committed, even if the rows have lost their entries in a crash.
         raft.FirstWrite = storage.FirstWrite.Index;
         raft.CommittedBeforeStart = storage.CommittedBeforeStart;
+
+        // A commit wakes the apply loop. A caller that waits for it moves it off its low-priority thread.
         core.Committed = applying.Wake;
         progress.Applied.OnWait = revisions.OnWait = applying.Hurry;
         Forwarder = new ProposalForwarder(core.Peers, core.Known.Watch.Replacement, options);
         if (options.DiskSpace is { } diskSpace)
         {
             var diskSpaceNow = options.DiskSpaceNow ?? diskSpace;
+            // If the disk is monitored, the leader admits only the proposals for which a majority has space.
             core.Proposer.Admission = new DiskAdmission(
                 options.Self.Id,
                 rows,
@@ -112,7 +124,7 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
         // Snapshots.
         var snapshotRate = SnapshotRate = TokenBucket.PerSecond(
             options.SnapshotBytesPerSecond,
-            Math.Max(128 << 10, options.SnapshotBurstBytes),
+            Math.Max(MinSnapshotBurstBytes, options.SnapshotBurstBytes),
             TimeProvider.System
         );
         var snapshots = Snapshots = new SnapshotCache(
@@ -206,16 +218,23 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
 
     public ClusterClock Clock { get; }
 
+    /// <summary>
+    /// Ends the process with an exit code and a reason. Damage to the rows is recorded first, so that the next start
+    /// can rebuild this node from the others.
+    /// </summary>
     public Action<int, string> StopOnStoreFailure { get; }
 
+    /// <summary>Lets callers wait until a revision is applied.</summary>
     public ProgressGate Revisions { get; }
 
     public ProposalForwarder Forwarder { get; }
 
+    /// <summary>The limit in bytes per second that all senders of snapshots and backups share.</summary>
     public TokenBucket SnapshotRate { get; }
 
     public SnapshotCache Snapshots { get; }
 
+    /// <summary>The members that store the tables without a leader, and the connections to them.</summary>
     public VoterReplicas Replicas { get; }
 
     public StatusReport Report { get; }
@@ -251,8 +270,8 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
 
     private static Lineage LineageOf(ConsensusOptions options, NodeStorage storage)
     {
-        // While the state version is still the first one, a new cluster may yet draw its random origin, so the history
-        // id is not final.
+        // While the state version is still the first one, a new cluster may yet draw the random number that its history
+        // id depends on. Until the id is final, the lineage has 0 in its place.
         var committed = storage.Committed.Configuration;
         var isFinal = committed.StateVersion > ConsensusOptions.FirstVersion;
         return storage.FirstWrite.LineageAt(storage.Rows.Applied) with

@@ -9,9 +9,7 @@ namespace RaftCluster.Node.Consensus.Hosting;
 /// </summary>
 internal static class FollowerLags
 {
-    /// <summary>
-    /// The maximum number of entries without a timestamp (those internal to consensus) that are skipped.
-    /// </summary>
+    /// <summary>Only commands have a timestamp. The search for one skips at most this many other entries.</summary>
     private const int MaxSkipped = 8;
 
     /// <summary>How far a member is behind.</summary>
@@ -23,19 +21,21 @@ internal static class FollowerLags
     {
         var last = log.LastIndex;
         return match >= last
-            ? new FollowerLag(member, 0, 0, TimeSpan.Zero)
+            ? new FollowerLag(member, Entries: 0, Bytes: 0, Age: TimeSpan.Zero)
             : new FollowerLag(member, last - match, log.BytesFrom(match + 1), AgeOf(match + 1, last, log, now));
     }
 
     /// <summary>
-    /// The age of the first missing entry. If it was compacted, the oldest remaining entry gives a lower bound.
+    /// The age of the first missing command; zero if none is found. If the log no longer has it, the oldest remaining
+    /// one gives a lower bound.
     /// </summary>
     private static TimeSpan AgeOf(long first, long last, IRaftLog log, DateTimeOffset now)
     {
         var from = Math.Max(first, log.FirstIndex);
         for (var at = from; at <= Math.Min(last, from + MaxSkipped); at++)
         {
-            // Read one entry at a time. The first entry is always returned complete, whatever its size.
+            // Read returns its first entry complete, whatever maximumBytes is. If it returns none, the log was
+            // truncated meanwhile.
             if (log.Read(at, at, maximumBytes: 1) is not [var entry])
             {
                 break;

@@ -102,7 +102,8 @@ internal sealed partial class PeerServer(
             return;
         }
 
-        // Admit the connection, and close the caller's older one for the same channel.
+        // Admit the connection, which stops the timer that closes unidentified ones. Then close the caller's older
+        // connection for the same channel.
         connection.Features.Get<IPeerAdmission>()?.Admit();
         _rejected.TryRemove(hello.From, out _);
         var key = (hello.From, hello.Channel);
@@ -178,8 +179,8 @@ internal sealed partial class PeerServer(
         }
         finally
         {
-            // Report the disconnection only if no newer connection replaced this one. A newer one proves that the node
-            // is alive.
+            // The failure detector probes the leader when its connection for entries closes. Report that only if no
+            // newer connection replaced this one, because a newer one proves that the node is alive.
             if (
                 _newest.TryRemove(new KeyValuePair<(string, PeerChannel), ConnectionContext>(key, connection))
                 && hello.Channel == PeerChannel.Entries
@@ -209,6 +210,7 @@ internal sealed partial class PeerServer(
         return true;
     }
 
+    /// <summary>Parses the hello, and returns why its sender is rejected; null if it is not.</summary>
     private string? Rejection(ConnectionContext connection, ReceivedFrame frame, out Frame.HelloBody hello)
     {
         hello = default;
@@ -270,6 +272,7 @@ internal sealed partial class PeerServer(
                 return Frame.AppendReply(
                     reply with
                     {
+                        // Free is -1 if this node does not monitor its disk.
                         Free = diskSpace?.Free ?? -1,
                         IsLow = diskSpace?.IsLow ?? false,
                         Clock = clocks.Now,
@@ -282,6 +285,8 @@ internal sealed partial class PeerServer(
                 );
 
             case (PeerChannel.Questions, FrameKind.Confirm):
+                // The index 0 tells the follower that this node can't confirm its leadership. The reply also carries
+                // this node's wall clock and the cluster time, by which the follower checks its own clock.
                 var readIndex = await handler.ReadIndexAsync(token).ConfigureAwait(false) ?? default;
                 return Frame.Numbers(
                     FrameKind.ConfirmReply,
@@ -295,6 +300,7 @@ internal sealed partial class PeerServer(
                 var rejection = await handler
                     .TakeOverAsync(new FrameReader(frame.Body.Span).Int64(), token)
                     .ConfigureAwait(false);
+                // An empty text means that this node campaigns, as the leader has ordered.
                 return Frame.Text(FrameKind.TakeOverReply, rejection ?? "");
 
             case (PeerChannel.Proposals, FrameKind.Propose):
@@ -343,6 +349,7 @@ internal sealed partial class PeerServer(
             return false;
         }
 
+        // The head is a 4-byte length and a 1-byte kind. The length includes the kind, so the body has one byte less.
         Span<byte> head = stackalloc byte[Frame.HeadLength];
         buffer.Slice(0, Frame.HeadLength).CopyTo(head);
         var length = BinaryPrimitives.ReadInt32LittleEndian(head) - 1;

@@ -23,6 +23,8 @@ internal sealed partial class RaftCore : IAsyncDisposable
     private readonly ConsensusOptions _options;
     private readonly ICoreStorage _storage;
     private readonly PeerLinkWarmer _linkWarmer;
+
+    // Replicates the log to learners, because the library can't. A feed is the task for one of them.
     private readonly LearnerFeeds _feeds;
     private readonly MembershipManager _membershipManager;
 
@@ -64,7 +66,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
         var raft = Raft = new RaftNode(
             options,
             peers,
-            storage.RebuildReason is null,
+            mayCampaign: storage.RebuildReason is null,
             stop,
             loggers.CreateLogger("RaftCluster.Raft")
         )
@@ -93,7 +95,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
             raft,
             log,
             () => persistent.LeaderTerm,
-            () => storage.Applied.Index >= progress.Committed,
+            isApplied: () => storage.Applied.Index >= progress.Committed,
             Versions,
             matches,
             options,
@@ -139,7 +141,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
         // Members.
         Callers = new CallerMembership(configurations, log, progress);
         Configurations = new ConfigurationWatch(options, log, configurations, Callers, raft, rebuild, stop);
-        var limits = new MembershipRules(timeout * 2, options.CaughtUpWithin);
+        var limits = new MembershipRules(contactTimeout: timeout * 2, maxLag: options.CaughtUpWithin);
         Membership = new MembershipChanges(
             self,
             raft,
@@ -150,9 +152,9 @@ internal sealed partial class RaftCore : IAsyncDisposable
             peers,
             limits,
             Configurations.AdoptAsync,
-            cancellation => Changes.HandOverAsync(null, cancellation),
+            cancellation => Changes.HandOverAsync(to: null, cancellation),
             options.StateVersion,
-            timeout * 2,
+            settleTime: timeout * 2,
             time,
             logger
         );
@@ -200,20 +202,25 @@ internal sealed partial class RaftCore : IAsyncDisposable
 
     public RaftNode Raft { get; }
 
+    /// <summary>The leader as this node knows it.</summary>
     public KnownLeader Known { get; }
 
+    /// <summary>Refills this node from the others after it has lost its data.</summary>
     public Rebuild Rebuild { get; }
 
+    /// <summary>Confirms the leadership for a read, by a heartbeat to the nearest majority.</summary>
     public QuorumProbe Probe { get; }
 
     public LeaderReadIndex LeaderIndex { get; }
 
     public ClusterReadIndex ReadIndex { get; }
 
+    /// <summary>Sets and raises the cluster's state version.</summary>
     public StateVersionGate Versions { get; }
 
     public Proposer Proposer { get; }
 
+    /// <summary>Compares this node's state hash with the leader's.</summary>
     public StateComparison States { get; }
 
     public LeaderContact Contact { get; }
@@ -224,13 +231,15 @@ internal sealed partial class RaftCore : IAsyncDisposable
 
     public HandOver HandOver { get; }
 
+    /// <summary>Makes the deliberate changes of leader, such as a hand-over or a drain.</summary>
     public LeadershipChanges Changes { get; }
 
-    /// <summary>Started only by a host with real connections.</summary>
+    /// <summary>Checks that followers can connect to the leader. Only a host with real connections starts it.</summary>
     public LeaderReachability Reachability { get; }
 
     public RollbackDetector RollbackDetector { get; }
 
+    /// <summary>Tells whether a node that connects is a member, a removed one or a stranger.</summary>
     public CallerMembership Callers { get; }
 
     public ConfigurationWatch Configurations { get; }
@@ -240,7 +249,8 @@ internal sealed partial class RaftCore : IAsyncDisposable
     /// <summary>Changes the members, unless this node is handing over.</summary>
     public async ValueTask<MembershipResponse> ChangeMembersAsync(MemberChange change, CancellationToken cancellation)
     {
-        // Otherwise the first change would collide with the one that gives a new cluster its state version.
+        // A new cluster first gets its state version. That is a membership change too, and this one would collide with
+        // it. InitializeAsync returns false if this node does not lead, or the time is up.
         if (
             (Versions.MayBeNew || Versions.IsUndecided)
             && !await Versions.InitializeAsync(cancellation).ConfigureAwait(false)
@@ -252,7 +262,11 @@ internal sealed partial class RaftCore : IAsyncDisposable
         return await ChangeUnlessPausedAsync(change, cancellation).ConfigureAwait(false);
     }
 
-    /// <inheritdoc cref="IPeerHandler.AppendAsync"/>
+    /// <summary>
+    /// Handles a leader's entries or heartbeat. A node that has lost its disk may have been in a later term than it
+    /// knows (<see cref="RecoveryStage.TermUnknown"/>), so its response must not count toward a majority. With
+    /// <paramref name="leaderSupportsRecovery"/>, the leader sees that in the response's stage.
+    /// </summary>
     public async ValueTask<AppendReply> AppendAsync(
         string leader,
         AppendRequest request,
@@ -282,7 +296,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
         }
     }
 
-    /// <inheritdoc cref="IPeerHandler.ReadIndexAsync"/>
+    /// <summary>Confirms this node's leadership for a follower's read; null when it can't.</summary>
     public async ValueTask<ReadIndexReply?> ReadIndexAsync(CancellationToken token)
     {
         await Known.WaitForFirstCommitAsync(token).ConfigureAwait(false);
@@ -296,7 +310,8 @@ internal sealed partial class RaftCore : IAsyncDisposable
     /// <param name="token">Cancels the start.</param>
     public async Task StartAsync(Action listen, CancellationToken token)
     {
-        // A node that is being rebuilt always has peers, even if its log does not list them yet.
+        // The only voter leads without an election. A node that is being rebuilt must not, because it always has peers,
+        // even if its log does not list them yet.
         var voters = _storage.Configurations.Newest(_storage.Log).Configuration.Voters.ToArray();
         if (Rebuild.IsComplete && voters is [var alone] && alone.Id == _options.Self.Id)
         {
@@ -366,6 +381,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
                     token
                 )
                 .ConfigureAwait(false);
+            // The sender is accepted as the leader unless this node has a later term, even if the entries do not fit.
             isAccepted = result.Term <= request.Term;
             return result;
         }
@@ -404,6 +420,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
     {
         Versions.Change = ChangeUnlessPausedAsync;
         Elector.Floor = () => RollbackDetector.Floor;
+        // A node that votes in a bootstrapping cluster no longer counts as new.
         Persistent.BeforeVote = Rebuild.MarkEstablished;
         Raft.Adopt = Configurations.AdoptNewestAsync;
         Raft.OnMembersLeft = _feeds.OnMembersLeft;
@@ -423,6 +440,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
                 Changes.OnElected();
             }
 
+            // Wake everything that waits on the former leadership, or depends on who leads.
             matches.CheckTerm();
             Known.Watch.Refresh();
             _feeds.StartFeeds();

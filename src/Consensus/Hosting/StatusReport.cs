@@ -35,7 +35,7 @@ internal sealed class StatusReport(
     private string? _lastLeader;
     private LeadershipInfo? _leadership;
 
-    /// <inheritdoc cref="IClusterStatus.Status"/>
+    /// <summary>This node's current view of the cluster, built for each call.</summary>
     public ConsensusStatus Status
     {
         get
@@ -72,10 +72,10 @@ internal sealed class StatusReport(
         }
     }
 
-    /// <inheritdoc cref="IClusterStatus.StateVersion"/>
+    /// <summary>The newest entry format that may be proposed.</summary>
     public int StateVersion => options.StateVersionOf(configurations.Newest(log).Configuration);
 
-    /// <inheritdoc cref="IClusterStatus.Leadership"/>
+    /// <summary>This node's role, the leader and the term.</summary>
     public LeadershipInfo Leadership
     {
         get
@@ -102,13 +102,13 @@ internal sealed class StatusReport(
         }
     }
 
-    /// <inheritdoc cref="IProposer.VotersLowOnSpace"/>
+    /// <summary>The voters whose disks are low, if no majority without them is left; otherwise none.</summary>
     public IReadOnlyList<MemberStatus> VotersLowOnSpace =>
         peers.DiskSpaceOfMajority() is { Room.IsLow: true }
             ? [.. Status.Members.Where(static member => member is { Configured.IsVoter: true, DiskSpace.IsLow: true })]
             : [];
 
-    /// <inheritdoc cref="IClusterStatus.Figures"/>
+    /// <summary>The numbers for the metrics. Only a leader has those about its followers.</summary>
     public ConsensusFigures Figures
     {
         get
@@ -122,6 +122,7 @@ internal sealed class StatusReport(
                 ProposalsWaiting = waiting,
                 BytesWaiting = bytes,
                 StateCheckIndex = state.Index,
+                // Only the upper 48 bits of the hash, which a metric's floating-point value can hold exactly.
                 StateCheckHash = (long)(state.Hash.High >> 16),
             };
             var status = Status;
@@ -165,7 +166,7 @@ internal sealed class StatusReport(
         var member = configured.Member;
         if (member.Id == options.Self.Id)
         {
-            return new MemberStatus(configured, log.SyncedIndex, TimeSpan.Zero, receiver.Progress)
+            return new MemberStatus(configured, log.SyncedIndex, LastContact: TimeSpan.Zero, receiver.Progress)
             {
                 StateVersion = options.StateVersion,
             };
@@ -175,11 +176,17 @@ internal sealed class StatusReport(
         MemberStatus status;
         if (!leads)
         {
-            status = new MemberStatus(configured, null, member == leader ? contact.SinceLastContact : null);
+            // A follower does not know the others' logs, and has contact only with the leader.
+            status = new MemberStatus(
+                configured,
+                MatchIndex: null,
+                LastContact: member == leader ? contact.SinceLastContact : null
+            );
         }
         else if (peer is null)
         {
-            status = new MemberStatus(configured, 0, null);
+            // This leader has no link to the member yet.
+            status = new MemberStatus(configured, MatchIndex: 0, LastContact: null);
         }
         else
         {
@@ -191,6 +198,7 @@ internal sealed class StatusReport(
 
         return status with
         {
+            // A link has the version 0 before its first handshake.
             StateVersion = peer?.Link is { StateVersion: > 0 and var reported } ? reported : null,
             RoundTrips = peer?.RoundTrips?.Recent,
         };

@@ -15,6 +15,7 @@ internal sealed class CommitMarker(IDisk disk, string folder)
     /// <summary>Its name in the data folder.</summary>
     public const string FileName = "log.committed";
 
+    /// <summary>The file's length: the entry's index, its term, and a checksum.</summary>
     private const int Bytes = (2 * sizeof(long)) + sizeof(ulong);
 
     private readonly string _path = Path.Combine(folder, FileName);

@@ -24,12 +24,16 @@ internal static class DiskReader
         List<LogEntry> into
     )
     {
+        // The bytes that were last read from the file, and their offset in it.
         var window = Memory<byte>.Empty;
         var start = 0L;
         for (var i = 0; i < offsets.Length; i++)
         {
             var at = (long)offsets[i];
             var index = first + i;
+
+            // Read the header first, because it has the record's length. The checksums are seeded with the segment's
+            // salt and the record's offset.
             Load(segment, at, LogRecord.HeaderBytes, end, ref window, ref start);
             var bytes = window.Span[(int)(at - start)..];
             if (!LogRecord.TryReadHeader(bytes, segment.Salt, at, out var record))
@@ -47,6 +51,7 @@ internal static class DiskReader
                 return false;
             }
 
+            // Size is that of the whole record, with header and padding. Length is only the payload's.
             Load(segment, at, record.Size, end, ref window, ref start);
             var position = (int)(at - start);
             if (
@@ -83,6 +88,7 @@ internal static class DiskReader
     {
         if (at < start || at + count > start + window.Length)
         {
+            // Read ahead by up to a chunk, so that the next records need no read of their own.
             var size = Math.Max(count, (int)Math.Min(ChunkBytes, end - at));
             var bytes = GC.AllocateUninitializedArray<byte>(size);
             window = bytes.AsMemory(0, segment.File.Read(at, bytes));

@@ -8,6 +8,8 @@ internal sealed class FileWindow(IDiskFile file)
     private const int WindowBytes = 1 << 20;
 
     private byte[] _buffer = new byte[Math.Min(WindowBytes, file.Length)];
+
+    // The file offset of the buffer's first byte, and how many bytes of the buffer are filled.
     private long _start;
     private int _length;
 
@@ -39,6 +41,8 @@ internal sealed class FileWindow(IDiskFile file)
     {
         while (true)
         {
+            // Request what the buffer still has. If that is nothing, request one byte, which makes Peek refill the
+            // buffer.
             var ahead = Math.Max(1, (int)Math.Min(WindowBytes, _start + _length - offset));
             var bytes = Peek(offset, ahead);
             if (bytes.IsEmpty)

@@ -63,7 +63,7 @@ public interface IRaftLog : IAsyncDisposable
     /// <param name="committed">
     /// The commit index: a conflict at or below it breaks an invariant and ends the process.
     /// </param>
-    /// <returns>As <see cref="SyncAsync"/>.</returns>
+    /// <returns>False if the entry at <paramref name="last"/> was truncated before it was synced.</returns>
     ValueTask<bool> StoreAsync(ReadOnlySpan<LogEntry> entries, long last, long committed);
 
     /// <summary>

@@ -17,7 +17,7 @@ internal class LogDamageException : Exception
                 : $"{path} is damaged at offset {offset}: {what}"
         ) => Index = index;
 
-    /// <summary>Describes something that can't be read.</summary>
+    /// <summary>For the subclasses, which write their own message.</summary>
     protected LogDamageException(string path, long offset, string message)
         : base(message)
     {
@@ -37,7 +37,7 @@ internal class LogDamageException : Exception
 internal sealed class LogGoneException(string data)
     : LogDamageException(
         System.IO.Path.Combine(data, LogFolder.Name),
-        0,
+        offset: 0,
         $"{Describe(data)}. No other node has what was in it: bring it back, or restore a backup into a new folder"
     )
 {
@@ -48,7 +48,7 @@ internal sealed class LogGoneException(string data)
 }
 
 /// <summary>
-/// The file was written by a newer version. It is intact and must not be treated as damaged, so nothing is set aside.
+/// The file was written by a newer version. It is intact and must not be treated as damaged, so it stays where it is.
 /// </summary>
 /// <param name="path">The file.</param>
 /// <param name="offset">Where in it, in bytes.</param>

@@ -22,8 +22,8 @@ internal static class LogFaults
             : $"the log broke: {thrown.GetType().Name}: {thrown.Message}";
 
     /// <summary>
-    /// Calls the handler that ends the process. If the handler returns, as in tests, the result is the exception for
-    /// callers.
+    /// Calls <paramref name="fatal"/>, which ends the process with an exit code and a message. In tests it returns. The
+    /// result is then the exception with which the log fails its callers.
     /// </summary>
     public static LogFailedException Stop(Action<int, string> fatal, Exception thrown)
     {

@@ -32,16 +32,19 @@ internal static class LogFolder
             || (!disk.List(folder).Contains(Vote) && Segments(disk, folder).Count == 0);
     }
 
-    /// <summary>The salt of a segment; null when its header can't be read.</summary>
+    /// <summary>
+    /// The salt of a segment, a random number that is mixed into its checksums; null when its header can't be read.
+    /// </summary>
     public static ulong? SaltOf(IDisk disk, string segment)
     {
         using var file = disk.Open(segment, DiskOpen.Read);
         Span<byte> bytes = stackalloc byte[SegmentHeader.Bytes];
         var read = file.Read(0, bytes);
-        return SegmentHeader.TryRead(bytes[..read], out var header) is null ? header.Salt : null;
+        var error = SegmentHeader.TryRead(bytes[..read], out var header);
+        return error is null ? header.Salt : null;
     }
 
-    /// <summary>The sequences of the segments in <paramref name="folder"/>, ascending.</summary>
+    /// <summary>The sequence numbers of the segments in <paramref name="folder"/>, ascending.</summary>
     public static List<long> Segments(IDisk disk, string folder)
     {
         var found = new List<long>();

@@ -10,6 +10,9 @@ internal sealed class LogIndex
 
     public IReadOnlyList<Segment> Segments => _segments;
 
+    /// <summary>
+    /// Appends a segment. The previous one gets no more entries, so sealing it frees its spare memory.
+    /// </summary>
     public void Add(Segment segment)
     {
         if (_segments.Count > 0)
@@ -32,6 +35,9 @@ internal sealed class LogIndex
         segment.Add(index, offset);
     }
 
+    /// <summary>
+    /// Forgets the entries at and after an index. A segment that so loses all of its entries stays in the list.
+    /// </summary>
     public void TruncateFrom(long index)
     {
         for (var i = _segments.Count - 1; i >= 0; i--)
@@ -117,6 +123,7 @@ internal sealed class LogIndex
                 continue;
             }
 
+            // This segment starts before the index, so only its records from there on count.
             return bytes + (index <= segment.Last ? segment.End - segment.OffsetOf(index) : 0);
         }
 

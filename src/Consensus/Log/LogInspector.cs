@@ -67,10 +67,11 @@ public static class LogInspector
     internal static IEnumerable<LogFinding> Read(string folder, IDisk disk)
     {
         var segments = LogFolder.Segments(disk, folder);
-        // The segments before the last reset of the log are void.
+        // The segments before the last reset of the log are void. Without a reset this is 0, so none is.
         var resetSequence = segments.LastOrDefault(sequence => IsReset(disk, folder, sequence));
 
-        // Each segment's end is recorded in the next one's header, so the scan reads one header ahead.
+        // Each segment's end is recorded in the next one's header. So a segment stays pending until that header was
+        // read, and each iteration reports the records of the previous segment.
         (string Name, SegmentHeader Header)? pending = null;
         foreach (var sequence in segments)
         {
@@ -82,7 +83,9 @@ public static class LogInspector
                     ? "the segment before it is missing"
                     : null;
             error ??=
-                pending is { } previous && previous.Header.Salt != header.PreviousSalt
+                // Each header repeats the salt (the checksum seed) of the segment before it.
+                pending is { } previous
+                && previous.Header.Salt != header.PreviousSalt
                     ? "it does not continue the segment before it"
                     : null;
             if (error is not null)
@@ -116,6 +119,7 @@ public static class LogInspector
         ReadHeader(disk, Path.Combine(folder, LogFolder.SegmentName(sequence)), out var header) is null
         && header.IsReset;
 
+    // Returns the error; null if the header is valid.
     private static string? ReadHeader(IDisk disk, string path, out SegmentHeader header)
     {
         using var file = disk.Open(path, DiskOpen.Read);
@@ -123,6 +127,8 @@ public static class LogInspector
         return SegmentHeader.TryRead(bytes[..file.Read(0, bytes)], out header);
     }
 
+    // Reports one segment, if there is one. "end" is the offset at which its records must end. It is null if no valid
+    // header follows; the bytes after the last intact record are then checked for a torn write or damage.
     private static IEnumerable<LogFinding> ReadSegment(
         IDisk disk,
         string folder,
@@ -155,6 +161,7 @@ public static class LogInspector
         var at = (long)SegmentHeader.RecordsBegin;
         while (at < (end ?? long.MaxValue) && scan.TryRead(at, out var record))
         {
+            // A marker is always the last record, because the next entry overwrites it.
             if (record.Kind == LogRecord.Mark)
             {
                 yield return new LogFinding.Marked(name, at);

@@ -27,6 +27,7 @@ internal static class LogOpening
     {
         var index = recovered.Index;
         var terms = recovered.Terms;
+        // The void segments are those from before the last reset of the log. Their entries no longer count.
         foreach (var segment in recovered.Void)
         {
             factory.Remove(segment);
@@ -36,15 +37,17 @@ internal static class LogOpening
         {
             if (!mayBeGone)
             {
+                // Throws if this node has ever voted: it had a log then, which must have been lost.
                 VoteFile.RequireUnused(disk, folder);
             }
 
-            var first = factory.Create(null, 0, 0, 0, 0);
+            var first = factory.Create(previous: null, baseIndex: 0, baseTerm: 0, previousEnd: 0, recordBytes: 0);
             index.Add(first);
-            return new SegmentWriter(factory, first, first.End, 0, 0, options);
+            return new SegmentWriter(factory, first, first.End, lastIndex: 0, lastTerm: 0, options);
         }
 
         var last = index.Segments[^1];
+        // The records up to SyncedEnd are known to be on the disk. Those from there to End may not be.
         WriteAgain(last.File, recovered.SyncedEnd, recovered.End);
         if (!recovered.IsTailTorn)
         {
@@ -52,8 +55,8 @@ internal static class LogOpening
         }
 
         // Bytes that a crash left after the end could be mistaken for records once new ones precede them, so continue
-        // in a new segment.
-        var next = factory.Create(last, terms.Last, terms.LastTerm, recovered.End, 0);
+        // in a new segment. Its header says where the old one ends, so Trim can then cut those bytes off.
+        var next = factory.Create(last, terms.Last, terms.LastTerm, recovered.End, recordBytes: 0);
         last.Trim();
         index.Add(next);
         return new SegmentWriter(factory, next, next.End, terms.Last, terms.LastTerm, options);

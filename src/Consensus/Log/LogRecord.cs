@@ -35,6 +35,7 @@ internal readonly record struct LogRecord(int Length, uint Synced, byte Kind, lo
     /// <summary>The record's size in the file.</summary>
     public int Size => SizeOf(Length);
 
+    /// <summary>The size of a record with a payload of this length, rounded up to a multiple of 8.</summary>
     public static int SizeOf(int length) => (HeaderBytes + length + 7) & ~7;
 
     /// <summary>

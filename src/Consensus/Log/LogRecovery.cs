@@ -21,7 +21,7 @@ internal sealed class LogRecovery
     public LogIndex Index { get; } = new();
 
     /// <summary>The terms of all entries.</summary>
-    public TermIndex Terms { get; private set; } = new(0, 0);
+    public TermIndex Terms { get; private set; } = new(floor: 0, floorTerm: 0);
 
     /// <summary>The segments before the last reset of the log, oldest first. They are to be removed.</summary>
     public IReadOnlyList<Segment> Void { get; private set; } = [];
@@ -47,7 +47,7 @@ internal sealed class LogRecovery
     {
         var recovery = new LogRecovery(disk, folder);
         var segments = recovery.OpenAll();
-        // The log was reset after a snapshot in this segment, so the earlier ones are no longer part of it.
+        // A segment with IsReset restarted the log after a snapshot, so the earlier ones are no longer part of it.
         var begin = Math.Max(0, segments.FindLastIndex(segment => segment.Header.IsReset));
         recovery.Void = segments[..begin];
         for (var i = begin; i < segments.Count; i++)
@@ -70,17 +70,19 @@ internal sealed class LogRecovery
             Require(
                 segment.Header.Sequence == sequence,
                 file,
-                0,
+                offset: 0,
                 $"its header is that of segment {segment.Header.Sequence:x16}"
             );
             if (segments.Count > 0)
             {
                 var previous = segments[^1];
-                Require(previous.Header.Sequence == sequence - 1, file, 0, "the segment before it is missing");
+                Require(previous.Header.Sequence == sequence - 1, file, offset: 0, "the segment before it is missing");
+
+                // The salt is a segment's random id, and each header names that of the segment before it.
                 Require(
                     previous.Salt == segment.Header.PreviousSalt,
                     file,
-                    0,
+                    offset: 0,
                     "it does not continue the segment before it"
                 );
             }
@@ -101,7 +103,7 @@ internal sealed class LogRecovery
             throw new NewerFormatException(file.Path, 0, $"format version {newer}");
         }
 
-        Require(error is null, file, 0, error ?? "");
+        Require(error is null, file, offset: 0, error ?? "");
         return header;
     }
 
@@ -117,12 +119,14 @@ internal sealed class LogRecovery
         Require(
             segment.Header.BaseIndex == Terms.Last && segment.Header.BaseTerm == Terms.LastTerm,
             segment.File,
-            0,
+            offset: 0,
             $"it continues after index {segment.Header.BaseIndex} of term {segment.Header.BaseTerm}, "
                 + $"and the log before it ends at {Terms.Last} of term {Terms.LastTerm}"
         );
 
-        // Read records up to the end that the next segment's header states, or up to a sync mark or unreadable bytes.
+        // Read records up to the end that the next segment's header states, or up to unreadable bytes, or a sync mark:
+        // a record without an entry, which says that everything before it is on disk. Each record states how far the
+        // segment was synced when it was written.
         var scan = new SegmentScan(segment.File, segment.Salt);
         var limit = next?.Header.PreviousEnd ?? long.MaxValue;
         var at = (long)SegmentHeader.RecordsBegin;
@@ -141,6 +145,7 @@ internal sealed class LogRecovery
 
         if (next is not null)
         {
+            // This segment was complete before the next one was started, so every record must be readable.
             Require(at == limit, segment.File, at, "an unreadable record", Terms.Last + 1);
         }
         else
@@ -164,6 +169,7 @@ internal sealed class LogRecovery
 
     private void AddRecord(Segment segment, long at, in LogRecord record)
     {
+        // Configuration is the highest kind that this version knows.
         if (record.Kind > (byte)LogEntryKind.Configuration)
         {
             throw new NewerFormatException(
@@ -199,6 +205,8 @@ internal sealed class LogRecovery
                     + $"{Terms.TermAt(record.Index - 1)}",
                 record.Index
             );
+            // A record with the index of an earlier one replaces that entry and all after it, as when a new leader
+            // overwrites a follower's log.
             Terms.TruncateFrom(record.Index);
         }
 

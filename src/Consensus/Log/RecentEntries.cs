@@ -3,11 +3,12 @@ using System.Numerics;
 namespace RaftCluster.Node.Consensus.Log;
 
 /// <summary>
-/// The newest entries, in memory: everything that is not synced, and before it as much as fits. Guarded by the log's
-/// lock.
+/// The newest entries, in memory: all that are not synced, and before them as many as fit. They are stored in a ring
+/// buffer, whose length is a power of two. Guarded by the log's lock.
 /// </summary>
 internal sealed class RecentEntries(long next, long maximumBytes)
 {
+    /// <summary>The bytes of memory that an entry takes besides its payload.</summary>
     private const int Overhead = 48;
 
     private LogEntry[] _ring = new LogEntry[64];
@@ -31,6 +32,7 @@ internal sealed class RecentEntries(long next, long maximumBytes)
         _bytes += entry.Payload.Length + Overhead;
     }
 
+    /// <summary>Removes the entries from this index on.</summary>
     public void TruncateFrom(long index)
     {
         while (_count > 0 && First + _count > index)
@@ -50,6 +52,7 @@ internal sealed class RecentEntries(long next, long maximumBytes)
         }
     }
 
+    /// <summary>Removes the entries below this index.</summary>
     public void DropBefore(long index)
     {
         while (_count > 0 && First < index)
@@ -74,6 +77,7 @@ internal sealed class RecentEntries(long next, long maximumBytes)
         _ring[slot] = default;
     }
 
+    // The array index of the entry at this offset from the oldest. The mask wraps around the ring's end.
     private int Slot(int position) => (_start + position) & (_ring.Length - 1);
 
     private void Grow()

@@ -9,6 +9,8 @@ namespace RaftCluster.Node.Consensus.Log;
 internal sealed class Segment(IDiskFile file, SegmentHeader header, long size)
 {
     private readonly List<uint> _offsets = [];
+
+    // The users of the file: the log itself, and each reader that has called Retain.
     private int _users = 1;
     private long _end = SegmentHeader.RecordsBegin;
 
@@ -16,12 +18,15 @@ internal sealed class Segment(IDiskFile file, SegmentHeader header, long size)
 
     public SegmentHeader Header { get; } = header;
 
+    /// <summary>The number that seeds the checksums of this segment's records.</summary>
     public ulong Salt => Header.Salt;
 
-    /// <summary>The file's length: where the next segment must begin.</summary>
+    /// <summary>
+    /// The file's length, including its preallocated space. A record that does not fit goes into the next segment.
+    /// </summary>
     public long Size { get; private set; } = size;
 
-    /// <summary>Where its synced records end. Set by the writer, read by anyone.</summary>
+    /// <summary>The offset at which its synced records end. Set by the log's writer, and read by any thread.</summary>
     public long End
     {
         get => Volatile.Read(ref _end);
@@ -50,6 +55,7 @@ internal sealed class Segment(IDiskFile file, SegmentHeader header, long size)
         _offsets.Add(offset);
     }
 
+    /// <summary>Forgets the entries from this index on. The file is not changed.</summary>
     public void TruncateFrom(long index)
     {
         if (index <= Last)

@@ -6,6 +6,13 @@ namespace RaftCluster.Node.Consensus.Log;
 /// Creates and removes the log's segment files. It keeps one preallocated spare file, so that syncing records writes no
 /// file metadata. The spare becomes a segment only when its header is on disk.
 /// </summary>
+/// <param name="disk">The disk.</param>
+/// <param name="folder">The log's folder.</param>
+/// <param name="options">The log's options.</param>
+/// <param name="salts">
+/// Draws a segment's salt: a random number in all its checksums, so that old data in a reused file never matches.
+/// </param>
+/// <param name="failed">Reports an error of the preparation in the background.</param>
 internal sealed class SegmentFactory(
     IDisk disk,
     string folder,
@@ -88,6 +95,7 @@ internal sealed class SegmentFactory(
     /// </summary>
     public void Remove(Segment segment)
     {
+        // The file is closed only if no reader uses it. A file of another size, such as the first, is not reused.
         var closed = segment.Release();
         if (closed && _spare is null && segment.Size == options.SegmentBytes)
         {

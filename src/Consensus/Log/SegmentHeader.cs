@@ -36,12 +36,20 @@ internal readonly record struct SegmentHeader(
     /// <summary>The size of the header. The rest, up to <see cref="RecordsBegin"/>, is unused.</summary>
     public const int Bytes = 72;
 
-    // A reset is a new version, not a flag, so that a reader of version 1 can't mistake void segments for the log.
+    // A reset is stored as another format version, not as a flag. A program that knows only version 1 then rejects the
+    // segment, instead of mistaking the void segments before it for the log.
     private const int Version = 1;
     private const int VersionWithReset = 2;
 
     private static ReadOnlySpan<byte> Magic => "RAFTLOG\n"u8;
 
+    /// <summary>
+    /// Writes the header. Its fields, by offset:
+    /// <code>
+    /// 0 magic, 8 format version, 12 RecordsBegin, 16 Sequence, 24 Salt, 32 BaseIndex, 40 BaseTerm, 48 PreviousEnd,
+    /// 56 PreviousSalt, 64 checksum of the 64 bytes before it
+    /// </code>
+    /// </summary>
     public void Write(Span<byte> target)
     {
         target[..Bytes].Clear();
@@ -58,7 +66,8 @@ internal readonly record struct SegmentHeader(
     }
 
     /// <summary>
-    /// The format version of an intact header that only a newer version of this code writes; null for none.
+    /// The format version, if the header is intact but newer than this program can read; otherwise null. It tells a
+    /// newer release's file from a damaged one.
     /// </summary>
     /// <param name="source">The file's beginning.</param>
     public static int? NewerVersion(ReadOnlySpan<byte> source)

@@ -12,7 +12,10 @@ internal sealed class SegmentWriter
 {
     private const int BufferBytes = 1 << 20;
 
-    /// <summary>If the average sync is smaller than this, the next segment is worth zeroing.</summary>
+    /// <summary>
+    /// If the average sync has fewer bytes than this, the next segment is filled with zeros in advance. That saves the
+    /// file system a journal commit in each small sync, but doubles the bytes written, which would slow bulk writes.
+    /// </summary>
     private const int SmallSync = 64 << 10;
 
     private readonly SegmentFactory _factory;
@@ -70,7 +73,7 @@ internal sealed class SegmentWriter
         var size = LogRecord.SizeOf(entry.Payload.Length);
         if (_end + size + LogRecord.HeaderBytes > _active.Size)
         {
-            Roll(size + LogRecord.HeaderBytes); // Leave space for the mark after it.
+            Roll(size + LogRecord.HeaderBytes); // Leave space for the mark after it (see Mark).
         }
 
         if (_buffered + size > _buffer.Length)
@@ -146,7 +149,7 @@ internal sealed class SegmentWriter
     public void Mark()
     {
         Span<byte> mark = stackalloc byte[LogRecord.HeaderBytes];
-        new LogRecord(0, (uint)_synced, LogRecord.Mark, _lastIndex, _lastTerm, _lastTerm).Write(
+        new LogRecord(Length: 0, (uint)_synced, LogRecord.Mark, _lastIndex, _lastTerm, _lastTerm).Write(
             mark,
             [],
             _active.Salt,
@@ -162,7 +165,7 @@ internal sealed class SegmentWriter
     /// <returns>The segment.</returns>
     public Segment Reset(long index, long term)
     {
-        _active = _factory.Create(_active, index, term, _end, 0, isReset: true);
+        _active = _factory.Create(_active, index, term, _end, recordBytes: 0, isReset: true);
         _end = _synced = _startOffset = SegmentHeader.RecordsBegin;
         _syncs = 0;
         _lastIndex = index;
@@ -181,6 +184,7 @@ internal sealed class SegmentWriter
         _syncs = 0;
     }
 
+    /// <summary>Writes the buffered records to the file, without syncing it.</summary>
     private void Flush()
     {
         if (_buffered > 0)

@@ -9,7 +9,10 @@ public sealed partial class SegmentedLog
     private readonly List<Segment> _voidSegments = [];
     private PendingReset? _pendingReset;
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Discards all entries, so that the log continues after the last entry of an installed snapshot, which has this
+    /// index and term. Completes when the reset is on disk.
+    /// </summary>
     public async ValueTask ResetAsync(long index, long term)
     {
         var abandonedWaiters = new List<SyncWaiter>();
@@ -27,13 +30,20 @@ public sealed partial class SegmentedLog
                 term,
                 new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)
             );
+
+            // Drop the entries that wait to be written, the segments, and what is cached about their entries.
             _pending.Clear();
             _voidSegments.AddRange(_index.RemoveAll());
             _terms = new TermIndex(index, term);
             _recent = new RecentEntries(index + 1, _options.MemoryBytes);
-            _waiters.TakeFrom(0, abandonedWaiters);
+
+            // Take all callers that wait for a sync, because their entries are gone. A pending request to drop old
+            // segments is obsolete too.
+            _waiters.TakeFrom(index: 0, abandonedWaiters);
             _dropBefore = 0;
             _dropRequested = false;
+
+            // The log is empty: its first index is after its last.
             Volatile.Write(ref _lastIndex, index);
             Volatile.Write(ref _syncedIndex, index);
             Volatile.Write(ref _firstIndex, index + 1);
@@ -67,7 +77,10 @@ public sealed partial class SegmentedLog
         }
     }
 
-    /// <summary>Discards a batch that was being written when the log was reset. Its segments are void too.</summary>
+    /// <summary>
+    /// Discards a batch that was being written when the log was reset. Its segments are void too: they hold only
+    /// discarded entries, and are removed. Called under the lock.
+    /// </summary>
     private void Discard(List<Location> locations)
     {
         foreach (var (segment, _) in locations)

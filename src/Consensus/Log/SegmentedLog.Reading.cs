@@ -6,7 +6,11 @@ namespace RaftCluster.Node.Consensus.Log;
 // This part reads entries: recent ones from memory, and older ones from the segment files, outside the lock.
 public sealed partial class SegmentedLog
 {
-    /// <inheritdoc/>
+    /// <summary>
+    /// Reads the entries from <paramref name="first"/> to <paramref name="last"/>, and stops before their payloads
+    /// exceed <paramref name="maximumBytes"/>. The first entry is returned whatever its size.
+    /// </summary>
+    /// <returns>The entries; none if the first one was truncated or compacted meanwhile.</returns>
     public IReadOnlyList<LogEntry> Read(long first, long last, int maximumBytes)
     {
         var entries = new List<LogEntry>();
@@ -35,6 +39,7 @@ public sealed partial class SegmentedLog
         {
             ThrowIfUnusable();
             last = Math.Min(last, _lastIndex);
+            // The entry has been compacted or truncated since the caller chose the range.
             if (next < _firstIndex || next > last)
             {
                 return null;
@@ -66,6 +71,7 @@ public sealed partial class SegmentedLog
 
                 var offset = segment.OffsetOf(index);
                 offsets.Add(offset);
+                // An underestimate, so the run may have an entry too many. ReadRun applies the budget exactly.
                 var payloadBytesBefore = offset - start - (long)LogRecord.HeaderBytes * offsets.Count;
                 if (payloadBytesBefore > budget)
                 {
@@ -103,6 +109,8 @@ public sealed partial class SegmentedLog
         }
     }
 
+    /// <summary>Reads a run from disk, and releases its segment. A failure makes the log unusable.</summary>
+    /// <returns>False if the byte budget ended the read before the end of the run.</returns>
     private bool ReadRun(in DiskRun run, ref long budget, List<LogEntry> entries)
     {
         try

@@ -9,7 +9,8 @@ public sealed partial class SegmentedLog
     private readonly TaskCompletionSource _stopped = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     // Used by the one thread that is writing: the writer thread, or a caller of StoreAsync while the writer thread
-    // waits.
+    // waits. They hold where each entry of the batch was written, the waiters that its sync has satisfied, and the
+    // batch itself.
     private readonly List<Location> _locations = [];
     private readonly List<SyncWaiter> _synced = [];
     private List<Pending> _batch = [];
@@ -25,12 +26,13 @@ public sealed partial class SegmentedLog
     private bool _dropRequested;
     private long _dropBefore;
 
-    // How many batches were taken, and that count when the last sync mark was written. A sync mark is a record which
-    // says that everything before it is on disk.
+    // How many batches were taken, and that count when the last sync mark was written (-1 before the first). A sync
+    // mark is a record which says that everything before it is on disk.
     private long _batches;
     private long _markedAfter = -1;
 
-    // The lowest index at which the log was truncated while the current batch was being written outside the lock.
+    // The lowest index at which the log was truncated while the current batch was being written outside the lock;
+    // long.MaxValue if it was not.
     private long _truncatedDuringBatch = long.MaxValue;
 
     private bool HasWork =>
@@ -203,6 +205,7 @@ public sealed partial class SegmentedLog
     {
         lock (_gate)
         {
+            // The log was reset (emptied) while this batch was being written, so the batch is no part of it.
             if (_pendingReset is not null)
             {
                 Discard(_locations);
@@ -217,6 +220,7 @@ public sealed partial class SegmentedLog
             // Entries that were truncated while they were being written are on disk, but no longer in the log.
             _index.TruncateFrom(_truncatedDuringBatch);
             Volatile.Write(ref _syncedIndex, Math.Min(_batch[^1].Entry.Index, _truncatedDuringBatch - 1));
+            // Entries that are on disk may now leave the cache of recent entries.
             _recent.Evict(_syncedIndex);
             _waiters.TakeUpTo(_syncedIndex, _synced);
         }
@@ -237,6 +241,7 @@ public sealed partial class SegmentedLog
 
             _dropRequested = false;
             dropped = _index.RemoveBefore(_dropBefore);
+            // The log now starts after the last removed entry. That entry's term stays known.
             var last = dropped.LastOrDefault(segment => segment.Count > 0);
             if (last is not null)
             {
@@ -269,13 +274,17 @@ public sealed partial class SegmentedLog
         }
     }
 
+    /// <summary>
+    /// Runs when the writer thread ends. Fails all that still waits, and releases the segments, including those that a
+    /// pending reset has made void.
+    /// </summary>
     private void Close()
     {
         var waiting = new List<SyncWaiter>();
         lock (_gate)
         {
             _stopping = true;
-            _waiters.TakeFrom(0, waiting);
+            _waiters.TakeFrom(index: 0, waiting);
         }
 
         foreach (var waiter in waiting)

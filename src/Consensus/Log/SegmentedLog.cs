@@ -17,8 +17,10 @@ public sealed partial class SegmentedLog : IRaftLog
     private readonly SegmentedLogOptions _options;
     private readonly Action<int, string> _fatal;
 
-    // Guards the fields below. It is never held across a disk call.
+    // Guards all fields below. It is never held across a disk call.
     private readonly object _gate = new();
+
+    // Where the synced entries are on disk, the terms of all entries, and the newest entries, cached in memory.
     private readonly LogIndex _index;
     private TermIndex _terms;
     private RecentEntries _recent;
@@ -43,6 +45,8 @@ public sealed partial class SegmentedLog : IRaftLog
         _writer = writer;
         _index = recovered.Index;
         _terms = recovered.Terms;
+
+        // The floor is the index before the first entry, whose term is still known.
         _firstIndex = _terms.Floor + 1;
         _lastIndex = _terms.Last;
         _syncedIndex = _terms.Last;
@@ -121,7 +125,10 @@ public sealed partial class SegmentedLog : IRaftLog
         }
     }
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Stores a leader's entries on a follower, and completes when the log is on disk up to <paramref name="last"/>;
+    /// with false if that entry was truncated. No entry up to <paramref name="committed"/> may be replaced.
+    /// </summary>
     public ValueTask<bool> StoreAsync(ReadOnlySpan<LogEntry> entries, long last, long committed)
     {
         List<SyncWaiter>? truncatedWaiters;
@@ -131,7 +138,8 @@ public sealed partial class SegmentedLog : IRaftLog
         {
             truncatedWaiters = AddMissing(entries, committed);
             stored = WaitForSync(last, onWriter: true);
-            // If the writer thread is idle, write on this thread, which saves a thread switch.
+            // If the writer thread is idle, write on this thread, which saves a thread switch. That is not possible
+            // while another caller is writing, or a reset of the log has yet to reach the disk.
             if (_pending.Count > 0 && _writerWaits && !_callerIsWriting && _pendingReset is null)
             {
                 writesHere = true;
@@ -162,7 +170,7 @@ public sealed partial class SegmentedLog : IRaftLog
         return stored;
     }
 
-    /// <inheritdoc/>
+    /// <summary>Completes when the log is on disk up to an index; with false if that entry was truncated.</summary>
     public ValueTask<bool> SyncAsync(long index)
     {
         if (index <= SyncedIndex && Volatile.Read(ref _failure) is null)
@@ -177,7 +185,7 @@ public sealed partial class SegmentedLog : IRaftLog
         }
     }
 
-    /// <inheritdoc/>
+    /// <summary>Has the writer thread delete the segments whose entries are all below an index.</summary>
     public void DropBefore(long index)
     {
         lock (_gate)
@@ -356,6 +364,8 @@ public sealed partial class SegmentedLog : IRaftLog
         _terms.TruncateFrom(index);
         Volatile.Write(ref _syncedIndex, Math.Min(_syncedIndex, index - 1));
         Volatile.Write(ref _lastIndex, index - 1);
+
+        // A batch may be on its way to the disk right now. Its entries from this index on must not count as synced.
         _truncatedDuringBatch = Math.Min(_truncatedDuringBatch, index);
         var truncatedWaiters = new List<SyncWaiter>();
         _waiters.TakeFrom(index, truncatedWaiters);

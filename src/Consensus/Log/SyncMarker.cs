@@ -5,7 +5,7 @@ namespace RaftCluster.Node.Consensus.Log;
 
 /// <summary>The position up to which a log was on disk when a sync returned.</summary>
 /// <param name="Sequence">The segment that was written last.</param>
-/// <param name="Salt">Its salt, which no other log's has.</param>
+/// <param name="Salt">That segment's random number, which tells it from any other log's.</param>
 /// <param name="End">Where its synced records ended.</param>
 internal readonly record struct SyncedUpTo(long Sequence, ulong Salt, long End);
 
@@ -17,7 +17,8 @@ internal readonly record struct SyncedUpTo(long Sequence, ulong Salt, long End);
 /// <param name="disk">The disk.</param>
 /// <param name="folder">The data folder.</param>
 /// <param name="applies">
-/// Whether the marker applies to the current log. It does not while the log is being repaired.
+/// Whether the marker applies to the current log. It does not while the node is being rebuilt from the others: the
+/// marker then describes the log that was lost.
 /// </param>
 internal sealed class SyncMarker(IDisk disk, string folder, Func<bool> applies) : IDisposable
 {
@@ -25,9 +26,13 @@ internal sealed class SyncMarker(IDisk disk, string folder, Func<bool> applies) 
     public const string FileName = "log.synced";
 
     private const int Version = 1;
+
+    // Six fields of 8 bytes: magic, version, sequence, salt, end and checksum.
     private const int Bytes = 48;
 
     private IDiskFile? _file;
+
+    // Whether the lost log's marker was already removed.
     private bool _isVoid;
 
     private static ReadOnlySpan<byte> Magic => "RAFTSYNC"u8;
@@ -77,7 +82,8 @@ internal sealed class SyncMarker(IDisk disk, string folder, Func<bool> applies) 
         {
             if (!_isVoid)
             {
-                // The lost log lacks what is acknowledged from now on, so it must not be trusted if it comes back.
+                // The lost log lacks what is acknowledged from now on, so it must not be trusted if it comes back. Its
+                // marker would vouch for it, so remove that.
                 Remove(disk, folder);
                 _isVoid = true;
             }
@@ -110,6 +116,7 @@ internal sealed class SyncMarker(IDisk disk, string folder, Func<bool> applies) 
     /// <exception cref="DiskException">The disk failed.</exception>
     public void Check(Segment last, long index)
     {
+        // A log that has a later segment than the marker is fine, because the marker may lag behind.
         if (!applies() || Read(disk, folder) is not { } recorded || last.Header.Sequence > recorded.Sequence)
         {
             return;

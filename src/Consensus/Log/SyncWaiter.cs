@@ -3,8 +3,9 @@ using System.Threading.Tasks.Sources;
 namespace RaftCluster.Node.Consensus.Log;
 
 /// <summary>
-/// One pending call of <see cref="SegmentedLog.SyncAsync"/>. It returns to its pool when the caller has read the
-/// result.
+/// One pending call of <see cref="SegmentedLog.SyncAsync"/>, which waits until an entry is on disk. The result is false
+/// if the entry was truncated first. It returns to its pool when the caller has read the result, so a wait allocates
+/// nothing.
 /// </summary>
 internal sealed class SyncWaiter(SyncWaiterPool pool) : IValueTaskSource<bool>
 {

@@ -8,8 +8,17 @@ internal sealed class SyncWaiters
 {
     private readonly SyncWaiterPool _pool = new();
     private readonly List<SyncWaiter> _waiting = [];
+
+    /// <summary>
+    /// How many waiters at the start of the list have been taken. They are removed in bulk, once they are more than
+    /// half of it, because each removal from the start shifts the whole list.
+    /// </summary>
     private int _taken;
 
+    /// <summary>
+    /// Adds a waiter for the index <paramref name="target"/>. With <paramref name="onWriter"/>, its continuation runs
+    /// on the thread that writes the log.
+    /// </summary>
     public SyncWaiter Add(long target, bool onWriter)
     {
         var waiter = _pool.Rent(target);
@@ -40,7 +49,10 @@ internal sealed class SyncWaiters
         }
     }
 
-    /// <summary>Moves the waiters for at least <paramref name="index"/> into <paramref name="into"/>.</summary>
+    /// <summary>
+    /// Moves the waiters for at least <paramref name="index"/> into <paramref name="into"/>. Their entries will never
+    /// be synced, because the log is being truncated or closed.
+    /// </summary>
     public void TakeFrom(long index, List<SyncWaiter> into)
     {
         while (_waiting.Count > _taken && _waiting[^1].Target >= index)

@@ -18,10 +18,14 @@ internal sealed class TermIndex
     /// <summary>The index before the first entry, whose term is still known.</summary>
     public long Floor => _runs[0].First;
 
+    /// <summary>The last index; <see cref="Floor"/> if the log is empty.</summary>
     public long Last { get; private set; }
 
     public long LastTerm => _runs[^1].Term;
 
+    /// <summary>
+    /// The term at an index; null outside the log. Index 0, the start of all history, always has term 0.
+    /// </summary>
     public long? TermAt(long index)
     {
         if (index > Last || index < Floor)
@@ -36,6 +40,7 @@ internal sealed class TermIndex
             return _runs[high].Term;
         }
 
+        // Binary search for the last run that starts at or before the index.
         while (low < high)
         {
             var middle = (low + high + 1) >>> 1;
@@ -52,6 +57,7 @@ internal sealed class TermIndex
         return _runs[low].Term;
     }
 
+    /// <summary>Records the term of the next entry.</summary>
     public void Add(long term)
     {
         Last++;

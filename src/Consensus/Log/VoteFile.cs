@@ -78,7 +78,7 @@ internal static class VoteFile
         var bytes = new byte[Bytes];
         var read = file.Read(0, bytes);
         return (
-            TryRead(bytes.AsSpan(0, Math.Min(read, CopyBytes)), 0),
+            TryRead(bytes.AsSpan(0, Math.Min(read, CopyBytes)), offset: 0),
             TryRead(bytes.AsSpan(SecondCopyOffset, Math.Clamp(read - SecondCopyOffset, 0, CopyBytes)), SecondCopyOffset)
         );
     }
@@ -93,7 +93,7 @@ internal static class VoteFile
             (null, { } b) => b,
             _ => throw new LogDamageException(
                 file.Path,
-                0,
+                offset: 0,
                 index: null,
                 "neither copy of the term and vote can be read; a node that forgot its vote could vote twice in a term"
             ),
@@ -111,11 +111,12 @@ internal static class VoteFile
         using var file = disk.Open(Path.Combine(folder, LogFolder.Vote), DiskOpen.Read);
         var (first, second) = ReadCopies(file);
         var vote = Newest(file, first, second);
+        // A new file has the sequence 0. A higher one means that a term or a vote was saved since.
         if (vote.Sequence > 0)
         {
             throw new LogDamageException(
                 Path.Combine(folder, LogFolder.SegmentName(1)),
-                0,
+                offset: 0,
                 index: 1,
                 $"all segments are missing, and the vote file beside them is in term {vote.Term}"
             );

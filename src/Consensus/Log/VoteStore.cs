@@ -4,7 +4,8 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Consensus.Log;
 
 /// <summary>
-/// Stores the term and the vote in a small file beside the log's segments. A missing vote file next to a log with
+/// Stores the term and the vote in a small file beside the log's segments. The file has two copies, which are written
+/// and synced one after the other, so a crash leaves at least one intact. A missing vote file next to a log with
 /// entries counts as damage, and so does a missing log next to a used vote file: a node must not start empty under its
 /// old name.
 /// </summary>
@@ -51,7 +52,7 @@ public sealed class VoteStore : IVoteStore
     public static VoteStore Open(string folder, Action<int, string>? fatal = null) =>
         Open(folder, fatal ?? FailStop.Now, LocalDisk.Instance);
 
-    /// <inheritdoc/>
+    /// <summary>Replaces the term and the vote together, and returns when they are on disk.</summary>
     public void Save(long term, ReadOnlySpan<byte> votedFor)
     {
         lock (_gate)
@@ -72,7 +73,7 @@ public sealed class VoteStore : IVoteStore
             var vote = new Vote(before.Sequence + 1, term, votedFor.ToArray());
             try
             {
-                WriteCopy(_file, vote, 0);
+                WriteCopy(_file, vote, offset: 0);
                 WriteCopy(_file, vote, VoteFile.SecondCopyOffset);
             }
             catch (DiskException thrown)
@@ -109,12 +110,13 @@ public sealed class VoteStore : IVoteStore
         }
     }
 
+    /// <summary>Creates the file with term 0 and no vote. The rename makes it appear complete or not at all.</summary>
     private static void Create(IDisk disk, string folder)
     {
         using (var file = disk.Open(Path.Combine(folder, LogFolder.NewVote), DiskOpen.Create))
         {
-            WriteCopy(file, default, 0);
-            WriteCopy(file, default, VoteFile.SecondCopyOffset);
+            WriteCopy(file, vote: default, offset: 0);
+            WriteCopy(file, vote: default, VoteFile.SecondCopyOffset);
         }
 
         disk.Rename(Path.Combine(folder, LogFolder.NewVote), Path.Combine(folder, LogFolder.Vote));
@@ -129,7 +131,8 @@ public sealed class VoteStore : IVoteStore
             return;
         }
 
-        // A crash during the first start leaves a first segment without entries, though perhaps with a mark.
+        // A crash during the first start leaves only the segment number 1, without entries. It then has zeros where the
+        // first record would be, or a mark (a record that only says that the log is synced).
         using var file = disk.Open(Path.Combine(folder, LogFolder.SegmentName(segments[0])), DiskOpen.Read);
         Span<byte> begin = stackalloc byte[LogRecord.HeaderBytes];
         var read = file.Read(SegmentHeader.RecordsBegin, begin);
@@ -138,7 +141,7 @@ public sealed class VoteStore : IVoteStore
         {
             throw new LogDamageException(
                 Path.Combine(folder, LogFolder.Vote),
-                0,
+                offset: 0,
                 index: null,
                 "it is missing beside a log that has entries; a node that forgot its vote could vote twice in a term"
             );
@@ -169,10 +172,12 @@ public sealed class VoteStore : IVoteStore
 
 #endif
         _saved = new Saved(vote);
+
+        // Each save has the next sequence number, and an unreadable copy is null. Equal numbers mean equal copies.
         if (first?.Sequence == second?.Sequence)
         {
             // The second copy may have reached only the page cache, if the process ended or its sync failed.
-            WriteCopy(_file, vote, 0);
+            WriteCopy(_file, vote, offset: 0);
             WriteCopy(_file, vote, VoteFile.SecondCopyOffset);
             return;
         }

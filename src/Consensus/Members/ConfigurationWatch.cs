@@ -20,6 +20,8 @@ internal sealed class ConfigurationWatch(
 )
 {
     private readonly TaskCompletionSource<string> _removed = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    // The configuration that the library has; null during a change, so that a failed change is tried again.
     private ClusterConfiguration? _adopted;
     private long _leaderCommit;
 
@@ -51,6 +53,7 @@ internal sealed class ConfigurationWatch(
 
         try
         {
+            // The function says whether this node may campaign, which it may not while it is being rebuilt.
             await raft.AdoptAsync(configuration, () => rebuild.IsComplete).ConfigureAwait(false);
             Volatile.Write(ref _adopted, configuration);
         }
@@ -60,7 +63,10 @@ internal sealed class ConfigurationWatch(
         }
     }
 
-    /// <summary>Called when another node reports that this one was removed.</summary>
+    /// <summary>
+    /// Called when another node reports that this one was removed, by the configuration at the log index
+    /// <paramref name="index"/>.
+    /// </summary>
     public void OnRemovalReported(long index, string message)
     {
         // Ignore the report if this node knows a later configuration, which may have added it again.
@@ -75,7 +81,10 @@ internal sealed class ConfigurationWatch(
 
     /// <summary>Checks whether a configuration that is committed here has removed this node.</summary>
     /// <param name="commitIndex">This node's commit index.</param>
-    /// <remarks>A node that catches up may pass an old removal, after which it was added again.</remarks>
+    /// <remarks>
+    /// A node that catches up may pass an old removal, after which it was added again. So a removal counts only once
+    /// this node has caught up.
+    /// </remarks>
     public void CheckForRemoval(long commitIndex)
     {
         var committed = callers.Committed;

@@ -56,6 +56,7 @@ internal sealed class LearnerFeeds(
                 _running.Remove(finished);
             }
 
+            // The learners (members that are not voters) and the former members need a feed, except for this node.
             foreach (var peer in peers.All.Except(peers.Voters).Concat(_leaving.Keys).Where(peer => peer.IsRemote))
             {
                 if (!_running.ContainsKey(peer))
@@ -144,9 +145,10 @@ internal sealed class LearnerFeeds(
 
                 if (fed != LearnerProgress.Behind)
                 {
-                    // The next commit wakes the feed. Otherwise it sends heartbeats as often as the library does.
-                    // A learner that can't receive entries now waits even if more is committed already.
-                    await WaitAsync(fed == LearnerProgress.CaughtUp ? committed : long.MaxValue).ConfigureAwait(false);
+                    // A learner that has caught up waits for the next commit or heartbeat. One that can't receive
+                    // entries now waits even if more is committed already: no commit index exceeds long.MaxValue.
+                    var wakeAbove = fed == LearnerProgress.CaughtUp ? committed : long.MaxValue;
+                    await WaitAsync(wakeAbove).ConfigureAwait(false);
                 }
             }
         }
@@ -156,6 +158,7 @@ internal sealed class LearnerFeeds(
         }
     }
 
+    // Sends the next entries, or a heartbeat. If the member does not respond, the feed waits and tries again.
     private async Task<LearnerProgress> FeedOnceAsync(PeerMember peer, long term, long committed)
     {
         try
@@ -171,6 +174,7 @@ internal sealed class LearnerFeeds(
     private bool NeedsFeed(PeerMember peer) =>
         _leaving.ContainsKey(peer) || (peers.All.Contains(peer) && !peers.Voters.Contains(peer));
 
+    // Whether a former member that has all entries up to "committed" has thereby received its own removal.
     private bool KnowsOfRemoval(PeerMember peer, long committed) =>
         _leaving.ContainsKey(peer)
         && configurations.NewestUpTo(log, committed).Configuration.Find(peer.Member.Id) is null;

@@ -49,7 +49,11 @@ internal sealed partial class MembershipChanges(
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(5);
 
     private readonly ReplicaGate _replicas = new(rules, time);
+
+    // 1 while a change is being proposed, otherwise 0.
     private int _inProgress;
+
+    // The timestamp of this node's last election.
     private long _ledSince;
 
     /// <summary>
@@ -76,11 +80,12 @@ internal sealed partial class MembershipChanges(
                 {
                     if (peers.Find(id) is not { } peer)
                     {
-                        return new MemberHealth(null, log.LastIndex, 0);
+                        // A node without a connection has never responded, and lacks the whole log.
+                        return new MemberHealth(LastContact: null, Lag: log.LastIndex, Match: 0);
                     }
 
                     var match = peer.MatchIndex(term);
-                    return new MemberHealth(peer.LastContact, Math.Max(0, log.LastIndex - match), match)
+                    return new MemberHealth(peer.LastContact, Lag: Math.Max(0, log.LastIndex - match), match)
                     {
                         IsRecovering = peer.Recovery != RecoveryStage.Done,
                         HasFailed = peer.Status == ClusterMemberStatus.Unavailable,
@@ -91,6 +96,7 @@ internal sealed partial class MembershipChanges(
                 SupportsDnsNames = id => id == self || peers.Find(id)?.Link?.SupportsDnsNames == true,
                 StateVersionOf = id => id == self ? stateVersion : peers.Find(id)?.Link?.StateVersion ?? 0,
                 LedFor = time.GetElapsedTime(Volatile.Read(ref _ledSince)),
+                // The random number that identifies a new cluster.
                 DrawOrigin = static () => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))),
             };
         }
@@ -137,6 +143,7 @@ internal sealed partial class MembershipChanges(
                 return response;
             }
 
+            // A dead member was removed, so rows that only it had may be lost. Warn the operator.
             Log.RemovedAsDead(logger, warning);
             return done with { Warning = warning };
         }
@@ -188,6 +195,7 @@ internal sealed partial class MembershipChanges(
             && (health.IsRecovering || health.HasFailed)
         );
 
+    /// <summary>Whether this node leads in the term, and has committed an entry in it.</summary>
     private bool LeadsIn(long term) => raft.LeadsWithCommit && raft.Term == term;
 
     /// <summary>
@@ -243,6 +251,7 @@ internal sealed partial class MembershipChanges(
             case MembershipDecision.Reject rejection:
                 return new MembershipResponse.Rejected(rejection.Reason, rejection.Detail);
             case MembershipDecision.HandOverFirst:
+                // This leader is to lose its vote. After the hand-over, NotLeader sends the caller to the new leader.
                 Log.HandsOver(logger, change.Id);
                 return await handOver(cancellation).ConfigureAwait(false) is LeadershipResult.Rejected rejected
                     ? new MembershipResponse.Rejected(
@@ -279,6 +288,7 @@ internal sealed partial class MembershipChanges(
         catch (Exception lost)
             when (lost is NotLeaderException or OperationCanceledException or ObjectDisposedException)
         {
+            // Nothing was appended, so switch the library back to the newest configuration in the log.
             await adopt(null).ConfigureAwait(false);
             return new MembershipResponse.NotLeader();
         }
@@ -288,6 +298,9 @@ internal sealed partial class MembershipChanges(
             .ConfigureAwait(false);
     }
 
+    /// <summary>
+    /// Waits until an entry at the proposed index is committed, and checks that it is the proposed one.
+    /// </summary>
     private async Task<MembershipResponse> WaitForCommitAsync(
         ConfigurationAt proposed,
         Task replication,
@@ -305,7 +318,7 @@ internal sealed partial class MembershipChanges(
                     || (lost is OperationCanceledException && !cancellation.IsCancellationRequested)
                 )
             {
-                // It may be committed yet, by this node or a later leader.
+                // The leadership was lost, but the entry may still be committed, by this node or a later leader.
                 await progress.Applied.WaitAsync(proposed.Index, cancellation).ConfigureAwait(false);
             }
         }

@@ -3,8 +3,8 @@ using RaftCluster.Node.Consensus.Writes;
 namespace RaftCluster.Node.Consensus.Members;
 
 /// <summary>
-/// The leader's automatic membership work: it gives a new cluster its state version, keeps the learners' feeds running,
-/// and promotes a learner that has been caught up for a while.
+/// The leader's automatic membership work: it gives a new cluster its state version, keeps the learners' feeds (the
+/// tasks that replicate the log to them) running, and promotes a learner that has been caught up for a while.
 /// </summary>
 internal sealed partial class MembershipManager(
     MembershipChanges changes,
@@ -18,6 +18,8 @@ internal sealed partial class MembershipManager(
     ILogger logger
 ) : IAsyncDisposable
 {
+    private const long FirstLogIndex = 1;
+
     private readonly CancellationTokenSource _stopping = new();
 
     // For each learner that is close behind: the timestamp since which it is, and the log's last index at that moment.
@@ -52,6 +54,7 @@ internal sealed partial class MembershipManager(
         {
             while (await timer.WaitForNextTickAsync(_stopping.Token).ConfigureAwait(false))
             {
+                // The connection to a removed member stays open for a while, so that it learns of its removal.
                 feeds.CloseFinishedLinks();
                 if (leads())
                 {
@@ -81,7 +84,7 @@ internal sealed partial class MembershipManager(
         {
             if (versions.MayBeNew)
             {
-                await progress.Applied.WaitAsync(1, _stopping.Token).ConfigureAwait(false);
+                await progress.Applied.WaitAsync(FirstLogIndex, _stopping.Token).ConfigureAwait(false);
                 await Task.Run(InitializeVersionAsync).ConfigureAwait(false);
             }
         }
@@ -93,6 +96,8 @@ internal sealed partial class MembershipManager(
 
     private async Task InitializeVersionAsync()
     {
+        // A cluster that may be new gets its version at once if all members have reported theirs. Otherwise it is
+        // recorded as undecided, and gets it here later: the common version is 0 until the last one has reported.
         if (versions.MayBeNew || (versions.IsUndecided && changes.View.CommonStateVersion > 0))
         {
             _ = await versions.InitializeAsync(_stopping.Token).ConfigureAwait(false);
@@ -106,6 +111,7 @@ internal sealed partial class MembershipManager(
             var learner in view.Current.Members.Where(member => member is { IsVoter: false, Promotion: Promotion.Auto })
         )
         {
+            // A healthy learner responds, and is close behind the leader. Any other starts its waiting period again.
             if (!rules.IsHealthy(view, learner.Id))
             {
                 _caughtUpSince.Remove(learner.Id);
@@ -113,10 +119,12 @@ internal sealed partial class MembershipManager(
             }
 
             // A few entries may be many bytes, so the learner must also have all entries that existed when it came
-            // close.
+            // close. Match is the last index that it has, so Match + Lag is the leader's last index.
             var health = view.HealthOf(learner.Id);
             _caughtUpSince.TryAdd(learner.Id, (time.GetTimestamp(), health.Match + health.Lag));
             var since = _caughtUpSince[learner.Id];
+
+            // Wait for the period, for those entries, and for the commit of the previous change of the members.
             if (
                 time.GetElapsedTime(since.At) < options.PromotionAfter
                 || health.Match < since.Last

@@ -36,7 +36,10 @@ internal sealed record MembershipView(
     /// <summary>How long this node has led.</summary>
     public TimeSpan LedFor { get; init; } = TimeSpan.MaxValue;
 
-    /// <summary>Draws the <see cref="ClusterConfiguration.Origin"/> of a new cluster.</summary>
+    /// <summary>
+    /// Draws the <see cref="ClusterConfiguration.Origin"/> of a new cluster: a random number that distinguishes its
+    /// history from that of other clusters.
+    /// </summary>
     public Func<ulong> DrawOrigin { get; init; } = static () => 0;
 
     /// <summary>The newest entry format that all members can apply; 0 until all have reported theirs.</summary>
@@ -82,6 +85,7 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
     public MembershipDecision Decide(MembershipView view, MemberChange change)
     {
         var decision = DecideByKind(view, change);
+        // Only the first DNS name in the configuration needs the check.
         if (decision is not MembershipDecision.Propose { Next.HasNames: true } || view.Current.HasNames)
         {
             return decision;
@@ -146,8 +150,8 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
     }
 
     /// <summary>
-    /// Whether a member counts for commits and for elections: it responds, lacks little, and would vote. One that is
-    /// being rebuilt needs a majority of the others again after each restart. The leader itself is always healthy.
+    /// Whether a member counts for commits and for elections: it responds, lacks at most <c>maxLag</c> entries, and
+    /// would vote, which one that is being rebuilt does not. The leader itself is always healthy.
     /// </summary>
     public bool IsHealthy(MembershipView view, string id) =>
         id == view.Leader
@@ -165,6 +169,7 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
     /// How much longer a member must stay silent to count as dead. Only the time for which this node has led counts,
     /// because a new leader has not heard from its learners yet.
     /// </summary>
+    /// <returns>Zero or less if the member counts as dead.</returns>
     public TimeSpan UntilDead(MembershipView view, string id)
     {
         var silent = id == view.Leader ? TimeSpan.Zero : view.HealthOf(id).LastContact ?? TimeSpan.MaxValue;
@@ -174,6 +179,11 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
 
     private static MembershipDecision.Reject Reject(MembershipRejection reason, string detail) => new(reason, detail);
 
+    /// <summary>
+    /// Decides on raising the state version. In a new cluster the version is 0 at first. The leader then requests
+    /// <c>Undecided</c> (1), which means "the newest that all members can apply". The version stays <c>Undecided</c>
+    /// until all members have reported theirs.
+    /// </summary>
     private static MembershipDecision DecideRaise(MembershipView view, MemberChange.Raise raise)
     {
         var version = raise.StateVersion;

@@ -21,10 +21,12 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
     /// </summary>
     private readonly ConcurrentDictionary<string, long> _leaving = new(StringComparer.Ordinal);
 
-    /// <summary>The replicas; null while this node serves none.</summary>
+    /// <summary>Prepares the replicas of tables without a leader; null while this node serves none.</summary>
     public IReplicaHandler? Handler { get; set; }
 
-    /// <summary>Whether a process listens at an address. The system accepts connections for a paused one too.</summary>
+    /// <summary>
+    /// Whether a process listens at an address. The operating system accepts connections for a paused process too.
+    /// </summary>
     public Func<PeerAddress, Task<bool>> IsListening { get; init; } = IsListeningAsync;
 
     /// <summary>Waits, a few seconds at most, until the replicas are ready for a change.</summary>
@@ -42,13 +44,15 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
         var changesVoters = next.Voters.Count() != view().Current.Voters.Count();
         if (Handler is not { } handler || !(changesVoters || change is MemberChange.Remove))
         {
+            // Without replicas, or if no vote changes and nobody is removed, no row is at risk: no rejection.
             return default;
         }
 
         // 1. Ask the replicas to prepare. A member that is alive must hand its rows over first.
         var started = time.GetTimestamp();
         var isDead = await IsDeadAsync(handler, change, view()).ConfigureAwait(false);
-        var wait = await PrepareAsync(handler, change, changesVoters, !isDead, cancellation).ConfigureAwait(false);
+        var wait = await PrepareAsync(handler, change, changesVoters, isAlive: !isDead, cancellation)
+            .ConfigureAwait(false);
         // 2. If that must wait, the member may have just died. Wait until that is clear, and then prepare without it.
         if (wait is not null && !isDead && !IsLeaving(handler, change))
         {
@@ -65,11 +69,12 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
         {
             _leaving.TryRemove(change.Id, out _);
             var losesRows = isDead && change is MemberChange.Remove && handler.HasTables;
-            return new ReplicaVerdict(Rejection: null, losesRows ? DescribeLoss(change.Id) : null);
+            return new ReplicaVerdict(Rejection: null, Warning: losesRows ? DescribeLoss(change.Id) : null);
         }
 
         // 3. The replicas are not ready: reject the change. If the member has responded during this call, remember that
-        // it is leaving, so that a later restart does not make it count as dead.
+        // it is leaving, so that a later restart does not make it count as dead. LastContact is the time since its last
+        // response.
         var current = view();
         var responds = rules.Responds(current, change.Id);
         if (
@@ -83,6 +88,8 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
             _leaving[change.Id] = time.GetTimestamp();
         }
 
+        // IsFinal means that a retry can't help. Otherwise, if the member is silent but not dead, its silence is the
+        // reason to report.
         var rejection = new MembershipResponse.Rejected(
             wait.IsFinal ? MembershipRejection.WouldLoseQuorum : MembershipRejection.ChangeInProgress,
             isDead || responds || wait.IsFinal ? wait.Why : DescribeSilence(handler, change, current)
@@ -181,6 +188,7 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
             )
         );
 
+    /// <summary>Waits until a member responds, or has been silent long enough to count as dead.</summary>
     private async Task AwaitResponseOrDeathAsync(string id, Func<MembershipView> view, CancellationToken cancellation)
     {
         while (

@@ -5,8 +5,8 @@ using RaftCluster.Node.Consensus.Raft;
 namespace RaftCluster.Node.Consensus.Members;
 
 /// <summary>
-/// Implements <see cref="IReplicaNodes"/>: the replicas of tables without a leader are on the voters of the committed
-/// configuration.
+/// Tells the tables without a leader which nodes store their replicas: the voters of the committed configuration. It
+/// also gives them the links to those nodes, and hands them the requests that arrive from there.
 /// </summary>
 internal sealed class VoterReplicas(
     ConsensusOptions options,
@@ -19,7 +19,9 @@ internal sealed class VoterReplicas(
     private IReplicaHandler? _replicaHandler;
     private CachedNodes? _cached;
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// The voters and the learners. Every request reads this, so it is cached until another configuration is committed.
+    /// </summary>
     public ReplicaNodes Current
     {
         get
@@ -36,7 +38,7 @@ internal sealed class VoterReplicas(
                 ];
                 cached = new CachedNodes(
                     committed,
-                    new ReplicaNodes(committed.Index, [.. nodes], Array.IndexOf(nodes, options.Self.Id))
+                    new ReplicaNodes(committed.Index, [.. nodes], LocalIndex: Array.IndexOf(nodes, options.Self.Id))
                     {
                         Learners =
                         [
@@ -53,10 +55,13 @@ internal sealed class VoterReplicas(
         }
     }
 
-    /// <inheritdoc/>
+    /// <summary>The id of the cluster's history, which a restore or a recovery changes. It comes with the log.</summary>
     public ulong HistoryId => callers.Current.HistoryIdIn(options.ClusterId);
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// The node's tables without a leader, which respond to other replicas; null until they are ready. Membership
+    /// changes consult them too.
+    /// </summary>
     public IReplicaHandler? ReplicaHandler
     {
         set
@@ -66,12 +71,13 @@ internal sealed class VoterReplicas(
         }
     }
 
-    /// <inheritdoc/>
+    /// <summary>The revision up to which this node may have lost data that it acknowledged; 0 for none.</summary>
     public long LostUpTo => rebuild.LostUpTo;
 
     /// <inheritdoc/>
     public IReplicaLink? LinkTo(string id) => peers.Find(id)?.Link;
 
+    /// <summary>Passes another replica's request from the peer port to the handler, and returns the response.</summary>
     public ValueTask<byte[]> HandleReplicaRequestAsync(
         PeerChannel channel,
         ReadOnlyMemory<byte> body,

@@ -16,7 +16,7 @@ internal static class ElectionControl
     /// <summary>
     /// A timestamp so old that no election timeout regards it as recent. It is negative, because the clock starts at
     /// zero when the machine boots, so zero would look like recent leader contact. It is built by a cast, because the
-    /// library's own arithmetic stops at zero.
+    /// library's own arithmetic stops at zero. The value is minus the longest timeout, int.MaxValue ms, in clock ticks.
     /// </summary>
     private static readonly Timestamp _longAgo = Unsafe.BitCast<long, Timestamp>(
         -(int.MaxValue * (Stopwatch.Frequency / 1000))
@@ -36,13 +36,15 @@ internal static class ElectionControl
     /// and must not be made on a leader, which would step down.
     /// </summary>
     /// <remarks>
-    /// The election uses the same timeout, so the code that starts one calls <see cref="Restore"/> first.
+    /// The library also limits the election itself by this timeout, and may start it before this method has put the
+    /// usual value back. So the code that starts an election calls <see cref="Restore"/> first.
     /// </remarks>
     /// <param name="node">The node.</param>
     /// <param name="usualTimeout">The timeout to use afterwards.</param>
     /// <param name="token">Cancels the call before anything is done.</param>
     public static async Task CampaignAsync(RaftCluster<PeerMember> node, TimeSpan usualTimeout, CancellationToken token)
     {
+        // Entering and leaving standby mode, in which a node never campaigns, is what restarts the follower state.
         if (!await node.EnableStandbyModeAsync(token).ConfigureAwait(false))
         {
             return;
@@ -51,7 +53,7 @@ internal static class ElectionControl
         Timeout(node) = 0;
         try
         {
-            // Not cancelled: a node left in stand-by would never stand again.
+            // Not cancelled: a node left in stand-by would never campaign again.
             await node.RevertToNormalModeAsync(CancellationToken.None).ConfigureAwait(false);
         }
         finally
@@ -64,7 +66,7 @@ internal static class ElectionControl
     public static void Restore(RaftCluster<PeerMember> node, TimeSpan usualTimeout) =>
         Timeout(node) = (int)usualTimeout.TotalMilliseconds;
 
-    /// <summary>How long the library waits for a heartbeat before it lets this node stand by itself.</summary>
+    /// <summary>How long the library waits for a heartbeat before it lets this node campaign by itself.</summary>
     public static TimeSpan TimeoutOf(RaftCluster<PeerMember> node) => TimeSpan.FromMilliseconds(Timeout(node));
 
     /// <summary>Whether the library would reject a candidate because of recent leader contact.</summary>

@@ -5,7 +5,7 @@ using RaftCluster.Node.Consensus.Log;
 
 namespace RaftCluster.Node.Consensus.Raft;
 
-/// <summary>An entry of our log as the library sees it.</summary>
+/// <summary>An entry of our log as the Raft library, DotNext, sees it.</summary>
 internal readonly struct RaftEntry(LogEntry entry) : IRaftLogEntry
 {
     public LogEntry Entry => entry;
@@ -36,7 +36,8 @@ internal sealed class EntryRange(IRaftLog log, long first, long last) : IReadOnl
 
     public int Count => checked((int)(last - first + 1));
 
-    public RaftEntry this[int index] => new(log.Read(first + index, first + index, 0)[0]);
+    /// <summary>Reads one entry. The log returns the first requested entry whatever the byte limit.</summary>
+    public RaftEntry this[int index] => new(log.Read(first + index, first + index, maximumBytes: 0)[0]);
 
     public IEnumerator<RaftEntry> GetEnumerator()
     {

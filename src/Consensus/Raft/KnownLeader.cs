@@ -22,12 +22,13 @@ internal sealed class KnownLeader
     /// <summary>Waits for changes.</summary>
     public LeaderWatch Watch { get; }
 
-    /// <inheritdoc cref="IClusterStatus.LedTerm"/>
+    /// <summary>The term in which this node leads and has committed an entry; 0 when it does not lead.</summary>
     /// <remarks>
     /// A newer term may be stored before this node has stepped down, so this uses the term in which it was elected.
     /// </remarks>
     public long LedTerm => _raft.LeadsWithCommit ? _persistent.LeaderTerm : 0;
 
+    /// <summary>The leader; null if none is known, or if this node is elected and has not committed yet.</summary>
     public Member? Leader =>
         _raft.Leader switch
         {
@@ -46,6 +47,7 @@ internal sealed class KnownLeader
     public Member? LeaderIn(long term) =>
         Leader is { } leader && (leader.Id != _options.Self.Id || _persistent.LeaderTerm == term) ? leader : null;
 
+    /// <summary>This node's role, given the leader that the caller has read; null for none.</summary>
     public Role RoleUnder(Member? leader)
     {
         if (leader?.Id == _options.Self.Id)
@@ -71,7 +73,8 @@ internal sealed class KnownLeader
     {
         while (Leader is null && _raft.IsLeading)
         {
-            await Watch.WaitForChangeAsync(null, _options.HeartbeatInterval, cancellation).ConfigureAwait(false);
+            // Stepping down leaves the leader null, which is no change. So check again after each heartbeat interval.
+            await Watch.WaitForChangeAsync(known: null, _options.HeartbeatInterval, cancellation).ConfigureAwait(false);
         }
     }
 }

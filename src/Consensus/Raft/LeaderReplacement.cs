@@ -9,8 +9,9 @@ namespace RaftCluster.Node.Consensus.Raft;
 internal sealed class LeaderReplacement(Func<Member?> leader, TimeProvider time)
 {
     /// <summary>
-    /// The grace period, in steps. A leader that has handed over still responds, and abandoning it would make outcomes
-    /// unknown. Counting steps makes a pause of this process count as one step, not as the former leader's silence.
+    /// How many steps pass before the waits are cancelled. A leader that has handed over still responds, and abandoning
+    /// it at once would make outcomes unknown. With several short delays instead of one long one, a pause of this
+    /// process uses up only one step, and is not mistaken for the former leader's silence.
     /// </summary>
     internal const int GraceSteps = 4;
 
@@ -19,7 +20,10 @@ internal sealed class LeaderReplacement(Func<Member?> leader, TimeProvider time)
     private readonly Lock _gate = new();
     private volatile Tenure? _tenure;
 
-    /// <inheritdoc cref="IClusterStatus.WhenReplaced"/>
+    /// <summary>
+    /// A token that is cancelled shortly after this node learns that another member has replaced this leader. It is
+    /// cancelled already if the member is not the last known leader.
+    /// </summary>
     public CancellationToken WhenReplaced(Member target)
     {
         if (_tenure?.Leader != target.Id)
@@ -27,7 +31,9 @@ internal sealed class LeaderReplacement(Func<Member?> leader, TimeProvider time)
             Refresh();
         }
 
-        return _tenure is { } known && known.Leader == target.Id ? known.Ended.Token : new CancellationToken(true);
+        return _tenure is { } known && known.Leader == target.Id
+            ? known.Ended.Token
+            : new CancellationToken(canceled: true);
     }
 
     /// <summary>

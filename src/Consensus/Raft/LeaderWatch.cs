@@ -8,6 +8,8 @@ namespace RaftCluster.Node.Consensus.Raft;
 internal sealed class LeaderWatch(Func<Member?> leader)
 {
     private readonly Func<Member?> _leader = leader;
+
+    // Completed and replaced at each change of leader. Waiters read it before their check, so that they miss no change.
     private TaskCompletionSource _change = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private Member? _seen;
 
@@ -39,16 +41,16 @@ internal sealed class LeaderWatch(Func<Member?> leader)
         var changed = Volatile.Read(ref _change).Task;
         if (_leader() == known)
         {
-            // Return at the limit too. The leader may have committed in its own term meanwhile, which a follower is not
-            // notified of.
+            // Reaching the limit is no error. The same leader may have become ready meanwhile, by committing an entry
+            // of its own term, and nothing notifies a follower of that.
             await changed.WaitAsync(limit, cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             cancellation.ThrowIfCancellationRequested();
         }
     }
 
     /// <summary>
-    /// Waits until the term that this node leads differs from <paramref name="known"/>. It also polls after each
-    /// <paramref name="limit"/>.
+    /// Waits until the term that this node leads, which <paramref name="term"/> returns, differs from
+    /// <paramref name="known"/>. <paramref name="limit"/> is the polling interval, and does not end the wait.
     /// </summary>
     /// <returns>That term; 0 when it leads none.</returns>
     /// <exception cref="OperationCanceledException">The call was cancelled first.</exception>

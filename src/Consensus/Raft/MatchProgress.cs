@@ -5,7 +5,8 @@ namespace RaftCluster.Node.Consensus.Raft;
 /// </summary>
 internal sealed class MatchProgress
 {
-    // While a learner is promoted, its feed and the library both replicate to it for a moment.
+    // There can be two writers: while a learner is promoted, both our own replication to learners and the Raft library
+    // send it entries for a moment.
     private readonly Lock _gate = new();
     private long _term;
     private long _index;

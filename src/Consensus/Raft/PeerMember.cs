@@ -25,12 +25,16 @@ internal sealed partial class PeerMember(
 {
     private readonly bool _remote = link is not null;
     private readonly MatchProgress _match = new();
+
+    // A connection carries one request at a time, so vote requests wait for each other.
     private readonly AsyncLock _voting = new();
     private IRaftClusterMember.ReplicationState _state;
     private RaftNode? _node;
 
     // For a learner: the last entry that it is thought to have, and the term in which that was learned.
     private (long Term, long Index) _feeding;
+
+    // The timestamp of the last contact; 0 for never.
     private long _contactAt;
     private PeerDiskSpace? _diskSpace;
     private ClusterMemberStatus _status = link is not null
@@ -107,7 +111,7 @@ internal sealed partial class PeerMember(
         try
         {
             return isNeeded()
-                ? await CallAsync(link!.VoteAsync, request, request.Kind == VoteKind.PreVote, token)
+                ? await CallAsync(link!.VoteAsync, request, isTimed: request.Kind == VoteKind.PreVote, token)
                     .ConfigureAwait(false)
                 : null;
         }
@@ -135,7 +139,10 @@ internal sealed partial class PeerMember(
         return new Result<bool> { Term = term, Value = isYes };
     }
 
-    /// <summary>Sends no request, because the real pre-vote has finished before the library calls this.</summary>
+    /// <summary>
+    /// Sends no request, because the real pre-vote has finished before the library calls this. It only reports whether
+    /// the candidate is cleared to start the election.
+    /// </summary>
     Task<Result<PreVoteResult>> IRaftClusterMember.PreVoteAsync(
         long term,
         long lastLogIndex,
@@ -161,6 +168,8 @@ internal sealed partial class PeerMember(
     {
         Invariant.Holds(entries is EntryRange, "entries to send come from this project's log");
         var range = (EntryRange)(object)entries;
+
+        // The library also replicates to this node itself, whose log has the entries already.
         return _remote
             ? SendAsync(term, range, prevLogIndex, prevLogTerm, commitIndex, isRound: true, token)
             : Task.FromResult(Reply(term, HeartbeatResult.ReplicatedWithLeaderTerm, range.Last));
@@ -175,6 +184,7 @@ internal sealed partial class PeerMember(
         CancellationToken token
     ) => ProbeOrSendSnapshotAsync(term, snapshotIndex, snapshot.Term, isRound: true, token);
 
+    // Reads use this project's own read index, so the library's is never requested.
     Task<long?> IRaftClusterMember.SynchronizeAsync(long commitIndex, CancellationToken token) =>
         Task.FromResult<long?>(null);
 
@@ -229,6 +239,8 @@ internal sealed partial class PeerMember(
             var behind = await ProbeOrSendSnapshotAsync(term, floor, floorTerm, isRound: false, token)
                 .ConfigureAwait(false);
             var hasFloor = behind.Value == HeartbeatResult.Replicated;
+
+            // With an index below the floor, the next call takes this branch again, and repeats the probe.
             _feeding = (term, hasFloor ? floor : floor - 1);
             return hasFloor ? LearnerProgress.Behind : LearnerProgress.Waiting;
         }
@@ -257,7 +269,7 @@ internal sealed partial class PeerMember(
     )
     {
         ThrowIfDeposed(term);
-        var request = new AppendRequest(term, index, indexTerm, index, state(), []);
+        var request = new AppendRequest(term, index, indexTerm, Committed: index, State: state(), Entries: []);
         var reply = await AppendAsync(request, token).ConfigureAwait(false);
         var result = (HeartbeatResult)reply.Response;
         if (result is HeartbeatResult.Replicated or HeartbeatResult.ReplicatedWithLeaderTerm)
@@ -361,6 +373,7 @@ internal sealed partial class PeerMember(
                     continue;
                 }
 
+                // The next round starts one entry earlier, or after the member's last entry if that is earlier still.
                 ThrowIfTermUnknown(reply, isRound, next: Math.Max(1, Math.Min(previousIndex, reply.LastIndex + 1)));
                 return Reply(reply.Term, (HeartbeatResult)reply.Response, reply.LastIndex);
             }
@@ -373,12 +386,15 @@ internal sealed partial class PeerMember(
             }
 
             RaiseMatch(term, previousIndex, reply);
+
+            // Remember what the member must still have after a restart, so that a rollback of its disk is detected.
             Watermark.Raise(term, Math.Min(previousIndex, committed));
             if (previousIndex >= range.Last)
             {
                 ThrowIfTermUnknown(reply, isRound, next: previousIndex + 1);
 
-                // Decide from our own log, because the library's check remembers an earlier request's result.
+                // Only an entry of the leader's own term may be committed by counting replicas. Decide that from our
+                // own log, because the library's check remembers an earlier request's result.
                 var result =
                     previousTerm == term ? HeartbeatResult.ReplicatedWithLeaderTerm : HeartbeatResult.Replicated;
                 return Reply(reply.Term, result, previousIndex);
@@ -437,6 +453,8 @@ internal sealed partial class PeerMember(
         try
         {
             var reply = await call(request, token).ConfigureAwait(false);
+
+            // Heartbeats are the usual samples. The rare others count only if they stay slow.
             trips?.Add(time.GetElapsedTime(started), isUsual: request is AppendRequest);
             Contacted();
             SetStatus(ClusterMemberStatus.Available);

@@ -11,7 +11,7 @@ namespace RaftCluster.Node.Consensus.Raft;
 /// <param name="make">The <see cref="Factory"/>, if it is known already.</param>
 internal sealed class PeerTable(Func<Member, PeerMember>? make = null) : IReadOnlyList<PeerMember>
 {
-    private volatile Peers _peers = new([], [], null);
+    private volatile Peers _peers = new(All: [], Voters: [], Local: null);
 
     /// <summary>Raised when the table is replaced, or a member's match index rises.</summary>
     public event Action? Changed;
@@ -71,7 +71,7 @@ internal sealed class PeerTable(Func<Member, PeerMember>? make = null) : IReadOn
         foreach (var voter in voters)
         {
             // Skip the fullest disks, as long as they are a minority: commits do not need them.
-            // For example, with 1, 5 and 9 GB free, the result is the voter with 5 GB.
+            // The largest minority has (n - 1) / 2 voters. With 1, 5 and 9 GB free, the result is the voter with 5 GB.
             if (
                 voter.DiskSpace is { } space
                 && CountWithAtMost(space) > (voters.Length - 1) / 2
@@ -84,7 +84,7 @@ internal sealed class PeerTable(Func<Member, PeerMember>? make = null) : IReadOn
 
         return found;
 
-        // This runs for each write, so it must not allocate.
+        // Counts the voters with no more free space than this. It runs for each write, so it must not allocate.
         int CountWithAtMost(PeerDiskSpace space)
         {
             var count = 0;
@@ -96,6 +96,7 @@ internal sealed class PeerTable(Func<Member, PeerMember>? make = null) : IReadOn
             return count;
         }
 
+        // A disk that reports itself as low is fuller than any that does not, whatever their sizes.
         static bool HasLess(PeerDiskSpace one, PeerDiskSpace other) =>
             one.IsLow == other.IsLow ? one.Free < other.Free : one.IsLow;
     }

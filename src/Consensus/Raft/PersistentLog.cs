@@ -26,11 +26,16 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
     private CommitProgress _progress = null!;
     private ConfigurationStore _configurations = null!;
     private QuorumRules _quorum = null!;
+
+    // The library passes no candidate's name to this class, so SetCandidate hands it over in the async context.
     private AsyncLocal<CandidateRequest?> _candidateRequest = null!;
+
+    // This node's name in UTF-8, which is how a vote is stored.
     private byte[] _self = [];
     private TaskCompletionSource _nextTerm = null!;
     private long _leaderTerm;
 
+    // The compiler requires a constructor. It is never called.
     private PersistentLog()
         : base(null!, null!) { }
 
@@ -158,8 +163,8 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
 
     ValueTask IPersistentState.UpdateTermAsync(long term, bool resetLastVote, CancellationToken token)
     {
-        // The library stores the vote next, so save both in one disk write. If it then withholds the vote, the
-        // candidate is not told of it.
+        // If a suitable candidate has brought the new term, the library will store the vote for it next. So save both
+        // in one disk write. Should the library reject the candidate after all, the stored vote is merely unused.
         RaiseTerm(
             term,
             _candidateRequest.Value is { } request && request.Term == term && IsCandidateUpToDate(request.Last)
@@ -170,7 +175,8 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
     }
 
     /// <summary>
-    /// Records a vote for the current leader, because this node can't know whether it has already voted in this term.
+    /// Records a vote for the current leader. A node that has lost its disk can't know whether it has already voted in
+    /// this term, and must not vote a second time.
     /// </summary>
     /// <param name="leader">The leader's name.</param>
     public void AssumeVotedFor(string leader)
@@ -185,7 +191,7 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
     }
 
     /// <summary>Adopts a later term that another node has reported.</summary>
-    public void RaiseTerm(long term) => RaiseTerm(term, []);
+    public void RaiseTerm(long term) => RaiseTerm(term, vote: []);
 
     private void RaiseTerm(long term, ReadOnlySpan<byte> vote)
     {
@@ -199,6 +205,7 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
         }
     }
 
+    // Stores the vote for the current candidate, unless UpdateTermAsync has stored it together with the term.
     ValueTask IPersistentState.UpdateVotedForAsync(ClusterMemberId member, CancellationToken token)
     {
         lock (_termLock)
@@ -292,6 +299,7 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
     /// <summary>
     /// Commits up to an index, once this disk has it: a leader counts itself, so it must have it too.
     /// </summary>
+    /// <returns>How many entries that commits.</returns>
     async ValueTask<long> IAuditTrail.CommitAsync(long endIndex, CancellationToken token)
     {
         var before = _progress.Committed;
@@ -312,6 +320,7 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
             }
         }
 
+        // The sync returns false if a later leader has truncated the entry meanwhile.
         return await _log.SyncAsync(endIndex).ConfigureAwait(false) ? _progress.Commit(endIndex) : 0L;
     }
 
@@ -327,7 +336,8 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
         CancellationToken token
     )
     {
-        // The library reads for three purposes: to learn an entry's term, to send a snapshot, and to send entries.
+        // The library reads for three purposes: to learn an entry's term, to send a snapshot, and to send entries. The
+        // second argument of its reader is the index of a snapshot, and null for ordinary entries.
         if (reader.LogEntryMetadataOnly)
         {
             // A leader with a longer log also asks this of a follower. A missing entry has term 0.
@@ -385,6 +395,10 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
         return last.Term > term || (last.Term == term && last.Index >= lastIndex);
     }
 
+    /// <summary>
+    /// Stores a configuration in its own file before its entry is appended, so that the node knows its members at
+    /// startup without reading the log.
+    /// </summary>
     private void StoreIfConfiguration(long index, long term, LogEntryKind kind, ReadOnlyMemory<byte> payload)
     {
         if (kind == LogEntryKind.Configuration)

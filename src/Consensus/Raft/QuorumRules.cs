@@ -4,13 +4,16 @@ using RaftCluster.Node.Consensus.Log;
 namespace RaftCluster.Node.Consensus.Raft;
 
 /// <summary>
-/// Decides what a majority is, by the newest configuration in this node's log. The library counts by a list of members
-/// that is replaced shortly before or after the log gets the entry, so commits and elections are checked again here.
+/// Decides what a majority is, by the newest configuration in this node's log. The Raft library (DotNext) counts by its
+/// own list of members, which is replaced shortly before or after the log gets a new configuration. In between it could
+/// count a wrong majority, so commits and elections are checked again here.
 /// </summary>
 internal sealed class QuorumRules(string self, IRaftLog log, ConfigurationStore configurations, PeerTable peers)
 {
     private readonly Lock _gate = new();
     private readonly HashSet<string> _granted = new(StringComparer.Ordinal);
+
+    // The term of the votes in _granted. A vote of a later term discards them, and one of an earlier term is ignored.
     private long _votesTerm;
 
     /// <summary>Records a member's vote for this node.</summary>
@@ -64,9 +67,12 @@ internal sealed class QuorumRules(string self, IRaftLog log, ConfigurationStore 
 
         matches = matches[..count];
         matches.Sort();
+        // In ascending order, the voters from this position on are a majority, and all have at least its index. For
+        // example, [3, 7, 9] gives 7.
         var majorityIndex = Math.Min(index, count == 0 ? 0 : matches[count - configuration.Majority]);
 
         // An earlier term's entry is never committed by counting replicas, because a later leader could still lack it.
+        // The library has applied that rule to its own index, so only a lower one is checked.
         return majorityIndex == index || log.TermAt(majorityIndex) == term ? majorityIndex : 0;
     }
 }

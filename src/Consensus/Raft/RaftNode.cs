@@ -13,13 +13,24 @@ namespace RaftCluster.Node.Consensus.Raft;
 /// </summary>
 internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<PeerMember>
 {
+    // DotNext's own state version, which is unrelated to the cluster's. Every node passes the same one.
+    private const int LibraryStateVersion = 0;
+
     private readonly PeerTable _peers;
+
+    // Ends the process with an exit code and a message.
     private readonly Action<int, string> _stop;
 
     // Held while a leader's request is processed, and by code that must not overlap with one.
     private readonly AsyncLock _appends = new();
+
+    // Held while the library's follower state is restarted, as for a campaign. Two restarts must not overlap.
     private readonly AsyncLock _campaigning = new();
+
+    // The library's usual election timeout. A campaign sets it to zero for a moment, so that it starts at once.
     private readonly TimeSpan _timeout;
+
+    // How long TakeOverAsync blocks appends at most, while it waits for its election to start.
     private readonly TimeSpan _campaignStartTimeout;
 
     // Held while the library's list of members is replaced.
@@ -68,7 +79,9 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
     /// Whether this node was elected in its term and has not stepped down, even if it has not committed anything yet.
     /// </summary>
     /// <remarks>
-    /// The library may still name a deposed leader, whose token becomes active again after it has granted a vote.
+    /// The library may still name a deposed leader, whose token becomes active again after it has granted a vote. So
+    /// this also checks that the current term is the one in which this node was elected (<c>LeaderTerm</c>).
+    /// <c>AuditTrail</c> is the library's name for the log.
     /// </remarks>
     public bool IsLeading =>
         Leader is { IsRemote: false }
@@ -78,7 +91,9 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
     /// <summary>This node's current term.</summary>
     public long Term => AuditTrail.Term;
 
-    /// <summary>The entry of the history's first write, if it was committed before this start; otherwise 0.</summary>
+    /// <summary>
+    /// The log index of the first write in the cluster's history, if it was committed before this start; otherwise 0.
+    /// </summary>
     public long FirstWrite { private get; set; }
 
     /// <summary>An index that was committed before this start, though the rows may have lost it in a crash.</summary>
@@ -92,7 +107,10 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
     {
         if (AuditTrail is PersistentLog log)
         {
+            // The timeout also limits the election itself, so it must no longer be the zero that started it.
             log.BeforeElection = () => ElectionControl.Restore(this, _timeout);
+
+            // An election is void if the library counts it as won without a majority of the newest configuration.
             log.OnElectionVoid ??= () =>
                 BackgroundTasks.Forget(
                     "return to following",
@@ -133,6 +151,7 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
                 members.MarkAsAdded(peer);
             }
 
+            // The one peer that is not remote is this node.
             gainsVote = !current.Any(peer => !peer.IsRemote) && next.Voters.Any(peer => !peer.IsRemote);
             gone = _peers.Replace(next);
         }
@@ -181,6 +200,7 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
                 previousTerm = floor.Term;
             }
 
+            // A current leader that would replace committed entries has another history. Stop, rather than lose them.
             if (term >= Term && ReplacesCommitted(entries))
             {
                 _stop(ExitCode.Corrupt, ExclusionMessages.TwoHistories("this node", leader));
@@ -194,7 +214,7 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
                     previousIndex,
                     previousTerm,
                     committed,
-                    0,
+                    LibraryStateVersion,
                     token
                 )
                 .ConfigureAwait(false);
@@ -225,10 +245,12 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
     {
         if (AuditTrail is PersistentLog log)
         {
+            // The log stores the vote under the candidate's name, which the library does not pass on.
             log.SetCandidate(candidate, term, new LogPosition(lastIndex, lastTerm));
         }
 
-        return await VoteAsync(VoterId(candidate), term, lastIndex, lastTerm, 0, token).ConfigureAwait(false);
+        return await VoteAsync(VoterId(candidate), term, lastIndex, lastTerm, LibraryStateVersion, token)
+            .ConfigureAwait(false);
     }
 
     /// <summary>
@@ -274,6 +296,7 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
     {
         var log = (PersistentLog)AuditTrail;
         log.RaiseTerm(term);
+        // Don't resign if this node has meanwhile been elected in that term or a later one.
         if (log.LeaderTerm < term)
         {
             await ResignAsync(CancellationToken.None).ConfigureAwait(false);
@@ -303,6 +326,7 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
         return false;
     }
 
+    /// <summary>The library's id of a voter; null if this node knows no voter of that name.</summary>
     private ClusterMemberId? IdOf(string member)
     {
         foreach (var peer in _peers.Voters)
@@ -326,10 +350,12 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
 
     private sealed class Configuration(ConsensusOptions options, bool mayCampaign) : IClusterMemberConfiguration
     {
+        // The library takes the heartbeat interval as a fraction of its election timeout.
         public double HeartbeatThreshold => options.HeartbeatInterval / MinTimeout(options);
 
-        // The library's timer never starts an election, because ICandidate.IsCleared rejects it. It limits an
-        // election's duration, and makes a learner forget a silent leader.
+        // The library's timer never starts an election, because this project's election rules decide that. It only
+        // limits an election's duration, and makes a learner forget a silent leader. The library picks a random timeout
+        // between the two values.
         public ElectionTimeout ElectionTimeout =>
             new()
             {
@@ -344,6 +370,7 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
         // A lease trusts clocks; a read proves leadership by a round instead.
         public bool IsLeaderLeaseEnabled => false;
 
+        // A follower does not become a candidate while the leader is reachable.
         public bool AggressiveLeaderStickiness => true;
     }
 }

@@ -8,9 +8,15 @@ internal sealed partial class RoundTripWatch(string member, ConsensusOptions opt
     /// <summary>Fewer slow responses in a row may be just a pause, or a connection being opened.</summary>
     private const int SlowInARow = 5;
 
+    /// <summary>The warning advises an election timeout of this many round trips.</summary>
+    private const int AdvisedRoundTrips = 4;
+
     private static readonly TimeSpan _betweenWarnings = TimeSpan.FromMinutes(1);
 
+    // Reports a round trip to the metrics; null if there are none.
     private readonly Action<TimeSpan>? _measured = options.Measures.RoundTripsOf?.Invoke(member);
+
+    // How many round trips in a row took more than half of the election timeout.
     private int _slow;
     private long? _warnedAt;
 
@@ -36,7 +42,7 @@ internal sealed partial class RoundTripWatch(string member, ConsensusOptions opt
             _warnedAt = time.GetTimestamp();
             var trip = (long)took.TotalMilliseconds;
             var timeout = (long)options.ElectionTimeout.TotalMilliseconds;
-            Log.TooSlow(logger, member, trip, timeout, trip * 4);
+            Log.TooSlow(logger, member, trip, timeout, trip * AdvisedRoundTrips);
         }
     }
 

@@ -11,7 +11,7 @@ internal sealed class VoterMatches
     private readonly Func<ImmutableArray<PeerMember>> _others;
     private readonly Func<long> _currentTerm;
     private readonly Lock _change = new();
-    private MatchState _state = new(0, []);
+    private MatchState _state = new(term: 0, others: []);
 
     /// <summary>Follows the match indexes of the current other voters.</summary>
     public VoterMatches(PeerTable peers, Func<long> currentTerm)
@@ -51,6 +51,7 @@ internal sealed class VoterMatches
                 }
 
                 await state.MinMatch.WaitAsync(index, cancellation).ConfigureAwait(false);
+                // A replaced state wakes its waiters although they have not reached their index, so wait again.
                 if (!state.IsReplaced)
                 {
                     return _currentTerm() == term;
@@ -69,6 +70,8 @@ internal sealed class VoterMatches
     private MatchState Refresh()
     {
         var state = CurrentState();
+        // A voter's match index is the last entry that it is known to have on disk. Without other voters, every index
+        // counts as reached.
         var minMatch = long.MaxValue;
         foreach (var voter in state.Others)
         {
@@ -113,6 +116,7 @@ internal sealed class VoterMatches
         /// <summary>Whether a newer state has replaced this one.</summary>
         public bool IsReplaced => _isReplaced;
 
+        /// <summary>Marks the state as replaced, and wakes all its waiters.</summary>
         public void End()
         {
             _isReplaced = true;

@@ -4,7 +4,7 @@ namespace RaftCluster.Node.Consensus.Raft;
 
 /// <summary>
 /// The latest term in which a member was seen, and the last committed index that it had. A member that keeps its disk
-/// never falls below either. Thread-safe.
+/// never falls below either, so one that does has lost data. Thread-safe.
 /// </summary>
 internal sealed class Watermark
 {
@@ -23,7 +23,10 @@ internal sealed class Watermark
         }
     }
 
-    /// <summary>Records that the member is in a term, and has a committed entry on its disk.</summary>
+    /// <summary>
+    /// Records that the member is in a term, and has a committed entry on its disk. The term and the index each keep
+    /// their highest value.
+    /// </summary>
     public void Raise(long term, long index)
     {
         lock (_gate)

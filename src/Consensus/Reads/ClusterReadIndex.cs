@@ -2,7 +2,9 @@ using RaftCluster.Node.Consensus.Raft;
 
 namespace RaftCluster.Node.Consensus.Reads;
 
-/// <summary>Gets a read index from whichever node leads.</summary>
+/// <summary>
+/// Gets a read index from whichever node leads: the commit index that a linearizable read must wait for.
+/// </summary>
 internal sealed class ClusterReadIndex(
     ConsensusOptions options,
     KnownLeader known,
@@ -11,7 +13,10 @@ internal sealed class ClusterReadIndex(
     TimeProvider time
 )
 {
-    /// <inheritdoc cref="IReadIndex.ConfirmLeadershipAsync"/>
+    /// <summary>
+    /// Waits for a leader, and gets its commit index once a majority has confirmed that it still leads.
+    /// </summary>
+    /// <returns>The index, and when the attempt began; null if the call was cancelled first.</returns>
     public async ValueTask<ReadIndex?> ConfirmLeadershipAsync(CancellationToken cancellation)
     {
         while (true)
@@ -29,6 +34,7 @@ internal sealed class ClusterReadIndex(
                     return new ReadIndex(proven, startedAt);
                 }
 
+                // That node no longer leads, or did not respond. Retry at the next leader, or after one heartbeat.
                 await known
                     .Watch.WaitForChangeAsync(leader, options.HeartbeatInterval, cancellation)
                     .ConfigureAwait(false);

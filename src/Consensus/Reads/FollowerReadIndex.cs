@@ -10,6 +10,7 @@ namespace RaftCluster.Node.Consensus.Reads;
 /// </summary>
 internal sealed class FollowerReadIndex(PeerTable peers, LeaderReplacement replacement)
 {
+    // The shared request of each link. It goes away with its link.
     private readonly ConditionalWeakTable<IPeerLink, SharedRound> _rounds = [];
 
     /// <summary>Requests a read index from the leader.</summary>
@@ -43,6 +44,9 @@ internal sealed class FollowerReadIndex(PeerTable peers, LeaderReplacement repla
     private SharedRound AddRound(IPeerLink link, Member leader) =>
         _rounds.GetValue(link, _ => new SharedRound(() => GetIndexAsync(link, replacement.WhenReplaced(leader))));
 
+    /// <summary>
+    /// Runs one shared request. No single caller may cancel it, but it ends with null when another leader is known.
+    /// </summary>
     private static async Task<long?> GetIndexAsync(IPeerLink link, CancellationToken replaced)
     {
         try

@@ -23,6 +23,7 @@ internal sealed class LeaderReadIndex(RaftNode raft, CommitProgress progress, IR
 
     private async Task<long?> RoundAsync()
     {
+        // A new leader knows the cluster's commit index only once it has committed an entry in its own term.
         if (!raft.LeadsWithCommit)
         {
             return null;
@@ -31,8 +32,9 @@ internal sealed class LeaderReadIndex(RaftNode raft, CommitProgress progress, IR
         // Read before the round, so that every write acknowledged before the call is at or below it.
         var committed = progress.Committed;
 
-        // Use the cheap probe only when idle. Otherwise a calling follower needs the new commit index too, and writes
-        // run full rounds anyway.
+        // The probe sends a heartbeat to only as many voters as a majority needs. Use it only when idle: all voters
+        // were sent this commit index, and no entry is pending. Otherwise a calling follower needs the new commit index
+        // too, and writes run full rounds anyway.
         if (
             committed == _announced
             && committed == log.LastIndex

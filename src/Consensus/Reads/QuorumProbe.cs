@@ -34,7 +34,8 @@ internal sealed class QuorumProbe(
     {
         var term = raft.Term;
         var members = configurations.Newest(log);
-        // The probe needs a committed configuration, a commit in this term, and enough nearby voters.
+        // The probe needs a committed configuration, a commit in this term, and enough nearby voters. Before such a
+        // commit, a new leader's commit index may lag behind its predecessor's.
         if (
             members.Index > committed
             || log.TermAt(committed) != term
@@ -45,6 +46,7 @@ internal sealed class QuorumProbe(
             return false;
         }
 
+        // A single voter is a majority by itself, and probes no other node.
         if (chosen.Length > 0)
         {
             var probing = chosen is [var one]
@@ -92,6 +94,8 @@ internal sealed class QuorumProbe(
         var chosen = new PeerMember[configuration.Majority - 1];
         for (var at = 0; at < chosen.Length; at++)
         {
+            // Take the nearest voter that is not chosen yet. IdleRoundTrip is null while a request to it is in flight,
+            // or if it did not respond. The heartbeat refers to the committed entry, so the voter must have that.
             var nearest = _maxRoundTrip;
             foreach (var member in configuration.Members)
             {

@@ -14,13 +14,17 @@ namespace RaftCluster.Node.Consensus.Snapshots;
 internal sealed class FirstWrite
 {
     private const string FileName = "first-write";
+
+    // The index, the term and the time, and a checksum.
     private const int Bytes = (3 * sizeof(long)) + sizeof(ulong);
 
     private readonly Lock _gate = new();
     private readonly IDisk _disk;
     private readonly string _path;
     private readonly IRaftLog _log;
-    private volatile WriteRecord _recorded = new(0, 0, 0);
+
+    // All zero while no write is known. A term of 0 with a time means that only the time is known, from a snapshot.
+    private volatile WriteRecord _recorded = new(Index: 0, Term: 0, Time: 0);
 
     /// <summary>Reads the file, and removes it if it does not belong to this log.</summary>
     /// <exception cref="DiskException">The disk failed.</exception>
@@ -34,6 +38,7 @@ internal sealed class FirstWrite
             return;
         }
 
+        // The record belongs to this log if the log has its entry, or has been compacted beyond it.
         if (
             Decode(bytes) is { } recorded
             && (recorded.Index < log.FirstIndex || log.TermAt(recorded.Index) == recorded.Term)
@@ -66,16 +71,25 @@ internal sealed class FirstWrite
         _recorded switch
         {
             // This node applied the first write itself.
-            { Term: > 0 } recorded => new Lineage(recorded.Time, applied.Time, recorded.Index - 1),
+            { Term: > 0 } recorded => new Lineage(
+                recorded.Time,
+                applied.Time,
+                EntriesBeforeFirstWrite: recorded.Index - 1
+            ),
             // There is no write yet.
-            { Time: 0 } when applied.Time == 0 => new Lineage(0, 0, applied.Index),
+            { Time: 0 } when applied.Time == 0 => new Lineage(
+                FirstWriteTime: 0,
+                LastWriteTime: 0,
+                EntriesBeforeFirstWrite: applied.Index
+            ),
             // The first write came inside a snapshot, so its index is unknown.
             var recorded => new Lineage(recorded.Time, applied.Time),
         };
 
     /// <summary>
-    /// Whether another node has committed writes that this node's log lacks. A rightful leader has every committed
-    /// entry, also before it knows that they are committed.
+    /// Whether another node has committed writes while this node, which has applied none, does not have them in its
+    /// log either. The log counts too, because a rightful leader has every committed entry, even before it knows that
+    /// they are committed.
     /// </summary>
     /// <param name="other">What the other node knows.</param>
     /// <param name="applied">This node's applied position.</param>
@@ -92,10 +106,11 @@ internal sealed class FirstWrite
         {
             if (_log.Read(index, index, maximumBytes: 0) is [{ Kind: LogEntryKind.Command, Payload: var entry }])
             {
-                return new Lineage(EntryCodec.ReadHeader(entry.Span).Time, 0).Contradicts(other);
+                return new Lineage(EntryCodec.ReadHeader(entry.Span).Time, LastWriteTime: 0).Contradicts(other);
             }
         }
 
+        // The log has no write at all.
         return true;
     }
 
@@ -121,7 +136,8 @@ internal sealed class FirstWrite
         {
             if (time > 0 && _recorded.Time == 0)
             {
-                // No entry has term 0, so after a restart this record is kept only if the log starts after a snapshot.
+                // Index and term are placeholders. No entry has term 0, so after a restart the constructor keeps this
+                // record only if the log starts after index 1, which shows that the snapshot was installed.
                 Write(new WriteRecord(Index: 1, Term: 0, time));
             }
         }

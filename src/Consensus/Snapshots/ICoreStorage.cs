@@ -25,7 +25,7 @@ internal interface ICoreStorage
     /// <summary>Why the node is being rebuilt from the others; null when it is not.</summary>
     string? RebuildReason { get; }
 
-    /// <summary>Whether the node is drained; on the disk when it is set.</summary>
+    /// <summary>Whether the node is kept from leading, for maintenance. Setting it stores it on the disk.</summary>
     bool IsDrained { get; set; }
 
     /// <summary>Records on the disk that the node has caught up.</summary>

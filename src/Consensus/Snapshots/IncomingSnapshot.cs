@@ -78,6 +78,7 @@ internal sealed class IncomingSnapshot : IDisposable
         _open.Write(Offset, bytes);
         var before = Offset;
         Offset += bytes.Length;
+        // Sync when the offset has crossed a multiple of SyncBytes. The end of the file is synced by Finish.
         if (Offset / SyncBytes > before / SyncBytes && Offset < length)
         {
             _open.Sync();

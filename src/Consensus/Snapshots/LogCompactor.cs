@@ -49,6 +49,9 @@ internal sealed partial class LogCompactor(
             while (await timer.WaitForNextTickAsync(_stopping.Token).ConfigureAwait(false))
             {
                 var applied = machine.Applied;
+
+                // The newest rows may be only in memory, so after a crash this marker is what shows that their entries
+                // were committed.
                 commitMarker.Write(applied.Index, applied.Term);
                 if (IsDue())
                 {
@@ -84,23 +87,24 @@ internal sealed partial class LogCompactor(
     /// </summary>
     private bool WouldFreeSpace() =>
         options.DiskSpace?.Invoke() is { IsLow: true } space
-        && log.FirstIndexRetaining(0) > log.FirstIndex
+        && log.FirstIndexRetaining(bytes: 0) > log.FirstIndex
         && space.Free > log.BytesFrom(_snapshotIndex + 1);
 
     private void TakeSnapshot()
     {
         machine.Flush();
         var persisted = machine.Persisted;
-        // Drop only entries that are in the flushed rows. Keep a tail for lagging followers, and all entries after a
-        // snapshot that is being sent.
+        // Drop only entries that are in the flushed rows. Keep a tail for lagging followers, unless the disk is low.
+        // Also keep all entries after the oldest snapshot that is being sent, whose index is snapshots.Lowest.
         var firstRetained = log.FirstIndexRetaining(options.IsLow ? 0 : options.RetainedLogBytes);
         var dropBefore = Math.Min(
             persisted.Index + 1,
-            Math.Min(firstRetained, (snapshots.Lowest ?? long.MaxValue - 1) + 1)
+            Math.Min(firstRetained, (snapshots.Lowest + 1) ?? long.MaxValue)
         );
         var before = log.FirstIndex;
         if (dropBefore > before)
         {
+            // The entries may include lists of members, and the last of those must outlive them.
             configurations.BeforeCompaction(log, dropBefore - 1);
             log.DropBefore(dropBefore);
         }

@@ -46,6 +46,10 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
     /// <summary>The name of the folder, in the data folder, that holds the rows now.</summary>
     public string RowsFolder => Folders.Pointer.Folder;
 
+    /// <summary>
+    /// The folders of the rows. Its <c>Pointer</c> is a small file that names the current one, the snapshot that it
+    /// came from, and the phase of a rebuild.
+    /// </summary>
     internal StoreFolders Folders { get; }
 
     internal ConfigurationStore Configurations { get; }
@@ -54,7 +58,9 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
 
     internal CommitMarker CommitMarker { get; private init; } = null!;
 
-    /// <summary>The index that <see cref="CommitMarker"/> had at the start.</summary>
+    /// <summary>
+    /// The last index that was known to be committed before this start, from the file of <see cref="CommitMarker"/>.
+    /// </summary>
     internal long CommittedBeforeStart { get; private init; }
 
     internal IRaftLog Log => _log;
@@ -111,7 +117,8 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
             {
                 SegmentBytes = segmentBytes,
                 Synced = synced,
-                SyncMarker = new SyncMarker(LocalDisk.Instance, data, () => !folders.Pointer.IsRebuilding),
+                // This file reveals a log that has lost its end. During a rebuild, a short log is expected.
+                SyncMarker = new SyncMarker(LocalDisk.Instance, data, applies: () => !folders.Pointer.IsRebuilding),
             };
             var configurations = ConfigurationStore.Open(LocalDisk.Instance, data, stop);
             configurations.Initialize(ConfigurationAt.Initial(initial));
@@ -145,6 +152,8 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
             for (var mayRebuild = hasOthers; ; mayRebuild = false)
             {
                 var log = Path.Combine(data, LogFolder.Name);
+
+                // A rebuild has begun, now or before a crash, and the old data is not set aside yet.
                 if (folders.Pointer.Phase == RebuildPhase.Clearing)
                 {
                     LocalDisk.Instance.CreateFolder(log);
@@ -236,6 +245,10 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
         }
     }
 
+    /// <summary>
+    /// Makes one attempt to open the stores. With <paramref name="mayRebuild"/>, damage throws a <see
+    /// cref="DamageException"/> instead of ending the process.
+    /// </summary>
     private static async Task<NodeStorage> OpenAsync(
         StoreFolders folders,
         ConfigurationStore configurations,
@@ -312,6 +325,8 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
         bool isNew
     )
     {
+        // The log keeps the callback, and reports its failures to it for as long as it is open. If the callback
+        // returns, the log throws LogFailedException.
         var opened = false;
         string? damage = null;
         try
@@ -359,11 +374,13 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
             await log.ResetAsync(rows.Applied.Index, rows.Applied.Term).ConfigureAwait(false);
         }
 
+        // A snapshot was installed, and a crash came before the log was reset to continue after it.
         if (folders.Pointer.IsLogBehind(log))
         {
             await log.ResetAsync(folders.Pointer.Index, folders.Pointer.Term).ConfigureAwait(false);
         }
 
+        // The last applied entry must be in the log, or directly before its first entry.
         var applied = rows.Applied;
         string? error = null;
         if (

@@ -6,9 +6,9 @@ using RaftCluster.StateMachine.Storage;
 namespace RaftCluster.Node.Consensus.Snapshots;
 
 /// <summary>
-/// Caches the checkpoints (copies) of this node's rows that are being sent. Several followers share one copy. It stays
-/// for a while after its last use, so that an interrupted transfer can resume, and the log after it is retained as
-/// long.
+/// Caches the checkpoints (copies) of this node's rows that are being sent as snapshots or backups. Several users share
+/// one copy. It stays for a while after its last use, so that an interrupted transfer can resume. The log after a copy
+/// is retained for as long as the copy, because its receiver needs those entries next.
 /// </summary>
 internal sealed class SnapshotCache(
     IStateMachine machine,
@@ -46,7 +46,7 @@ internal sealed class SnapshotCache(
     }
 
     /// <summary>Returns a new or recent copy. The caller must pass it to <see cref="Return"/>.</summary>
-    /// <param name="atLeast">The minimum index of the copy.</param>
+    /// <param name="atLeast">The log index that the copy must include.</param>
     /// <param name="resumable">
     /// The copy of an interrupted transfer, which is reused however old it is; null for none.
     /// </param>
@@ -56,6 +56,7 @@ internal sealed class SnapshotCache(
     /// </exception>
     public async Task<CachedSnapshot> AcquireAsync(long atLeast, CachedSnapshot? resumable, CancellationToken token)
     {
+        // One copy is made at a time, so a caller that has waited here can usually reuse the new one.
         using var permit = await _making.AcquireAsync(token).ConfigureAwait(false);
         if (Reuse(atLeast, resumable) is { } made)
         {
@@ -87,6 +88,7 @@ internal sealed class SnapshotCache(
     /// <summary>Waits until no copy is being made, and prevents new ones.</summary>
     public async ValueTask DisposeAsync()
     {
+        // The lock is never released, which is what prevents new copies.
         await _making.AcquireAsync().ConfigureAwait(false);
         lock (_gate)
         {
@@ -98,6 +100,7 @@ internal sealed class SnapshotCache(
         }
     }
 
+    /// <summary>Starts another use of the newest suitable copy; null if there is none.</summary>
     private CachedSnapshot? Reuse(long atLeast, CachedSnapshot? resumable)
     {
         lock (_gate)
@@ -117,6 +120,10 @@ internal sealed class SnapshotCache(
         }
     }
 
+    /// <summary>
+    /// Creates and verifies a checkpoint, with the caller as its first user. Its manifest has a random id, its files,
+    /// and the members as of its position.
+    /// </summary>
     private CachedSnapshot Make()
     {
         var folder = folders.NextCopy();

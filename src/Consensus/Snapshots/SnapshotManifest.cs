@@ -26,12 +26,14 @@ internal sealed record SnapshotManifest(
 {
     // The id; the index, term, revision and time; the state hash; the number of files.
     private const int FixedLength = 16 + (4 * 8) + 16 + 8;
-    private const int MaximumName = 128;
+    private const int MaximumNameLength = 128;
 
     /// <summary>The length of all files together, in bytes.</summary>
     public long Bytes => Files.Sum(file => file.Length);
 
-    /// <summary>The number of bytes before an offset in one of the files.</summary>
+    /// <summary>
+    /// How many bytes of the snapshot precede an offset in one of its files, including the earlier files.
+    /// </summary>
     /// <param name="file">The file's number.</param>
     /// <param name="offset">Where in the file.</param>
     public long BytesBefore(int file, long offset) => Files.Take(file).Sum(earlier => earlier.Length) + offset;
@@ -121,7 +123,7 @@ internal sealed record SnapshotManifest(
 
     /// <summary>Whether a name stays in its folder and is not one that this program uses there itself.</summary>
     public static bool IsSafeFileName(string name) =>
-        name.Length is > 0 and <= MaximumName
+        name.Length is > 0 and <= MaximumNameLength
         && name[0] != '.'
         && name.All(letter => char.IsAsciiLetterOrDigit(letter) || letter is '.' or '-' or '_')
         && !name.EndsWith(IncomingSnapshot.PartialSuffix, StringComparison.Ordinal);

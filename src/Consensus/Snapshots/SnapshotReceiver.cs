@@ -8,7 +8,7 @@ namespace RaftCluster.Node.Consensus.Snapshots;
 /// <param name="folders">Where it is kept.</param>
 /// <param name="currentTerm">This node's term: an older leader is rejected.</param>
 /// <param name="hasReached">Whether this node has reached a position without the snapshot.</param>
-/// <param name="install">Replaces the rows with the received snapshot.</param>
+/// <param name="install">Replaces the rows with the received snapshot. Returns why it can't, or null.</param>
 /// <param name="stop">Ends the process when the disk fails.</param>
 /// <param name="measures">The metrics.</param>
 /// <param name="logger">Where it logs.</param>
@@ -49,6 +49,8 @@ internal sealed partial class SnapshotReceiver(
                 }
             );
         }
+        // A full disk only ends the transfer. Any other disk error, and a full disk during the installation, ends the
+        // process.
         catch (DiskException full) when (full.IsFull && kind != FrameKind.SnapshotInstall)
         {
             return Frame.SnapshotReply(Discard(full));
@@ -64,15 +66,17 @@ internal sealed partial class SnapshotReceiver(
 
     private SnapshotReply Begin(ReadOnlySpan<byte> body)
     {
+        // The body is the leader's term, followed by the manifest.
         var term = new FrameReader(body).Int64();
         if (term < currentTerm())
         {
             return Reject($"term {term} has ended");
         }
 
-        var manifest = SnapshotManifest.Decode(body[8..]);
+        var manifest = SnapshotManifest.Decode(body[sizeof(long)..]);
         if (hasReached(new LogPosition(manifest.Position.Index, manifest.Position.Term)))
         {
+            // This node does not need the snapshot, so the leader can continue with entries.
             return Reply(SnapshotResponse.Installed);
         }
 
@@ -80,7 +84,8 @@ internal sealed partial class SnapshotReceiver(
         if (CheckSpace(manifest.Bytes - incoming.Received) is { } full)
         {
             folders.DiscardIncoming();
-            Progress = new SnapshotProgress(manifest.Position.Index, 0, manifest.Bytes) { LacksSpace = true };
+            Progress = new SnapshotProgress(manifest.Position.Index, Sent: 0, manifest.Bytes) { LacksSpace = true };
+            // In a rejection, the file number carries a code for the reason.
             return Reject(full) with { File = SnapshotReply.NoSpace };
         }
 
@@ -91,10 +96,12 @@ internal sealed partial class SnapshotReceiver(
     }
 
     /// <summary>Checks the free space. The old rows stay until the new ones are complete, so both must fit.</summary>
+    /// <returns>Why the missing bytes don't fit; null if they do, or if the disk is not monitored.</returns>
     private string? CheckSpace(long missing)
     {
         var space = DiskSpace?.Invoke();
         var lacked = _lacksSpace;
+        // The margin stays free for the node's own writes.
         var needed = missing + (space?.Margin ?? 0);
         _lacksSpace = missing > 0 && space?.Free < needed;
         if (!_lacksSpace)
@@ -106,6 +113,7 @@ internal sealed partial class SnapshotReceiver(
             $"its disk has no space for the snapshot: it has {space!.Free >> 20} MiB left, and needs "
             + $"{(needed >> 20) + 1} MiB beside the old rows; give it more space, or stop it and start it with an "
             + "empty data folder";
+        // The leader keeps retrying, so log only the first time.
         if (!lacked)
         {
             Log.NoRoom(logger, why);
@@ -189,6 +197,7 @@ internal sealed partial class SnapshotReceiver(
         return failed;
     }
 
+    /// <summary>Why a frame does not belong to the current transfer; null if it does.</summary>
     private string? Rejection(long term, UInt128 id)
     {
         if (term < currentTerm())
@@ -209,6 +218,7 @@ internal sealed partial class SnapshotReceiver(
         var received = incoming.Received;
         var total = incoming.Manifest.Bytes;
         Progress = new SnapshotProgress(incoming.Manifest.Position.Index, received, total);
+        // Log once for each tenth of the snapshot.
         var tenths = total == 0 ? 10 : (int)(received * 10 / total);
         if (tenths > _loggedTenths)
         {
@@ -220,11 +230,13 @@ internal sealed partial class SnapshotReceiver(
     private SnapshotReply RequestNext(IncomingSnapshot incoming) =>
         incoming.IsComplete
             ? Reply(SnapshotResponse.Complete)
-            : new SnapshotReply(currentTerm(), SnapshotResponse.Continue, incoming.File, incoming.Offset, "");
+            : new SnapshotReply(currentTerm(), SnapshotResponse.Continue, incoming.File, incoming.Offset, Reason: "");
 
-    private SnapshotReply Reply(SnapshotResponse response) => new(currentTerm(), response, 0, 0, "");
+    private SnapshotReply Reply(SnapshotResponse response) =>
+        new(currentTerm(), response, File: 0, Offset: 0, Reason: "");
 
-    private SnapshotReply Reject(string reason) => new(currentTerm(), SnapshotResponse.Refused, 0, 0, reason);
+    private SnapshotReply Reject(string reason) =>
+        new(currentTerm(), SnapshotResponse.Refused, File: 0, Offset: 0, reason);
 
     private static partial class Log
     {

@@ -8,8 +8,20 @@ namespace RaftCluster.Node.Consensus.Snapshots;
 
 /// <summary>
 /// Sends a snapshot to a follower whose next entry was compacted from this node's log. It runs outside the replication
-/// rounds, on its own connection, and never counts as an acknowledgement.
+/// rounds, on its own connection, and never counts as an acknowledgement. A "copy" here is the checkpoint of the rows
+/// that is sent.
 /// </summary>
+/// <param name="to">The follower.</param>
+/// <param name="link">The connection to it.</param>
+/// <param name="log">This node's log.</param>
+/// <param name="cache">Makes the copies, and shares them between transfers.</param>
+/// <param name="rate">Limits the bytes that are sent per second.</param>
+/// <param name="currentTerm">Returns this node's term. A transfer ends when that changes.</param>
+/// <param name="fail">Ends the node because its own rows can't be read.</param>
+/// <param name="stop">Ends the process, with an exit code and a reason.</param>
+/// <param name="measures">The metrics.</param>
+/// <param name="time">The clock.</param>
+/// <param name="logger">Where it logs.</param>
 internal sealed partial class SnapshotSender(
     Member to,
     IPeerLink link,
@@ -33,8 +45,14 @@ internal sealed partial class SnapshotSender(
     private static readonly TimeSpan _maxPause = TimeSpan.FromSeconds(30);
 
     private readonly CancellationTokenSource _disposing = new();
+
+    // The copy of an interrupted transfer. The next one reuses it, so that the follower keeps what it has received.
     private CachedSnapshot? _resumable;
+
+    // 1 while a transfer runs, and otherwise 0.
     private int _running;
+
+    // How long after the timestamp _endedAt no transfer may start; zero unless the last one failed.
     private TimeSpan _pause;
     private long _endedAt;
 
@@ -68,6 +86,7 @@ internal sealed partial class SnapshotSender(
         var startedAt = time.GetTimestamp();
         try
         {
+            // The copy must reach the entry before the log's first one, so that the log can continue from it.
             var copy = await cache.AcquireAsync(log.FirstIndex - 1, _resumable, _disposing.Token).ConfigureAwait(false);
             _resumable = copy;
             try
@@ -83,8 +102,9 @@ internal sealed partial class SnapshotSender(
         }
         catch (SnapshotRejectedException full) when (full.LacksSpace)
         {
-            // Drop the copy: it would pin the space of rows that are deleted meanwhile, and a later one may fit. Making
-            // a copy reads all rows, so pause long enough to spend at most a tenth of the time on that.
+            // The follower's disk is too full. Drop the copy: it would pin the space of rows that are deleted
+            // meanwhile, and a later one may fit. Making a copy reads all rows, so pause long enough to spend at most a
+            // tenth of the time on that.
             cache.Expire(_resumable!);
             var cooldown = time.GetElapsedTime(startedAt) * 10;
             _resumable = null;
@@ -104,6 +124,7 @@ internal sealed partial class SnapshotSender(
         }
         catch (StorageException full) when (full.Fault == StorageFault.DiskFull)
         {
+            // This node has no space for a copy. Its rows are intact, so it only tries again later.
             _pause = _maxPause;
             measures.SnapshotsInterrupted.Add();
             Log.Broken(logger, to.Id, full.Message);
@@ -169,7 +190,8 @@ internal sealed partial class SnapshotSender(
         }
         catch (SnapshotRejectedException) when (currentTerm() == term)
         {
-            // The copy may have been corrupted since it was made, and with it the rows, whose files it shares.
+            // The follower may have found the copy corrupt. The copy shares its files with this node's rows, so check
+            // them: if they are damaged, this throws a StorageException, which ends the node.
             await Task.Run(() => RowStore.Verify(copy.Folder), token).ConfigureAwait(false);
             throw;
         }
@@ -250,6 +272,7 @@ internal sealed partial class SnapshotSender(
             };
     }
 
+    /// <summary>How many bytes of the snapshot the follower has, according to its reply.</summary>
     private static long Sent(SnapshotManifest manifest, in SnapshotReply reply) =>
         reply.Response == SnapshotResponse.Continue ? manifest.BytesBefore(reply.File, reply.Offset) : manifest.Bytes;
 

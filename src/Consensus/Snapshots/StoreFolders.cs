@@ -16,7 +16,8 @@ namespace RaftCluster.Node.Consensus.Snapshots;
 /// </summary>
 /// <remarks>
 /// The pointer is the file that names the folder in use. A rebuild refills a node that has lost data from the others.
-/// After damage, its phases are Clearing (the log is set aside), CatchingUp and None.
+/// After damage, its phases are Clearing (the log is set aside), CatchingUp and None. Until None, the node does not
+/// count: it may have lost what it acknowledged, so it does not vote.
 /// </remarks>
 internal sealed class StoreFolders
 {
@@ -186,7 +187,14 @@ internal sealed class StoreFolders
             _disk.SyncFolder(_data);
         }
 
-        UpdatePointer(_ => new StorePointer(NextFreeName(StorePrefix), 0, 0, RebuildPhase.Clearing, reason));
+        // Switch to a new, empty folder, which begins with no snapshot.
+        UpdatePointer(_ => new StorePointer(
+            NextFreeName(StorePrefix),
+            Index: 0,
+            Term: 0,
+            RebuildPhase.Clearing,
+            reason
+        ));
     }
 
     /// <summary>
@@ -229,7 +237,9 @@ internal sealed class StoreFolders
         UpdatePointer(pointer => pointer with { Phase = RebuildPhase.WithoutLog, Reason = reason });
 
     /// <summary>
-    /// Whether a missing log is back: the one that the sync marker names, not the one that was created in its place.
+    /// Whether a missing log is back, as after mounting its disk. It must be the original, not the one that was created
+    /// in its place. The sync marker, a file beside the log, names the last synced segment and its salt (a random
+    /// number), which tells them apart.
     /// </summary>
     public bool HasLogAgain()
     {
@@ -262,7 +272,10 @@ internal sealed class StoreFolders
         CleanRows();
     }
 
-    /// <summary>Records that the folder was empty, in a cluster with other nodes.</summary>
+    /// <summary>
+    /// Records that the folder was empty, in a cluster with other nodes. The node is either new or has lost its disk,
+    /// and only the others can tell which.
+    /// </summary>
     public void BeginNew() => UpdatePointer(pointer => pointer with { Phase = RebuildPhase.New });
 
     /// <summary>Removes the row folders that are neither in use nor being received, except during a rebuild.</summary>
@@ -271,6 +284,7 @@ internal sealed class StoreFolders
         lock (_stillRead)
         {
             string?[] retained = [Pointer.Folder, Path.GetFileName(Incoming?.Folder), .. _stillRead];
+            // A node's first row folder has no number, so the prefix does not find it.
             var rows = !Pointer.IsRebuilding ? Names(StorePrefix).Append(StorePointer.First.Folder) : [];
             foreach (var name in rows.Where(name => !retained.Contains(name)))
             {
@@ -336,8 +350,8 @@ internal sealed class StoreFolders
     }
 
     /// <summary>
-    /// Writes the file that describes the incoming snapshot: XxHash3 of the rest, length of the folder's name, the
-    /// name, the manifest.
+    /// Writes the file that describes the incoming snapshot. Its fields, with their offsets: XxHash3 of the rest (0),
+    /// length of the folder's name (8), the name (9), and then the manifest.
     /// </summary>
     private void WriteIncoming(string folder, SnapshotManifest manifest)
     {

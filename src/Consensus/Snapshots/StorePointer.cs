@@ -52,19 +52,19 @@ internal sealed record StorePointer(string Folder, long Index, long Term, Rebuil
     public const string FileName = "store.current";
 
     private const int Version = 1;
-    private const int MaximumReason = 1000;
+    private const int MaxReasonLength = 1000;
 
     /// <summary>Whether the node's data was damaged or lost, and is not replaced yet.</summary>
     public bool IsRebuilding => Phase is not (RebuildPhase.None or RebuildPhase.New);
 
-    /// <summary>Where the rows of a new node are.</summary>
-    public static StorePointer First { get; } = new("store", 0, 0, RebuildPhase.None, "");
+    /// <summary>The pointer of a new node, whose rows did not begin with a snapshot.</summary>
+    public static StorePointer First { get; } = new("store", Index: 0, Term: 0, RebuildPhase.None, Reason: "");
 
     private static ReadOnlySpan<byte> Magic => "RAFTROWS"u8;
 
     /// <summary>
-    /// Whether a crash prevented the log's reset after the snapshot: the log ends before the snapshot, or has another
-    /// entry at its index.
+    /// Installing a snapshot replaces this pointer, and then resets the log. This tells whether a crash came in
+    /// between: the log ends before the snapshot, or has another entry at its index.
     /// </summary>
     public bool IsLogBehind(IRaftLog log) =>
         Index > 0 && (log.LastIndex < Index || (log.TermAt(Index) is { } other && other != Term));
@@ -88,7 +88,7 @@ internal sealed record StorePointer(string Folder, long Index, long Term, Rebuil
     private byte[] Encode()
     {
         var folder = Encoding.UTF8.GetBytes(Folder);
-        var reason = Encoding.UTF8.GetBytes(Reason.Length > MaximumReason ? Reason[..MaximumReason] : Reason);
+        var reason = Encoding.UTF8.GetBytes(Reason.Length > MaxReasonLength ? Reason[..MaxReasonLength] : Reason);
 
         // The layout: magic (8 bytes), version (4), phase (1), index (8), term (8), the folder's length (1) and name,
         // the reason's length (4) and text, checksum (8). Without the two texts, that is 42 bytes.
@@ -106,6 +106,7 @@ internal sealed record StorePointer(string Folder, long Index, long Term, Rebuil
         return bytes;
     }
 
+    /// <summary>Parses the layout that <see cref="Encode"/> describes; null if the bytes are damaged.</summary>
     private static StorePointer? Decode(ReadOnlySpan<byte> bytes)
     {
         if (
@@ -118,6 +119,7 @@ internal sealed record StorePointer(string Folder, long Index, long Term, Rebuil
             return null;
         }
 
+        // The fields between the version and the checksum.
         var reader = new FrameReader(bytes[12..^8]);
         var phase = (RebuildPhase)reader.Byte();
         var index = reader.Int64();

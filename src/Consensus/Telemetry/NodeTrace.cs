@@ -48,6 +48,8 @@ internal static class NodeTrace
         {
             // This span is not exported, but the log, rejections and other nodes still use its trace id.
             span = new Activity(Request) { IsAllDataRequested = false };
+
+            // A repeated traceparent header is invalid, and is ignored.
             if (parent.Count == 1)
             {
                 span.SetParentId(parent.ToString()).TraceStateString = state;
@@ -73,6 +75,7 @@ internal static class NodeTrace
     /// <param name="time">The clock.</param>
     public static void RecordFinished(string name, Activity parent, long started, long ended, TimeProvider time)
     {
+        // Spans need times of day, so each monotonic timestamp is converted by its distance from now.
         var now = time.GetUtcNow().UtcDateTime;
         var stamp = time.GetTimestamp();
         using var step = _source.StartActivity(

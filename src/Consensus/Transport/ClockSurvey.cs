@@ -12,7 +12,8 @@ internal static class ClockSurvey
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(2);
 
     /// <summary>
-    /// Whether the nodes whose clocks agree with this machine's are, with it, a majority of all members.
+    /// Whether the nodes whose clocks agree with this machine's are, with it, a majority of all members. A starting
+    /// node checks this when its history is ahead of its clock, to learn which of the two is wrong.
     /// </summary>
     /// <param name="options">The settings.</param>
     /// <param name="configuration">The members, and the index of their configuration entry.</param>
@@ -39,12 +40,17 @@ internal static class ClockSurvey
             options.Self.Id,
             options.Protocols,
             options.StateVersion,
-            () => configuration.Index,
-            static (_, _) => { }
+            Configuration: () => configuration.Index,
+            Removed: static (_, _) => { }
         );
         await Task.WhenAll(others.Select(SampleAsync)).ConfigureAwait(false);
+
+        // This node counts toward the majority, so it needs 1 other in a cluster of 3, and 2 in one of 4 or 5. A single
+        // node has no other clock to confirm its own.
         return others.Length > 0 && clock.CountAgreeing() >= (others.Length + 1) / 2;
 
+        // Only connects. The handshake passes the other node's time through 'clocks' to 'clock', and an unreachable
+        // node gives no sample.
         async Task SampleAsync(Member other)
         {
             other = other with { Peer = options.Route(other) };
@@ -54,10 +60,10 @@ internal static class ClockSurvey
                 PeerChannel.Questions,
                 identity,
                 clocks,
-                static _ => { },
+                onWelcome: static _ => { },
                 options.Protection,
-                TimeSpan.Zero,
-                _timeLimit,
+                reconnectDelay: TimeSpan.Zero,
+                stepLimit: _timeLimit,
                 NullLogger.Instance
             );
             await connection.PrepareAsync(token).ConfigureAwait(false);

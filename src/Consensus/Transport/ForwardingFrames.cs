@@ -7,11 +7,21 @@ namespace RaftCluster.Node.Consensus.Transport;
 
 /// <summary>
 /// Encodes and decodes the frames with which a follower forwards proposals to the leader.
-/// docs/internals/formats/peer.md lists their bodies.
+/// A batch has the transactions of one client request.
 /// </summary>
+/// <remarks>
+/// <code>
+/// propose = checksum of the rest:u64, count:i32, batches
+/// batch   = wait in ms:i64, count:i32, and for each transaction: length:i32, bytes
+/// reply   = for each batch: count:i32 (0 if it was not accepted), and that many responses
+/// </code>
+/// docs/internals/formats/peer.md has the responses.
+/// </remarks>
 internal static class ForwardingFrames
 {
-    private const int BatchHeadLength = 8 + 4;
+    private const int ChecksumLength = sizeof(ulong);
+    private const int ProposeHeadLength = ChecksumLength + sizeof(int);
+    private const int BatchHeadLength = sizeof(long) + sizeof(int);
 
     /// <summary>
     /// Once a reply frame is longer than this, further results of more than <see cref="ShortResultBytes"/> bytes are
@@ -34,13 +44,13 @@ internal static class ForwardingFrames
     /// <summary>The length of the frame for some batches.</summary>
     public static int ProposeLength(IReadOnlyList<ProposalBatch> batches)
     {
-        var length = Frame.HeadLength + 8 + 4;
+        var length = Frame.HeadLength + ProposeHeadLength;
         foreach (var batch in batches)
         {
             length += BatchHeadLength;
             foreach (var transaction in batch.Transactions)
             {
-                length += 4 + transaction.Length;
+                length += sizeof(int) + transaction.Length;
             }
         }
 
@@ -52,22 +62,22 @@ internal static class ForwardingFrames
     {
         Frame.WriteHead(frame, FrameKind.Propose, frame.Length - Frame.HeadLength);
         var body = frame[Frame.HeadLength..];
-        BinaryPrimitives.WriteInt32LittleEndian(body[8..], batches.Count);
-        var rest = body[12..];
+        BinaryPrimitives.WriteInt32LittleEndian(body[ChecksumLength..], batches.Count);
+        var rest = body[ProposeHeadLength..];
         foreach (var batch in batches)
         {
             BinaryPrimitives.WriteInt64LittleEndian(rest, (long)batch.Wait.TotalMilliseconds);
-            BinaryPrimitives.WriteInt32LittleEndian(rest[8..], batch.Transactions.Count);
+            BinaryPrimitives.WriteInt32LittleEndian(rest[sizeof(long)..], batch.Transactions.Count);
             rest = rest[BatchHeadLength..];
             foreach (var transaction in batch.Transactions)
             {
                 BinaryPrimitives.WriteInt32LittleEndian(rest, transaction.Length);
-                transaction.Span.CopyTo(rest[4..]);
-                rest = rest[(4 + transaction.Length)..];
+                transaction.Span.CopyTo(rest[sizeof(int)..]);
+                rest = rest[(sizeof(int) + transaction.Length)..];
             }
         }
 
-        BinaryPrimitives.WriteUInt64LittleEndian(body, XxHash3.HashToUInt64(body[8..]));
+        BinaryPrimitives.WriteUInt64LittleEndian(body, XxHash3.HashToUInt64(body[ChecksumLength..]));
     }
 
     /// <summary>
@@ -77,17 +87,17 @@ internal static class ForwardingFrames
     public static ProposalBatch[] ReadPropose(ReadOnlyMemory<byte> body)
     {
         var reader = new FrameReader(body.Span);
-        if (reader.UInt64() != XxHash3.HashToUInt64(body.Span[8..]))
+        if (reader.UInt64() != XxHash3.HashToUInt64(body.Span[ChecksumLength..]))
         {
             // Every node would apply a corrupt transaction, and every node would stop because of it.
             throw new InvalidDataException("proposals were changed on their way");
         }
 
-        var batches = new ProposalBatch[reader.Count(BatchHeadLength)];
+        var batches = new ProposalBatch[reader.Count(minItemBytes: BatchHeadLength)];
         for (var at = 0; at < batches.Length; at++)
         {
             var wait = TimeSpan.FromMilliseconds(reader.Int64());
-            var transactions = new ReadOnlyMemory<byte>[reader.Count(sizeof(int))];
+            var transactions = new ReadOnlyMemory<byte>[reader.Count(minItemBytes: sizeof(int))];
             for (var i = 0; i < transactions.Length; i++)
             {
                 var length = reader.Length();
@@ -129,14 +139,16 @@ internal static class ForwardingFrames
         return bytes;
     }
 
-    /// <summary>Reads the responses to <paramref name="batches"/>.</summary>
+    /// <summary>
+    /// Reads the responses to <paramref name="batches"/>; null for a batch that the leader did not accept.
+    /// </summary>
     public static Proposal[]?[] ReadProposeReply(ReadOnlyMemory<byte> body, IReadOnlyList<ProposalBatch> batches)
     {
         var reader = new FrameReader(body.Span);
         var responses = new Proposal[]?[batches.Count];
         for (var at = 0; at < responses.Length; at++)
         {
-            var count = reader.Count(1);
+            var count = reader.Count(minItemBytes: 1);
             if (count == 0)
             {
                 continue;

@@ -17,8 +17,8 @@ internal static partial class Frame
     /// <param name="To">The id of the node that it wants to reach.</param>
     /// <param name="Configuration">The index of the newest configuration that the caller knows.</param>
     /// <param name="StateVersion">The newest entry format that the caller can apply.</param>
-    /// <param name="Lineage">What the caller knows of its history.</param>
-    /// <param name="Testimony">What the caller knows of the other node's log.</param>
+    /// <param name="Lineage">The times of the first and last write of the caller's history, and its id.</param>
+    /// <param name="Testimony">A committed entry, and how far the caller has seen the other node's log reach.</param>
     /// <remarks>
     /// The lineage lets two nodes detect that they have different histories. The testimony lets the receiver detect
     /// that its folder was rolled back.
@@ -41,7 +41,10 @@ internal static partial class Frame
     /// <param name="Protocol">The protocol of this connection.</param>
     /// <param name="StateVersion">The newest entry format that it can apply.</param>
     /// <param name="Lineage">What it knows of its history.</param>
-    /// <param name="Time">Its cluster time, if two wall clocks have agreed with it; otherwise 0.</param>
+    /// <param name="Time">
+    /// Its cluster time (the clock that one wrong machine does not move), if two wall clocks have agreed with it;
+    /// otherwise 0.
+    /// </param>
     /// <param name="Testimony">What it knows of the caller's log.</param>
     public readonly record struct WelcomeBody(
         long Clock,
@@ -97,16 +100,17 @@ internal static partial class Frame
         var highest = reader.UInt16();
         var hello = new HelloBody(
             new ProtocolRange(highest, highest),
-            reader.UInt64(),
-            (PeerChannel)reader.Byte(),
-            reader.Int64(),
-            reader.Text(),
-            reader.Text(),
+            ClusterId: reader.UInt64(),
+            Channel: (PeerChannel)reader.Byte(),
+            Clock: reader.Int64(),
+            From: reader.Text(),
+            To: reader.Text(),
             Configuration: 0,
             StateVersion: 0
         );
 
-        // An older protocol's hello ends about here. The caller rejects it by its protocol number.
+        // The hello of a protocol before FirstWithRange lacks the remaining fields. The server then rejects the
+        // connection because of its protocol number.
         if (highest < FirstWithRange)
         {
             return hello;
@@ -142,21 +146,25 @@ internal static partial class Frame
     {
         var reader = new FrameReader(body);
         var welcome = new WelcomeBody(
-            reader.Int64(),
-            checked((ushort)reader.Int64()),
-            checked((int)reader.Int64()),
-            ReadLineage(ref reader),
-            reader.Remaining > 0 ? reader.Int64() : 0
+            Clock: reader.Int64(),
+            Protocol: checked((ushort)reader.Int64()),
+            StateVersion: checked((int)reader.Int64()),
+            Lineage: ReadLineage(ref reader),
+            // An older node's welcome ends before this field.
+            Time: reader.Remaining > 0 ? reader.Int64() : 0
         );
         var (historyId, testimony) = ReadTrailer(ref reader);
         return welcome with { Lineage = welcome.Lineage with { HistoryId = historyId }, Testimony = testimony };
     }
 
-    /// <summary>Reads the lineage. Protocols up to 7 send none.</summary>
+    /// <summary>Reads the lineage's three numbers. Protocols up to 7 send none, which gives an empty lineage.</summary>
     private static Lineage ReadLineage(ref FrameReader reader) =>
         reader.Remaining >= 24 ? new Lineage(reader.Int64(), reader.Int64(), reader.Int64()) : default;
 
-    /// <summary>The fields that version 0.4.0 appends to both frames. Older nodes skip them.</summary>
+    /// <summary>
+    /// The optional end of both frames: the history's id and the testimony; empty if neither is known. Nodes before
+    /// version 0.4.0 neither send nor read it.
+    /// </summary>
     private static long[] TrailerOf(Lineage lineage, Testimony testimony) =>
         lineage.HistoryId == 0 && testimony == default
             ? []

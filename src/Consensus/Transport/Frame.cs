@@ -9,6 +9,7 @@ namespace RaftCluster.Node.Consensus.Transport;
 /// <summary>What a frame carries.</summary>
 internal enum FrameKind : byte
 {
+    // The handshake: the caller's hello, and one of two responses.
     Hello = 1,
     Welcome = 2,
     Refusal = 3,
@@ -16,17 +17,27 @@ internal enum FrameKind : byte
     AppendReply = 5,
     Vote = 6,
     VoteReply = 7,
+
+    // A follower asks the leader for a read index.
     Confirm = 8,
     ConfirmReply = 9,
+
+    // A leader asks another node to campaign at once.
     TakeOver = 10,
     TakeOverReply = 11,
     SnapshotBegin = 12,
     SnapshotChunk = 13,
     SnapshotInstall = 14,
     SnapshotReply = 15,
+
+    // A follower forwards transactions to the leader.
     Propose = 16,
     ProposeReply = 17,
+
+    // The caller is no longer a member.
     Removed = 20,
+
+    // Requests between the replicas of tables without a leader.
     Copies = 30,
     CopiesReply = 31,
 }
@@ -57,10 +68,10 @@ internal static partial class Frame
     /// <summary>The maximum length of a frame. A longer one is rejected before any memory is allocated.</summary>
     public const int MaximumLength = 32 << 20;
 
-    /// <summary>The length of a frame's head.</summary>
+    /// <summary>The length of a frame's head: its length and its kind.</summary>
     public const int HeadLength = 5;
 
-    /// <summary>The bytes of one entry beside its payload.</summary>
+    /// <summary>The bytes of one entry before its payload: its term, its kind and the payload's length.</summary>
     public const int EntryHeadLength = 8 + 1 + 4;
 
     // The checksum, the term, the snapshot's id, the file's number and the offset.
@@ -88,6 +99,7 @@ internal static partial class Frame
         return (reader.Int64(), Encoding.UTF8.GetString(reader.Bytes(reader.Remaining)));
     }
 
+    /// <summary>Builds a frame whose body is a UTF-8 text.</summary>
     public static byte[] Text(FrameKind kind, string message)
     {
         var text = Encoding.UTF8.GetBytes(message);
@@ -123,7 +135,7 @@ internal static partial class Frame
             (long)reply.Recovery,
             reply.CannotConnectToLeader ? 1 : 0,
         ];
-        // Trailing fields that have their default value are left out.
+        // The last two fields are left out as far as they have their default values, which the reader then assumes.
         return Numbers(
             FrameKind.AppendReply,
             reply switch
@@ -155,6 +167,7 @@ internal static partial class Frame
             };
     }
 
+    /// <summary>Builds a frame whose body is a sequence of 64-bit numbers.</summary>
     public static byte[] Numbers(FrameKind kind, params ReadOnlySpan<long> numbers)
     {
         var frame = Head(kind, 8 * numbers.Length, out var body);
@@ -280,9 +293,10 @@ internal static partial class Frame
         );
     }
 
+    /// <summary>Builds the request to install a snapshot: the sender's term, then the snapshot's id.</summary>
     public static byte[] SnapshotInstall(long term, UInt128 id)
     {
-        var frame = Head(FrameKind.SnapshotInstall, 24, out var body);
+        var frame = Head(FrameKind.SnapshotInstall, 8 + 16, out var body);
         BinaryPrimitives.WriteInt64LittleEndian(body, term);
         BinaryPrimitives.WriteUInt128BigEndian(body[8..], id);
         return frame;
@@ -312,6 +326,7 @@ internal static partial class Frame
         );
     }
 
+    /// <summary>Allocates a frame and writes its head. The caller fills the body.</summary>
     private static byte[] Head(FrameKind kind, int bodyLength, out Span<byte> body)
     {
         var frame = new byte[HeadLength + bodyLength];

@@ -23,6 +23,7 @@ internal ref struct FrameReader(ReadOnlySpan<byte> body)
 
     public Hash128 Hash() => Hash128.Read(Take(Hash128.Length));
 
+    /// <summary>Reads an id. Unlike the other numbers, it is big-endian.</summary>
     public UInt128 UInt128() => BinaryPrimitives.ReadUInt128BigEndian(Take(16));
 
     public long Int64() => BinaryPrimitives.ReadInt64LittleEndian(Take(8));
@@ -42,6 +43,7 @@ internal ref struct FrameReader(ReadOnlySpan<byte> body)
         return count >= 0 && count <= Remaining / minItemBytes ? count : throw Truncated();
     }
 
+    /// <summary>Reads UTF-8 text that is preceded by its length in one byte.</summary>
     public string Text() => Encoding.UTF8.GetString(Take(Byte()));
 
     public void Skip(int length) => Take(length);

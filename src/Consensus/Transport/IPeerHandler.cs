@@ -9,7 +9,10 @@ internal interface IPeerHandler
     /// <param name="leader">Who sent them.</param>
     /// <param name="request">The request.</param>
     /// <param name="entries">Its entries.</param>
-    /// <param name="leaderSupportsRecovery">Whether the leader respects <see cref="AppendReply.Recovery"/>.</param>
+    /// <param name="leaderSupportsRecovery">
+    /// Whether the leader's protocol is new enough to respect <see cref="AppendReply.Recovery"/>, in which a follower
+    /// reports that it is still recovering from a lost disk.
+    /// </param>
     /// <param name="token">Cancelled when the leader waits no longer.</param>
     ValueTask<AppendReply> AppendAsync(
         string leader,
@@ -49,6 +52,6 @@ internal interface IPeerHandler
         CancellationToken token
     ) => throw new InvalidDataException("this node has no replica of leaderless tables");
 
-    /// <summary>Handles a frame of a snapshot.</summary>
+    /// <summary>Handles a frame of a snapshot, and returns the encoded frame of the response.</summary>
     ValueTask<byte[]> ReceiveSnapshotAsync(FrameKind kind, ReadOnlyMemory<byte> body, CancellationToken token);
 }

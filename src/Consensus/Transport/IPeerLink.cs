@@ -56,15 +56,21 @@ internal interface IPeerLink : IReplicaLink, IDisposable
     ValueTask<string?> TakeOverAsync(long term, CancellationToken token);
 
     /// <summary>
-    /// Forwards batches of transactions to the leader, which proposes them; see
-    /// <see cref="IPeerHandler.ProposeAsync"/>.
+    /// Forwards batches of transactions to the leader, which proposes them in <see cref="IPeerHandler.ProposeAsync"/>.
     /// </summary>
+    /// <returns>
+    /// For each batch, the outcomes of its transactions; null if it was not accepted, and the follower should forward
+    /// the client's request itself.
+    /// </returns>
     /// <exception cref="PeerUnavailableException">
     /// There was no response. The batches may have been proposed.
     /// </exception>
     ValueTask<Proposal[]?[]> ProposeAsync(IReadOnlyList<ProposalBatch> batches, CancellationToken token);
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Sends a request to the other node's replica of the tables without a leader. This default is for links that don't
+    /// support those tables.
+    /// </summary>
     ValueTask<TReply> IReplicaLink.CallReplicaAsync<TReply>(
         PeerChannel channel,
         ReadOnlyMemory<byte> frame,
@@ -167,7 +173,7 @@ internal readonly record struct SnapshotReply(
 /// <summary>A follower's response to entries.</summary>
 /// <param name="Term">Its term.</param>
 /// <param name="LastIndex">The last index of its log, a hint for a leader whose entries don't fit.</param>
-/// <param name="Response">The library's heartbeat result.</param>
+/// <param name="Response">DotNext's <c>HeartbeatResult</c>: whether it has stored or rejected the entries.</param>
 /// <param name="Free">The free bytes of its disk; -1 when it does not say.</param>
 /// <param name="IsLow">Whether that is less than its reserve.</param>
 /// <param name="Clock">Its wall clock, in milliseconds since 1970; 0 when it does not say.</param>

@@ -4,6 +4,8 @@ namespace RaftCluster.Node.Consensus.Transport;
 
 /// <summary>
 /// Compares this machine's wall clock with the times in other nodes' responses, and logs when a clock is too far off.
+/// The reference is cluster time: the clock for the history's timestamps, which follows this machine's wall clock as
+/// long as that agrees with most other nodes.
 /// </summary>
 /// <param name="clock">The cluster clock, which receives the samples.</param>
 /// <param name="limit">The maximum skew.</param>
@@ -11,6 +13,8 @@ namespace RaftCluster.Node.Consensus.Transport;
 internal sealed partial class PeerClocks(ClusterClock clock, TimeSpan limit, ILogger logger)
 {
     private readonly ConcurrentDictionary<string, bool> _isPeerSkewed = new(StringComparer.Ordinal);
+
+    /// <summary>1 while this machine's clock is too far off, otherwise 0. It is a number for Interlocked.</summary>
     private int _isLocalSkewed;
 
     /// <summary>This machine's wall clock, in milliseconds since 1970.</summary>
@@ -36,6 +40,7 @@ internal sealed partial class PeerClocks(ClusterClock clock, TimeSpan limit, ILo
             return;
         }
 
+        // How far the peer's clock is ahead of cluster time. Warn only when it starts being too far off.
         var ahead = clock.Observe(peer, wall, requestedAt, TimeOf(confirmed));
         var isPeerSkewed = ahead.Duration() > limit;
         if (!_isPeerSkewed.TryGetValue(peer, out var wasPeerSkewed) || wasPeerSkewed != isPeerSkewed)

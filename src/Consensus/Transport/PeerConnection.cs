@@ -40,12 +40,15 @@ internal sealed partial class PeerConnection(
     /// </summary>
     private static readonly TimeSpan _handshakeLimit = TimeSpan.FromSeconds(10);
 
+    // Allows one request at a time.
     private readonly SemaphoreSlim _callLock = new(1, 1);
     private readonly CancellationTokenSource _closing = new();
     private readonly Lock _connecting = new();
     private Task _attempt = Task.CompletedTask;
     private byte[] _reply = new byte[256];
     private PeerSocket? _socket;
+
+    // The timestamp at which the last attempt to connect failed; 0 if it did not.
     private long _failedAt;
     private string? _lastRejection;
 
@@ -137,9 +140,10 @@ internal sealed partial class PeerConnection(
     }
 
     /// <summary>
-    /// Connects if there is no connection. A channel that is in use is already connected or connecting.
+    /// Connects in advance, if there is no connection. It returns true at once while a call is running, because that
+    /// call has connected or is connecting.
     /// </summary>
-    /// <returns>Whether the other node may be there.</returns>
+    /// <returns>False if the attempt to connect has failed.</returns>
     /// <exception cref="OperationCanceledException">The caller cancelled the call.</exception>
     public async ValueTask<bool> PrepareAsync(CancellationToken token)
     {
@@ -214,6 +218,7 @@ internal sealed partial class PeerConnection(
             throw;
         }
 
+        // Dispose may have run while this was connecting, and has then missed the new socket.
         if (_closing.IsCancellationRequested)
         {
             Close();
@@ -233,6 +238,7 @@ internal sealed partial class PeerConnection(
             // Use a short timeout, because the system retransmits a lost first packet only after growing pauses.
             expiry.CancelAfter(stepLimit);
             connecting = await PeerSocket.ConnectAsync(host, token).ConfigureAwait(false);
+            // The hello gets the time of two round trips. TLS, where it is used, adds its own limit.
             expiry.CancelAfter(stepLimit * 2);
             if (protection?.Covers(to) == true)
             {
@@ -250,6 +256,7 @@ internal sealed partial class PeerConnection(
                 identity.Configuration(),
                 identity.StateVersion,
                 identity.Lineage(),
+                // How far this node has seen the other node's log reach, so that it can detect a rollback.
                 identity.Testify(to.Id)
             );
             var sentAt = clocks.Timestamp;
@@ -279,6 +286,8 @@ internal sealed partial class PeerConnection(
             _lastRejection = null;
             var welcome = Frame.ReadWelcome(body.Span);
             connecting.Lineage = welcome.Lineage;
+            // Report what the handshake has shown: a working address, the other node's clock, and what it knows of this
+            // node's log.
             host.RecordSuccess(connecting.Remote);
             clocks.Observe(to.Id, welcome.Clock, sentAt, welcome.Time);
             identity.Testified?.Invoke(to.Id, welcome.Lineage, welcome.Testimony);
@@ -335,9 +344,8 @@ internal sealed partial class PeerConnection(
     }
 
     /// <summary>
-    /// Closes a connection that the other end has closed. It never sends unrequested data, so a readable socket means
-    /// that it has restarted since the last request, which for votes may be long ago. Using that socket would cost an
-    /// election.
+    /// Closes a connection that the other node has closed, as when it has restarted since the last request. For votes
+    /// that request may be long ago, and using the dead socket would cost an election.
     /// </summary>
     private void CloseIfStale()
     {

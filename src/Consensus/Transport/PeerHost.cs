@@ -24,10 +24,16 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
     private readonly Lock _lookupLock = new();
     private Task<LookupResult>? _lookup;
     private long _lookupStartedAt;
+
+    // The result of the last successful lookup; null before the first.
     private volatile IPAddress[]? _known;
+
+    // The index of the IP address to try first: the one that worked last, or the one after a cancelled attempt.
     private int _first;
     private volatile bool _prefersAlternative;
     private volatile bool _isConfiguredAddressConfirmed;
+
+    // The remote endpoint of the last connection to the configured address. The alternative records its own.
     private volatile EndPoint? _lastConnected;
 
     /// <summary>
@@ -78,6 +84,7 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
         }
         catch (SocketException)
         {
+            // Start with the second address next time.
             _prefersAlternative = second == other;
             return await second.ConnectHereAsync(token).ConfigureAwait(false);
         }
@@ -106,6 +113,7 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
                 connecting.Dispose();
                 if (lost is not SocketException unable)
                 {
+                    // The attempt was cancelled, perhaps because this address hangs. Start with the next one next time.
                     Volatile.Write(ref _first, position + 1);
                     throw;
                 }
@@ -119,6 +127,10 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
         throw failed!;
     }
 
+    /// <summary>
+    /// Returns the IP addresses of the name. Concurrent callers share one lookup. They wait for its end only if there
+    /// is no earlier result to fall back on.
+    /// </summary>
     private async ValueTask<IPAddress[]> FindAsync(CancellationToken token)
     {
         Task<LookupResult> lookup;

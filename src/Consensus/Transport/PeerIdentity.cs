@@ -18,18 +18,29 @@ internal readonly record struct PeerIdentity(
     Action<long, string> Removed
 )
 {
-    /// <summary>What it knows of its history.</summary>
+    /// <summary>
+    /// Returns this node's lineage: the times of its history's first and last write. They distinguish two histories
+    /// with the same cluster id, as when a majority has restarted with empty folders.
+    /// </summary>
     public Func<Lineage> Lineage { get; init; } = static () => default;
 
-    /// <summary>Whether its log lacks the first write of a node with that history.</summary>
+    /// <summary>
+    /// Whether a node with that lineage has committed writes that this node's log lacks. This node must then send it no
+    /// entries or snapshots.
+    /// </summary>
     public Func<Lineage, bool> LacksWritesOf { get; init; } = static _ => false;
 
-    /// <summary>What it has seen of the named node's log.</summary>
+    /// <summary>
+    /// Returns the testimony for the named node: how far this node has seen its log reach. From it, that node can
+    /// detect that its folder was rolled back.
+    /// </summary>
     public Func<string, Testimony> Testify { get; init; } = static _ => default;
 
-    /// <summary>Called with another node's name, history and testimony about this node's log.</summary>
+    /// <summary>Called with another node's name, its lineage, and its testimony about this node's log.</summary>
     public Action<string, Lineage, Testimony>? Testified { get; init; }
 
-    /// <summary>Called with the history of a node whose snapshot is about to be installed.</summary>
+    /// <summary>
+    /// Called with the lineage of a node whose snapshot is about to be installed, so that this node adopts it.
+    /// </summary>
     public Action<Lineage>? Inherit { get; init; }
 }

@@ -2,7 +2,10 @@ using System.Buffers;
 
 namespace RaftCluster.Node.Consensus.Transport;
 
-/// <summary>The link to one other node, with a connection for each channel.</summary>
+/// <summary>
+/// The client side of the link to one other node. Each kind of call has its own connection (channel), so that a slow
+/// call, such as a snapshot, does not delay the others.
+/// </summary>
 internal sealed class PeerLink : IPeerLink
 {
     /// <summary>The minimum timeout for connecting, however short the election timeout is.</summary>
@@ -17,14 +20,20 @@ internal sealed class PeerLink : IPeerLink
 
     private readonly PeerConnection _entries;
     private readonly PeerConnection _votes;
+
+    // _queries requests read indexes from a leader, and _orders carries a leader's order to take over.
     private readonly PeerConnection _queries;
     private readonly PeerConnection _snapshots;
     private readonly PeerConnection _orders;
     private readonly PeerConnection _proposals;
     private readonly PeerConnection[] _replicaConnections;
-    private readonly TimeSpan _limit;
+    private readonly TimeSpan _callTimeout;
+
+    // Compares the clock readings in replies with this machine's clock, to detect skew.
     private readonly PeerClocks _clocks;
     private readonly string _to;
+
+    // What the other node reported in its last handshake; 0 before the first.
     private volatile int _stateVersion;
     private volatile int _protocol;
 
@@ -32,7 +41,11 @@ internal sealed class PeerLink : IPeerLink
     {
         _to = to.Id;
         _clocks = clocks;
-        to = to with { Peer = options.Route(to) };
+        // Route returns the member's peer address, or that of a proxy in between.
+        to = to with
+        {
+            Peer = options.Route(to),
+        };
         var host = new PeerHost(to.Peer, options.Resolve, TimeProvider.System)
         {
             Alternative =
@@ -41,8 +54,9 @@ internal sealed class PeerLink : IPeerLink
                     : null,
         };
 
-        _limit = options.ElectionTimeout * 2;
-        var connectLimit = _limit > _minConnectTimeout ? _limit : _minConnectTimeout;
+        _callTimeout = options.ElectionTimeout * 2;
+        var connectLimit = _callTimeout > _minConnectTimeout ? _callTimeout : _minConnectTimeout;
+        // Only the entries, which a leader sends continually, wait before they reconnect after a failure.
         _entries = CreateConnection(PeerChannel.Entries, options.HeartbeatInterval);
         _votes = CreateConnection(PeerChannel.Votes, TimeSpan.Zero);
         _queries = CreateConnection(PeerChannel.Questions, TimeSpan.Zero);
@@ -81,7 +95,7 @@ internal sealed class PeerLink : IPeerLink
             Frame.WriteAppend(frame.AsSpan(0, length), request);
             var requestedAt = _clocks.Timestamp;
             var reply = await _entries
-                .CallAsync(frame.AsMemory(0, length), FrameKind.AppendReply, Frame.ReadAppendReply, _limit, token)
+                .CallAsync(frame.AsMemory(0, length), FrameKind.AppendReply, Frame.ReadAppendReply, _callTimeout, token)
                 .ConfigureAwait(false);
             _clocks.Observe(_to, reply.Clock, requestedAt);
             return reply;
@@ -92,12 +106,14 @@ internal sealed class PeerLink : IPeerLink
         }
     }
 
+    /// <summary>Opens the connections before their first use.</summary>
     public async ValueTask PrepareAsync(CancellationToken token)
     {
         // Connect one after the other, the most urgent first, because many handshakes at once would all be slow.
         PeerConnection[] connections = [_votes, _entries, _queries, _orders, _proposals];
         foreach (var connection in connections)
         {
+            // Skip the proposals if the node does not accept them, and stop as soon as it is unreachable.
             if (
                 (connection != _proposals || AcceptsProposals)
                 && !await connection.PrepareAsync(token).ConfigureAwait(false)
@@ -109,13 +125,16 @@ internal sealed class PeerLink : IPeerLink
     }
 
     public ValueTask<VoteReply> VoteAsync(VoteRequest request, CancellationToken token) =>
-        _votes.CallAsync(Frame.Vote(request), FrameKind.VoteReply, ReadVoteReply, _limit, token);
+        _votes.CallAsync(Frame.Vote(request), FrameKind.VoteReply, ReadVoteReply, _callTimeout, token);
 
+    /// <summary>
+    /// Requests a read index from the leader. Returns null if the other node does not lead, or can't confirm that now.
+    /// </summary>
     public async ValueTask<ReadIndexReply?> ConfirmAsync(CancellationToken token)
     {
         var requestedAt = _clocks.Timestamp;
         var (readIndex, clock, time) = await _queries
-            .CallAsync(Frame.Numbers(FrameKind.Confirm), FrameKind.ConfirmReply, ReadConfirmReply, _limit, token)
+            .CallAsync(Frame.Numbers(FrameKind.Confirm), FrameKind.ConfirmReply, ReadConfirmReply, _callTimeout, token)
             .ConfigureAwait(false);
         _clocks.Observe(_to, clock, requestedAt, time);
         return readIndex;
@@ -127,15 +146,24 @@ internal sealed class PeerLink : IPeerLink
         CancellationToken token
     ) => _snapshots.CallAsync(frame, FrameKind.SnapshotReply, Frame.ReadSnapshotReply, limit, token);
 
+    /// <summary>
+    /// Orders the other node to campaign at once, to transfer leadership. Returns its reason to decline, or null if it
+    /// campaigns.
+    /// </summary>
     public ValueTask<string?> TakeOverAsync(long term, CancellationToken token) =>
         _orders.CallAsync(
             Frame.Numbers(FrameKind.TakeOver, term),
             FrameKind.TakeOverReply,
             ReadTakeOverReply,
-            _limit / 2,
+            // One election timeout, because the leader's writes are paused meanwhile.
+            _callTimeout / 2,
             token
         );
 
+    /// <summary>
+    /// Forwards batches of transactions to the leader, and returns the results of each. They are null for a batch whose
+    /// complete request must be forwarded instead.
+    /// </summary>
     public async ValueTask<Proposal[]?[]> ProposeAsync(IReadOnlyList<ProposalBatch> batches, CancellationToken token)
     {
         var length = ForwardingFrames.ProposeLength(batches);
@@ -149,7 +177,7 @@ internal sealed class PeerLink : IPeerLink
                     FrameKind.ProposeReply,
                     reply => ForwardingFrames.ReadProposeReply(reply, batches),
                     // The leader times out first, and reports the outcome.
-                    batches.Max(batch => batch.Wait) + _limit,
+                    batches.Max(batch => batch.Wait) + _callTimeout,
                     token
                 )
                 .ConfigureAwait(false);
@@ -190,16 +218,21 @@ internal sealed class PeerLink : IPeerLink
     private static VoteReply ReadVoteReply(ReadOnlyMemory<byte> body)
     {
         var reader = new FrameReader(body.Span);
-        return new VoteReply(reader.Int64(), (byte)reader.Int64());
+        return new VoteReply(Term: reader.Int64(), Response: (byte)reader.Int64());
     }
 
     private static string? ReadTakeOverReply(ReadOnlyMemory<byte> body) =>
         body.IsEmpty ? null : System.Text.Encoding.UTF8.GetString(body.Span);
 
+    /// <summary>
+    /// Parses the reply to <see cref="ConfirmAsync"/>, in which an index of 0 means no confirmation. <c>Clock</c> is
+    /// the other node's wall clock and <c>Time</c> its cluster time, in milliseconds since 1970; each is 0 if it sent
+    /// none.
+    /// </summary>
     private static (ReadIndexReply? ReadIndex, long Clock, long Time) ReadConfirmReply(ReadOnlyMemory<byte> body)
     {
         var reader = new FrameReader(body.Span);
-        var readIndex = new ReadIndexReply(reader.Int64(), reader.Int64());
+        var readIndex = new ReadIndexReply(Index: reader.Int64(), LastIndex: reader.Int64());
         var clock = reader.Remaining > 0 ? reader.Int64() : 0;
         return (readIndex.Index > 0 ? readIndex : null, clock, reader.Remaining > 0 ? reader.Int64() : 0);
     }

@@ -11,14 +11,16 @@ internal sealed class PeerSocket : IDisposable
 
     private PeerSocket(Socket socket) => _socket = socket;
 
-    /// <summary>What the other node said of its history.</summary>
+    /// <summary>
+    /// What the other node said in the handshake about its history, such as the time of the first write.
+    /// </summary>
     public Lineage Lineage { get; set; }
 
     /// <summary>
     /// Whether the other end has closed the connection. It never sends unrequested data, so a readable socket means
     /// that.
     /// </summary>
-    public bool IsClosedByPeer => _socket.Poll(0, SelectMode.SelectRead);
+    public bool IsClosedByPeer => _socket.Poll(microSeconds: 0, SelectMode.SelectRead);
 
     /// <summary>The address of the other end.</summary>
     public EndPoint Remote => _socket.RemoteEndPoint!;
@@ -30,7 +32,10 @@ internal sealed class PeerSocket : IDisposable
     public static async ValueTask<PeerSocket> ConnectAsync(PeerHost host, CancellationToken token) =>
         new(await host.ConnectAsync(token).ConfigureAwait(false));
 
-    /// <summary>Protects all that follows.</summary>
+    /// <summary>
+    /// Runs the TLS handshake, in which the other end must prove that it is the member <paramref name="to"/>. All later
+    /// traffic is encrypted.
+    /// </summary>
     /// <exception cref="IOException">The other end is not that node.</exception>
     public async ValueTask ProtectAsync(Member to, IPeerProtection protection, CancellationToken token) =>
         _protected = await protection.ProtectAsync(new NetworkStream(_socket), to, token).ConfigureAwait(false);

@@ -11,7 +11,7 @@ namespace RaftCluster.Node.Consensus.Voting;
 /// the node, and carries out the returned steps, so a seed can replay any election. Not thread-safe. </para>
 /// </summary>
 /// <param name="self">The node's name.</param>
-/// <param name="mode">Who decides that it stands.</param>
+/// <param name="mode">Whether it stands automatically, or only when an operator requests it.</param>
 /// <param name="timeout">The election timeout.</param>
 /// <param name="random">Returns random numbers from 0 up to 1.</param>
 internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan timeout, Func<double> random)
@@ -106,7 +106,10 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
         return _poll is { } preVote ? ContinuePreVote(preVote, view, now) : BeginPreVote(dueAt, view, now);
     }
 
-    /// <summary>Decides on a candidate's request.</summary>
+    /// <summary>
+    /// Decides on a candidate's request. <c>Agree</c> grants a pre-vote. <c>Vote</c> grants nothing yet: the library
+    /// then decides by the term, the log and any earlier vote.
+    /// </summary>
     public VoteVerdict Respond(in VoteRequest request, in NodeView view, TimeSpan now)
     {
         // A node with an empty folder may have lost what it acknowledged, so it votes only to bootstrap a cluster.
@@ -123,8 +126,8 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
             return VoteVerdict.Refuse;
         }
 
-        // A hand-over wins despite leader contact, unless the successor's log is behind: then the leader has abandoned
-        // that order.
+        // A leader's chosen successor wins despite leader contact, unless its log is behind: then the leader has
+        // abandoned the hand-over. Its term must be the next one, or this node's if that was already raised.
         var isUpToDate = (request.LastTerm, request.LastIndex).CompareTo((view.LastTerm, view.LastIndex)) >= 0;
         if (request.Kind == VoteKind.HandedOver && isUpToDate && request.Term - view.Term is 0 or 1)
         {
@@ -190,7 +193,10 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
         return null;
     }
 
-    /// <summary>Whether the library may raise the term now. Every path to an election passes this check.</summary>
+    /// <summary>
+    /// Whether the library may raise the term now. Every path to an election passes this check. A clearance ends when
+    /// its time is up, the term changes, or a leader is heard, which a hand-over expects and ignores.
+    /// </summary>
     public bool IsCleared(in NodeView view, TimeSpan now) =>
         _clearance is { } given
         && given.Term == view.Term
@@ -203,6 +209,7 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
     /// </summary>
     public Poll BeginElection(long term, in NodeView view, TimeSpan now)
     {
+        // The clearance was given in the previous term, and says whether this election is a hand-over.
         var kind = _clearance is { } given && given.Term == term - 1 ? given.Kind : VoteKind.Vote;
         _clearance = null;
         _poll = NewPoll(PollKind.Vote, new VoteRequest(kind, term, view.LastIndex, view.LastTerm), view, now);
@@ -236,6 +243,8 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
             _lastContactAt = view.LastContactAt;
             _failures = 0;
             _pausedUntil = default;
+
+            // Only an election that is still cleared, as a hand-over is, continues to hold off the next pre-vote.
             _electingUntil = IsCleared(view, now) ? _electingUntil : default;
         }
 
@@ -287,6 +296,7 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
 
     private Step ContinuePreVote(Poll poll, in NodeView view, TimeSpan now)
     {
+        // A poll counts as lost once the term or the leader contact has changed. IsWon is null while it is open.
         var isWon = IsOutdated(poll, view) || !MayCampaign(view, now) ? false : poll.IsWon(now);
         if (isWon is null)
         {
@@ -312,6 +322,7 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
         return Next(view, now);
     }
 
+    // Waits for the votes. At the end, Step.Count passes them to the library, which leads if they are a majority.
     private Step ContinueElection(Poll poll, in NodeView view, TimeSpan now)
     {
         var isWon = view.Term != poll.Request.Term ? false : poll.IsWon(now);
@@ -323,7 +334,7 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
         if (!isWon.Value)
         {
             OnPollLost(poll, view, now);
-            return new Step.Count(poll.Request.Term, []);
+            return new Step.Count(poll.Request.Term, Votes: []);
         }
 
         // With more than three voters, confirm the votes in a second poll. A voter may lose its disk after voting, and
@@ -361,10 +372,10 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
         }
         else if (poll.LastContactAt == view.LastContactAt)
         {
-            // Back off exponentially, because frequent polls gain nothing. The random factor separates two candidates
-            // that split the votes.
+            // No leader was heard meanwhile, so this node will try again. Back off exponentially, from half a slot for
+            // each rank up to the timeout. The random factor separates two candidates that split the votes.
             var first = _slot * (1 + RankOf(self, LastLeader(view), view.Voters)) / 2;
-            var pause = Backoff.Of(Math.Min(_failures++, 10), first, timeout);
+            var pause = Backoff.Of(retries: Math.Min(_failures++, 10), first, max: timeout);
             _pausedUntil = now + (pause * (0.5 + random()));
         }
     }
@@ -379,6 +390,8 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
             LastContactAt = view.LastContactAt,
             IsBootstrap = view.Disk == DiskState.New,
             Deadline = now + (timeout * 2),
+            // Until this time a majority is not enough while a response is missing, because that voter may veto the
+            // poll.
             WaitsForAllUntil = kind switch
             {
                 // An operator's request would time out during a long wait, and the connections are open by then.
@@ -395,7 +408,8 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
 
     private bool MayCampaign(in NodeView view, TimeSpan now)
     {
-        // As a last resort a drained node campaigns, because it may be the only one with the newest entries.
+        // A drained node campaigns only after a long time without a leader, because it may be the only one with the
+        // newest entries.
         if (
             Disqualification(view) is not null
             || (IsDrained && now - SilentSince(view) < timeout * TimeoutsOfLastResort)
@@ -404,14 +418,16 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
             return false;
         }
 
-        // On an operator's request it polls anyway, so that the voters' responses show why it is not elected.
+        // A node that could not vote for itself, by what others have reported, does not campaign. On an operator's
+        // request it polls anyway, so that the voters' responses show why it is not elected.
         var request = new VoteRequest(VoteKind.Vote, view.Term + 1, view.LastIndex, view.LastTerm);
         if (!IsCampaignRequested && view.Floor?.Admits(request) == false)
         {
             return false;
         }
 
-        // A leader that was deposed by a failed election campaigns again, even in manual mode.
+        // This node was the last leader, and another node's election raised the term without producing a new one. It
+        // then campaigns again, even in manual mode.
         var isDeposed = view.Term > _lastLed?.Term && LastLeader(view) == self;
         return mode == FailoverMode.Automatic || IsCampaignRequested || isDeposed;
     }

@@ -20,13 +20,18 @@ internal enum DiskState
 /// know less, if it was rolled back.
 /// </summary>
 /// <param name="Committed">A committed entry, which every leader must have.</param>
-/// <param name="ForgottenTerm">Up to which term the node may have given votes that it has forgotten.</param>
+/// <param name="ForgottenTerm">
+/// Up to which term the node may have given votes that it has forgotten; 0 if it has forgotten none.
+/// </param>
 internal sealed record VoteFloor(LogMark Committed, long ForgottenTerm)
 {
     /// <summary>No restriction.</summary>
-    public static VoteFloor None { get; } = new(default, 0);
+    public static VoteFloor None { get; } = new(Committed: default, ForgottenTerm: 0);
 
-    /// <summary>Whether a candidate meets this minimum.</summary>
+    /// <summary>
+    /// Whether a candidate meets this minimum. Its log must reach the committed entry, and its term must be after the
+    /// forgotten one, or the node could vote twice in a term. A pre-vote is no vote, so its term does not matter.
+    /// </summary>
     public bool Admits(in VoteRequest request) =>
         !new LogMark(request.LastTerm, request.LastIndex).IsBefore(Committed)
         && (request.Kind == VoteKind.PreVote || ForgottenTerm == 0 || request.Term > ForgottenTerm);

@@ -16,7 +16,10 @@ internal enum PollKind
     /// <summary>The real vote.</summary>
     Vote,
 
-    /// <summary>A check that those who voted for the candidate still know their vote.</summary>
+    /// <summary>
+    /// A check that those who voted for the candidate still know their vote. One that has lost its disk meanwhile might
+    /// follow the old leader again.
+    /// </summary>
     Confirmation,
 }
 
@@ -51,7 +54,10 @@ internal sealed class Poll(PollKind kind, VoteRequest request, string self, stri
 
     public int Majority => majority;
 
-    /// <summary>The candidate's last leader contact when the poll started. Later contact ends the poll.</summary>
+    /// <summary>
+    /// The candidate's last leader contact when the poll started. Later contact ends the poll. All times here count
+    /// from the node's start.
+    /// </summary>
     public TimeSpan? LastContactAt { get; init; }
 
     /// <summary>
@@ -60,7 +66,9 @@ internal sealed class Poll(PollKind kind, VoteRequest request, string self, stri
     /// </summary>
     public bool IsBootstrap { get; init; }
 
-    /// <summary>Until then a majority is not enough while a response is missing.</summary>
+    /// <summary>
+    /// Until then a majority is not enough while a response is missing, because the missing voter may veto the poll.
+    /// </summary>
     public TimeSpan WaitsForAllUntil { get; init; }
 
     /// <summary>The poll is lost if it is still open then.</summary>

@@ -11,16 +11,20 @@ internal abstract record Step
     /// <summary>Stop naming the silent leader, so that requests wait for the next one.</summary>
     public sealed record ForgetLeader : Step;
 
-    /// <summary>Send the poll's request to the other voters, and add their responses to the poll.</summary>
+    /// <summary>
+    /// Send the poll's request to the other voters, and add their responses to the poll. A poll is one round of a
+    /// candidate's requests, such as for pre-votes.
+    /// </summary>
     public sealed record SendPoll(Poll Poll) : Step;
 
     /// <summary>
-    /// Have the library raise the term and vote for this node. A majority agreed to that in this poll.
+    /// Have the Raft library (DotNext) raise the term and vote for this node. A majority agreed to that in this poll.
     /// </summary>
     public sealed record Campaign(Poll ClearedBy) : Step;
 
     /// <summary>
-    /// The election of a term has ended. Pass these votes to the library; there are none if it was lost.
+    /// The election of a term has ended. Pass the names of those who voted for this node to the library; there are
+    /// none if it was lost.
     /// </summary>
     public sealed record Count(long Term, string[] Votes) : Step;
 }

@@ -11,6 +11,10 @@ namespace RaftCluster.Node.Consensus.Writes;
 /// Otherwise it runs on a low-priority thread, because the cluster's writes wait for a follower's log writes and
 /// responses, not for its rows. </para>
 /// </summary>
+/// <remarks>
+/// Callers wait for a log index at <c>progress.Applied</c>, and for a revision at <c>revisions</c>. <c>Advance</c>
+/// wakes them, and <c>Reached</c> is the value of its last call.
+/// </remarks>
 internal sealed class ApplyLoop(
     IRaftLog log,
     IStateMachine machine,
@@ -23,6 +27,7 @@ internal sealed class ApplyLoop(
     Action<int, string> stop
 ) : IThreadPoolWorkItem
 {
+    /// <summary>How many bytes of entries are read from the log at a time.</summary>
     private const int ReadBytes = 4 << 20;
 
     /// <summary>
@@ -32,7 +37,8 @@ internal sealed class ApplyLoop(
     private const int MaxEntriesBehind = 16;
 
     /// <summary>
-    /// The same limit in bytes. A caller that starts to wait while an entry is being applied must wait for its end.
+    /// The same limit in bytes. It keeps large entries off the low-priority thread, because a caller that starts to
+    /// wait can't speed up the entry that is being applied.
     /// </summary>
     private const int MaxBytesBehind = 64 << 10;
 
@@ -72,7 +78,7 @@ internal sealed class ApplyLoop(
     public Action<long>? TermApplied { private get; init; }
 
     // Whether to apply at normal priority: a caller waits, or the backlog is too large.
-    private bool IsAwaited =>
+    private bool IsUrgent =>
         progress.Committed - progress.Applied.Reached > MaxEntriesBehind
         || progress.Applied.IsAwaited
         || revisions.IsAwaited
@@ -86,7 +92,7 @@ internal sealed class ApplyLoop(
         {
             // Decide under the lock: a new waiter is either seen now, or its Hurry finds the runner that is started
             // below.
-            var next = IsAwaited ? Runner.Pool : Runner.LowPriority;
+            var next = IsUrgent ? Runner.Pool : Runner.LowPriority;
             _hasMore = true;
             if (_runner == Runner.None || (_runner == Runner.LowPriority && next == Runner.Pool))
             {
@@ -212,6 +218,7 @@ internal sealed class ApplyLoop(
                 }
 
                 var started = time.GetTimestamp();
+                // The applied time is that of the last write, so it is 0 before the first.
                 var isFirstWrite = entry.Kind == LogEntryKind.Command && machine.Applied.Time == 0;
                 var outcomes = machine.Apply(
                     entry.Index,
@@ -226,6 +233,7 @@ internal sealed class ApplyLoop(
 
                 applied = entry.Index;
                 states.Applied(machine.Applied);
+                // If the pool has taken over meanwhile, a caller waits, and the pool wakes it (see above).
                 if (_runner == runner)
                 {
                     revisions.Advance(machine.Applied.Revision);

@@ -12,11 +12,13 @@ namespace RaftCluster.Node.Consensus.Writes;
 /// <param name="store">The rows.</param>
 /// <param name="diskSpace">The free space on this node's disk. The argument says whether to measure it again.</param>
 /// <param name="majority">
-/// The voter with the least space in the majority with the most; null when none has reported.
+/// The voter whose disk limits a commit: of the majority with the most free space, the one with the least. Null when
+/// no voter has reported.
 /// </param>
 /// <remarks>
-/// A cost is the disk space in bytes that applying a transaction needs (<see cref="EntryCost"/>). The reserve, the
-/// working space and the margin are explained at <see cref="DiskSpace"/>.
+/// A cost is the disk space in bytes that applying a transaction needs (<see cref="EntryCost"/>). The reserve is the
+/// space that is to stay free, and the margin is the part of it that even removals leave free. The working space is
+/// what the store needs to rewrite its files. A disk is low if it has less than the reserve and the working space.
 /// </remarks>
 internal sealed class DiskAdmission(
     string self,
@@ -70,6 +72,7 @@ internal sealed class DiskAdmission(
 
         try
         {
+            // Without this, a broken invariant would end the process before the handler below could catch it.
             using var tolerance = Invariant.Tolerate();
             // Estimates read the rows. While earlier entries are not applied, the rows are outdated, so estimate only
             // the first proposal.
@@ -77,8 +80,8 @@ internal sealed class DiskAdmission(
         }
         catch (Exception unread) when (unread is StorageException or ObjectDisposedException or InvariantException)
         {
-            // The node is stopping, or a caller has cancelled and reused its buffer. A real fault shows when the entry
-            // is applied.
+            // The node is stopping, or a caller has cancelled and reused its buffer. Let the first proposal pass
+            // without an estimate: a real fault shows when the entry is applied.
             return 1;
         }
     }
@@ -105,6 +108,7 @@ internal sealed class DiskAdmission(
             var maxCost = accepted is null
                 ? disk.MaxCostFor(transaction)
                 : Math.Min(disk.MaxTogether, disk.MaxCostFor(transaction));
+            // A rough estimate is faster, because it need not look up each row. A low disk needs the exact one.
             var toleratedOverestimate = disk.IsLow ? 0 : disk.MaxTogether / 4;
             var cost = accepted ?? new EntryCost(rows, Math.Max(maxCost, disk.MaxTogether), toleratedOverestimate);
             cost.Add(transaction);
@@ -161,15 +165,16 @@ internal sealed class DiskAdmission(
     private readonly record struct Disk(string Node, long Free, DiskSpace Local, bool IsLow, long Unwritten)
     {
         /// <summary>
-        /// The limit for one transaction. A fraction of the remaining space is always allowed, so that a low disk can
-        /// be cleared.
+        /// The limit for one transaction: half of what is left beyond the working space. An eighth of all that is left
+        /// is always allowed, so that a low disk can be cleared.
         /// </summary>
         public long MaxAlone =>
             Math.Max(Math.Max((Left - Local.Working) / 2, Left / 8), IsLow ? 0 : AlwaysAllowedBytes);
 
         /// <summary>
-        /// The limit for transactions that share an entry. It leaves the reserve untouched: writes that can wait must
-        /// not use it, and followers report their space late.
+        /// The limit for transactions that share an entry: a quarter of what is left beyond the working space and the
+        /// reserve, but enough for ordinary writes. It spares the reserve because writes that can wait must not use it,
+        /// and followers report their space late.
         /// </summary>
         public long MaxTogether =>
             Math.Max((Left - Local.Working - Local.Reserve) / 4, Math.Min(MaxAlone, AlwaysAllowedBytes));

@@ -12,10 +12,10 @@ internal sealed class PendingProposal(ReadOnlyMemory<byte> transaction, Durabili
 
     public Durability Durability => durability;
 
-    /// <inheritdoc cref="EntryCost.MaxCostOf(ReadOnlySpan{byte})"/>
+    /// <summary>An upper bound on the disk space that applying it needs, whatever the rows are.</summary>
     public long WorstCost { get; init; }
 
-    /// <summary>Why it was left out of the next entry; null when it is not rejected.</summary>
+    /// <summary>Set if it was left out of the next entry for lack of disk space; otherwise null.</summary>
     public Proposal.NoSpace? Rejection { get; set; }
 
     /// <summary>The batch it travels in; null while it waits.</summary>
@@ -27,10 +27,12 @@ internal sealed class PendingProposal(ReadOnlyMemory<byte> transaction, Durabili
 }
 
 /// <summary>
-/// The proposals that share a log entry, and the request id by which the applied entry is matched to them.
+/// The proposals that share a log entry, and the request id by which the applied entry is matched to them. Its times
+/// are timestamps of the monotonic clock.
 /// </summary>
 internal sealed class Batch(RequestId id, PendingProposal[] proposals)
 {
+    // Only a limited number of entries may be in flight. This is 1 while the batch holds one of those slots.
     private int _slotHeld = 1;
     private int _waiting = proposals.Length;
 
@@ -44,7 +46,7 @@ internal sealed class Batch(RequestId id, PendingProposal[] proposals)
     /// <summary>When its entry was made.</summary>
     public long ProposedAt { get; set; }
 
-    /// <summary>When the application of its entry began; 0 when it is not known to have.</summary>
+    /// <summary>When this node started to apply its entry; 0 until that is reported.</summary>
     public long AppliedFrom { get; set; }
 
     /// <summary>When that ended; 0 unless tracing is on.</summary>

@@ -20,10 +20,14 @@ internal static class ProposalSpan
     )
     {
         using var span = NodeTrace.Begin(Spans.Propose);
+
+        // The callback captures the queued proposal, whose batch later has the times of its entry.
         PendingProposal? pending = null;
         var response = await proposer
             .ProposeAsync(transaction, durability, queued => pending = queued, cancellation, deferred)
             .ConfigureAwait(false);
+
+        // The request is not sampled, so nothing is recorded.
         if (span is not { IsAllDataRequested: true })
         {
             return response;
@@ -34,6 +38,8 @@ internal static class ProposalSpan
         if (pending?.Batch is { } batch)
         {
             _ = span.SetTag(SpanAttributes.BatchTransactions, batch.Proposals.Length);
+
+            // AppliedFrom and AppliedBy are the timestamps at which applying the entry started and ended; 0 if unknown.
             if (response is Proposal.Done && batch.AppliedBy > 0)
             {
                 NodeTrace.RecordFinished(Spans.Commit, span, batch.ProposedAt, batch.AppliedFrom, time);

@@ -24,6 +24,7 @@ internal sealed partial class Proposer
             foreach (var proposal in _waiting)
             {
                 bytes += proposal.Transaction.Length;
+                // The first proposal is taken whatever its size. Otherwise a large one would block the queue.
                 if (
                     next.Count == EntryCodec.MaximumTransactions
                     || (next.Count > 0 && bytes > options.MaximumBatchBytes)
@@ -40,6 +41,10 @@ internal sealed partial class Proposer
     }
 
     /// <summary>Removes proposals from the queue, skipping those whose callers have cancelled meanwhile.</summary>
+    /// <param name="admitted">
+    /// The first proposals from <see cref="TryAcquireSlot"/>, whose disk space was since checked outside the lock.
+    /// Those that don't fit on the disk have a rejection.
+    /// </param>
     /// <returns>
     /// The batch of those that are not rejected; null when none is left, in which case the slot is released.
     /// </returns>
@@ -50,6 +55,7 @@ internal sealed partial class Proposer
             var taken = new List<PendingProposal>(admitted.Length);
             foreach (var proposal in admitted)
             {
+                // The proposals are in queue order, so one that is not at the head was cancelled and removed.
                 if (!_waiting.TryPeek(out var first) || first != proposal)
                 {
                     continue;
@@ -91,6 +97,10 @@ internal sealed partial class Proposer
         }
     }
 
+    /// <summary>
+    /// Ends a proposal whose caller no longer waits. If it is still queued, it is not applied. If it is already in a
+    /// batch, its outcome is unknown.
+    /// </summary>
     private void Cancel(PendingProposal pending)
     {
         lock (_gate)
@@ -109,13 +119,18 @@ internal sealed partial class Proposer
 
         if (pending.TrySetResult(new Proposal.Unknown("not committed within the caller's deadline")))
         {
+            // The batch is forgotten once none of its callers waits.
             Abandon(pending.Batch);
         }
     }
 
-    /// <summary>Removes a waiting proposal from the queue. It was certainly never proposed.</summary>
+    /// <summary>
+    /// Removes a waiting proposal from the queue. It was certainly never proposed, so it is rejected as overloaded.
+    /// Called under the lock.
+    /// </summary>
     private void RemoveFromQueue(PendingProposal pending)
     {
+        // A queue can't remove from its middle, so rotate it once and leave this proposal out.
         var before = _waiting.Count;
         for (var at = 0; at < before; at++)
         {

@@ -17,9 +17,9 @@ namespace RaftCluster.Node.Consensus.Writes;
 /// <param name="log">The log.</param>
 /// <param name="leaderTerm">The term this node leads in.</param>
 /// <param name="isApplied">Whether all that is committed is applied here.</param>
-/// <param name="versions">Checks that entries of a format may be proposed.</param>
-/// <param name="matches">What the voters have on their disks.</param>
-/// <param name="options">The bounds.</param>
+/// <param name="versions">Raises the cluster's state version when an entry's format needs that.</param>
+/// <param name="matches">How far each voter has the log on its disk.</param>
+/// <param name="options">The limits of the queue and of the entries in flight.</param>
 /// <param name="time">The clock.</param>
 /// <remarks>
 /// A proposal waits in a queue (Proposer.Queue.cs), and leaves it in a batch, which becomes one entry. A batch holds
@@ -96,17 +96,21 @@ internal sealed partial class Proposer(
         bool deferred = false
     )
     {
+        // A new leader accepts proposals only once it has committed an entry of its own term.
         if (_paused || !raft.LeadsWithCommit)
         {
             return Record(new Proposal.NotLeader());
         }
 
-        // A format that every node can apply needs no check of the members.
+        // A format that every node can apply needs no check of the members. Until this node's first write has passed,
+        // all are checked, because a new cluster must first get its state version.
         var format = EntryCodec.FormatOf(transaction.Span);
         if (format > options.FirstStateVersion || versions.ChecksEveryWrite)
         {
             var allowing = versions.AllowAsync(format, cancellation);
-            deferred &= allowing.IsCompleted; // Otherwise the caller may have called ProposeWaiting already.
+            // If this has to wait, the caller's ProposeWaiting may come before the proposal is queued. So it is then
+            // not deferred.
+            deferred &= allowing.IsCompleted;
             if (await allowing.ConfigureAwait(false) is { } rejection)
             {
                 return Record(rejection);
@@ -163,6 +167,7 @@ internal sealed partial class Proposer(
             : response;
     }
 
+    // Counts the outcome in the metrics.
     private Proposal Record(Proposal response)
     {
         options.Measures.RecordOutcome(response);
@@ -234,6 +239,7 @@ internal sealed partial class Proposer(
             return;
         }
 
+        // When applying the entry started and ended, for traces.
         batch.AppliedFrom = started;
         batch.AppliedBy = NodeTrace.IsOn ? time.GetTimestamp() : 0;
 
@@ -252,7 +258,8 @@ internal sealed partial class Proposer(
         {
             while (TryAcquireSlot() is { } next)
             {
-                // Outside the lock, since it may read rows.
+                // Check the disk space, outside the lock because that may read rows. The first "admitted" proposals are
+                // then accepted or rejected, and the others wait for a later entry.
                 var admitted = Admission?.Admit(CollectionsMarshal.AsSpan(next), isApplied()) ?? next.Count;
                 if (TakeBatch(CollectionsMarshal.AsSpan(next)[..admitted]) is { } batch)
                 {
@@ -262,7 +269,7 @@ internal sealed partial class Proposer(
         }
         catch (Exception failure) when (failure is not ObjectDisposedException)
         {
-            // The slot is never released, so this node would keep leading and never write again.
+            // End the node: the slot would never be released, so it would keep leading and never write again.
             BackgroundTasks.Report("proposer", OnFailure.EndNode, failure);
         }
     }
@@ -368,6 +375,7 @@ internal sealed partial class Proposer(
 
     private async Task AcceptOnSyncAsync(Batch batch, long index, long term)
     {
+        // False means that the entry was truncated before it reached the disk.
         if (!await log.SyncAsync(index).ConfigureAwait(false))
         {
             return;

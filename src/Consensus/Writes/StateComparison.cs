@@ -20,6 +20,8 @@ internal sealed class StateComparison(
 
     // A ring of this node's recent states: an entry's state is in the slot of its index modulo the length.
     private readonly StateAt[] _states = new StateAt[HistoryLength];
+
+    // A leader's state at an entry that this node had not applied yet when it arrived.
     private (string Leader, StateAt State) _pendingCheck = ("", default);
 
     /// <summary>This node's current state, which it sends to the others when it leads.</summary>
@@ -60,6 +62,7 @@ internal sealed class StateComparison(
     /// <summary>Checks the state that a leader has sent.</summary>
     public void CheckLeaderState(string leader, in StateAt leaderState)
     {
+        // The leader has sent no state.
         if (leaderState.Index == 0)
         {
             return;
@@ -68,7 +71,7 @@ internal sealed class StateComparison(
         lock (_gate)
         {
             var localState = _states[leaderState.Index % HistoryLength];
-            // The ring lacks the position at startup, or after a snapshot.
+            // The ring lacks the entry at startup, or after a snapshot. The current state may then be of that entry.
             localState = localState.Index == leaderState.Index ? localState : Now;
             if (localState.Index == leaderState.Index)
             {
@@ -76,7 +79,8 @@ internal sealed class StateComparison(
             }
             else if (leaderState.Index > applied().Index && applied().Index >= _pendingCheck.State.Index)
             {
-                // Compare it when this node reaches that entry. Until then, later states from the leader are ignored.
+                // The leader is ahead, and no earlier check is pending. Compare it when this node reaches that entry.
+                // Until then, later states from the leader are ignored, or a lagging node would never reach one.
                 _pendingCheck = (leader, leaderState);
             }
         }

@@ -9,9 +9,9 @@ namespace RaftCluster.Node.Consensus.Writes;
 /// with it the origin: a random number that distinguishes the cluster's history from others.
 /// </summary>
 /// <remarks>
-/// A new cluster has two stages. At first it only may be new: this node started with an empty log, and must lead before
-/// it can tell. If some member has then not reported its version, the log records the cluster as undecided, until all
-/// have.
+/// A node that starts with an empty log can't tell whether the cluster is new (<see cref="MayBeNew"/>), until it leads
+/// and finds no write. It then sets the version, if all members have reported theirs. If not, the log records the
+/// cluster as undecided (<see cref="IsUndecided"/>), and a leader sets the version once they have.
 /// </remarks>
 internal sealed class StateVersionGate(
     ConsensusOptions options,
@@ -25,11 +25,13 @@ internal sealed class StateVersionGate(
 {
     private readonly AsyncLock _raising = new();
 
-    // An empty log alone proves nothing: the node may have lost its disk.
+    // Only "may", because a node that has lost its disk has an empty log too. It is false from the start if new
+    // clusters are not to raise their version (BeginsWithNewest), or there is no newer one than the first.
     private volatile bool _mayBeNew =
         options.BeginsWithNewest && options.StateVersion > options.FirstStateVersion && log.LastIndex == 0;
 
-    // Set before this node's first write passes. From then on, an origin can't claim to precede all writes.
+    // Set before this node's first write is allowed. From then on, a raise no longer reports that it precedes all
+    // writes.
     private volatile bool _hasAllowedWrite;
 
     /// <summary>The newest entry format that may be proposed.</summary>
@@ -86,11 +88,13 @@ internal sealed class StateVersionGate(
             // Raising to Undecided requests the newest version that all members support (see MembershipRules).
             var raise = new MemberChange.Raise(ClusterConfiguration.Undecided)
             {
+                // Stop at the version of the release that created the cluster, so that a downgrade stays possible.
                 MaximumIfNew = options.BegunWith,
                 PrecedesWrites = await HasNoWritesAsync(cancellation).ConfigureAwait(false),
             };
             var response = await Change(raise, cancellation).ConfigureAwait(false);
             _mayBeNew &= response is not MembershipResponse.Done;
+            // A rejection leaves the version as it is, and must not hold up the writes.
             return response is MembershipResponse.Done or MembershipResponse.Rejected;
         }
         catch (OperationCanceledException) when (cancellation.IsCancellationRequested)
@@ -176,7 +180,8 @@ internal sealed class StateVersionGate(
             return false;
         }
 
-        // No write may overtake an origin that was drawn on the assumption that there is no write.
+        // Wait for a raise that is in progress. It may have reported that there is no write yet, so no write may
+        // overtake it.
         using var permit = await _raising.AcquireAsync(cancellation).ConfigureAwait(false);
         _hasAllowedWrite = true;
         return true;

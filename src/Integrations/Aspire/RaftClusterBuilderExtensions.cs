@@ -37,6 +37,7 @@ public static class RaftClusterBuilderExtensions
             throw new ArgumentException("A dataFolder needs a port: the data has the nodes' addresses.", nameof(port));
         }
 
+        // The first half are the HTTP ports, and the second half the peer ports.
         var ports = port is { } first ? [.. Enumerable.Range(first, 2 * nodes)] : FreePorts.Find(2 * nodes);
         var addresses = Enumerable
             .Range(0, nodes)
@@ -53,12 +54,17 @@ public static class RaftClusterBuilderExtensions
                 }
             )
             .ExcludeFromManifest();
+
+        // When the app is published instead of run, no nodes are started.
         if (!builder.ExecutionContext.IsRunMode)
         {
             return cluster;
         }
 
         _ = builder.Services.AddKeyedSingleton<TemporaryFolder>(name);
+
+        // The cluster has no process of its own. It announces its connection string and counts as running once all its
+        // nodes are healthy.
         var started = addresses.ConvertAll(address => AddNode(cluster, address, addresses, dataFolder));
         return cluster.OnInitializeResource(
             async (resource, initializing, cancellationToken) =>
@@ -80,6 +86,7 @@ public static class RaftClusterBuilderExtensions
         );
     }
 
+    /// <summary>Adds the process of one node.</summary>
     /// <returns>The name of the node's resource.</returns>
     private static string AddNode(
         IResourceBuilder<RaftClusterResource> cluster,

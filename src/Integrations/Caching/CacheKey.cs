@@ -6,10 +6,12 @@ namespace RaftCluster.Extensions.Caching;
 
 /// <summary>
 /// Derives the row keys of a cache entry. All start with the instance name, so a token limited to that prefix covers
-/// them. Only generated keys have a tilde after it.
+/// them. The keys that this type generates continue with a tilde, as in <c>app:~key/HASH</c>. A caller's key that
+/// starts with a tilde is hashed too, so that it can't collide with them.
 /// </summary>
 internal readonly record struct CacheKey(string Instance, string Key)
 {
+    /// <summary>The maximum length of a row key, in bytes of UTF-8.</summary>
     private const int MaxLength = 1024;
 
     /// <summary>
@@ -25,8 +27,13 @@ internal readonly record struct CacheKey(string Instance, string Key)
 
     private string FullKey { get; } = Instance + Key;
 
+    /// <summary>The start of generated keys: the instance name, or nothing if a row key can't start with it.</summary>
     private string InstancePrefix => Instance.Length <= MaxInstanceLength && IsPlain(Instance) ? Instance : "";
 
+    /// <summary>
+    /// Whether a text can be a row key as it is: it is not empty or too long, does not start with a tilde, and has no
+    /// control characters or surrogates.
+    /// </summary>
     private static bool IsPlain(string key) =>
         key is [not '~', ..]
         && !key.AsSpan().ContainsAnyInRange('\0', '\u001f')

@@ -17,7 +17,7 @@ internal sealed class CacheTable(RaftClusterClient client, string name, TimeSpan
     internal async Task<Row?> GetAsync(string key, CancellationToken cancellationToken) =>
         (await OrNothingAsync(_rows.GetAsync(key, _read, cancellationToken)))?.Row;
 
-    /// <returns>Null if another write during this call has replaced it.</returns>
+    /// <returns>The write; null if a later write has replaced it before this call could confirm it.</returns>
     internal async Task<PutResult.Written?> PutAsync(
         string key,
         CacheRow row,
@@ -67,8 +67,8 @@ internal sealed class CacheTable(RaftClusterClient client, string name, TimeSpan
         _rows.ListAsync(new RangeQuery { Prefix = prefix, KeysOnly = true }, _read, cancellationToken);
 
     /// <summary>
-    /// Whether a later write superseded this one. The row is then the same whether or not the first attempt was
-    /// applied.
+    /// Whether a node has rejected the client's retry because the row was written after the first attempt began. That
+    /// later write has replaced the row, so it is the same whether or not the first attempt was applied.
     /// </summary>
     private static bool IsSuperseded(OutcomeUnknownException repeated) =>
         repeated.Problem is { Code: "copies-timeout", Field: "Idempotency-Repeat" };
@@ -87,12 +87,14 @@ internal sealed class CacheTable(RaftClusterClient client, string name, TimeSpan
         };
         var json = row.ToJson();
         var result = await OrNothingAsync(_rows.PutAsync(key, json, options, cancellationToken));
+        // The table is missing.
         if (result is null)
         {
             await CreateAsync(cancellationToken);
             result = await _rows.PutAsync(key, json, options, cancellationToken);
         }
 
+        // Only a table without a leader reports how many copies were written.
         return result is PutResult.Written { Copies: not null } written
             ? written
             : throw new InvalidOperationException(
@@ -103,10 +105,14 @@ internal sealed class CacheTable(RaftClusterClient client, string name, TimeSpan
     private async Task CreateAsync(CancellationToken cancellationToken)
     {
         var table = new TableDefinition { Leaderless = new() };
-        var once = _write with { When = Precondition.Absent };
+        // If another process has just created the table, the condition fails, which is ignored.
+        var ifAbsent = _write with
+        {
+            When = Precondition.Absent,
+        };
         try
         {
-            _ = await client.Tables.DefineAsync(name, table, once, cancellationToken);
+            _ = await client.Tables.DefineAsync(name, table, ifAbsent, cancellationToken);
         }
         catch (RaftClusterException rejected) when (rejected.Problem is { Code: "forbidden" } problem)
         {
@@ -117,6 +123,7 @@ internal sealed class CacheTable(RaftClusterClient client, string name, TimeSpan
         }
     }
 
+    /// <summary>Awaits a call. Returns null if the table is missing, or if a retry has found no row.</summary>
     private static async Task<T?> OrNothingAsync<T>(Task<T> call)
         where T : class
     {

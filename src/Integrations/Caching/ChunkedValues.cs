@@ -4,8 +4,9 @@ using RaftCluster.Client;
 namespace RaftCluster.Extensions.Caching;
 
 /// <summary>
-/// Stores values that are too large for one row as several chunks. Each value has a unique id, and its entry is written
-/// after its chunks, so a reader never gets a partial value or a mix of two.
+/// Stores cache values that are too large for one row as several chunks. The entry (the row under the cache key) then
+/// holds only the value's unique id and its number of chunks. It is written after its chunks, so a reader never gets a
+/// partial value or a mix of two. A chunk's key is <c>PREFIX/ID/NUMBER</c>, with one prefix for each cache key.
 /// </summary>
 internal sealed class ChunkedValues(CacheTable table)
 {
@@ -27,11 +28,15 @@ internal sealed class ChunkedValues(CacheTable table)
 
     private const int MaxChunkedKeys = 10_000;
 
-    /// <summary>The keys whose values were long when this process last read or wrote them.</summary>
+    /// <summary>
+    /// The keys whose values were long when this process last read or wrote them. It is only a hint, which makes a
+    /// write read the old entry first, so it is simply emptied when it grows too large.
+    /// </summary>
     private readonly ConcurrentDictionary<string, bool> _chunkedKeys = new();
 
     internal bool IsKnownChunked(CacheKey key) => !_chunkedKeys.IsEmpty && _chunkedKeys.ContainsKey(key.Row);
 
+    /// <summary>Writes a value's chunks. The caller then writes the entry.</summary>
     /// <returns>The entry that refers to the written chunks.</returns>
     internal async Task<CacheRow> WriteAsync(
         CacheKey key,
@@ -50,13 +55,15 @@ internal sealed class ChunkedValues(CacheTable table)
             foreach (var row in Keys(key, entry))
             {
                 var chunk = value[..Math.Min(ChunkLength, value.Length)];
-                _ = await table.PutAsync(row, new CacheRow(chunk, null, null, null, 0), timeToLive, cancellationToken);
+                _ = await table.PutAsync(row, BareRow(chunk), timeToLive, cancellationToken);
                 value = value[chunk.Length..];
             }
         }
         catch (Exception failed)
             when (failed is OperationCanceledException or RaftClusterException { Problem: not null })
         {
+            // No entry will refer to these chunks. Without a Problem no node has responded, so a cleanup would probably
+            // fail too.
             await RemoveAsync($"{key.ChunkPrefix}{entry.Id}/", CancellationToken.None);
             throw;
         }
@@ -82,6 +89,7 @@ internal sealed class ChunkedValues(CacheTable table)
         return value.ToArray();
     }
 
+    /// <summary>Extends the lifetime of a value's chunks along with that of its entry.</summary>
     internal async Task TouchAsync(CacheKey key, CacheRow entry, long now, CancellationToken cancellationToken)
     {
         foreach (var row in Keys(key, entry))
@@ -118,9 +126,9 @@ internal sealed class ChunkedValues(CacheTable table)
             var chunks = await table.ListKeysAsync(key.ChunkPrefix, cancellationToken).ToListAsync(cancellationToken);
             if (ownEntry.Parts > 0 && chunks.Exists(chunk => IdOf(chunk) != ownEntry.Id && IdOf(chunk) != replaced?.Id))
             {
-                // A concurrent writer may replace this entry without having seen it. Each writer marks itself finished
-                // and then lists again, so the last one sees them all.
-                var mark = new CacheRow(default, null, null, null, 0);
+                // There are chunks of a third value, so a concurrent writer may replace this entry without having seen
+                // it. Each writer marks itself finished and then lists again, so the last one sees them all.
+                var mark = BareRow(value: default);
                 var timeToLive = TimeSpan.FromMicroseconds(AbandonedAfterMicroseconds);
                 _ = await table.PutAsync(
                     $"{key.ChunkPrefix}{ownEntry.Id}/{Finished}",
@@ -144,6 +152,8 @@ internal sealed class ChunkedValues(CacheTable table)
             var current = row is null || row.Revision < written ? ownEntry : CacheRow.Read(row);
             foreach (var chunk in chunks.Where(chunk => IdOf(chunk) != current?.Id))
             {
+                // Other chunks may belong to a write that is still under way, so they go only when they are old.
+                // Revisions are timestamps here, in microseconds.
                 if (finished.Contains(IdOf(chunk)) || chunk.Revision < written - AbandonedAfterMicroseconds)
                 {
                     _ = await table.DeleteAsync(chunk.Key, cancellationToken);
@@ -159,7 +169,7 @@ internal sealed class ChunkedValues(CacheTable table)
     }
 
     /// <summary>Deletes the chunks of a large value that a small one has replaced without reading it first.</summary>
-    /// <remarks>A concurrent writer of a long value may lose its parts here. Its entry then reads as missing.</remarks>
+    /// <remarks>A concurrent writer of a large value may lose its chunks here, and it then reads as missing.</remarks>
     /// <param name="key">The entry's key.</param>
     /// <param name="written">The time of the short value's write.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
@@ -174,6 +184,8 @@ internal sealed class ChunkedValues(CacheTable table)
             }
 
             var row = await table.GetAsync(key.Row, cancellationToken);
+            // Keep the chunks of a large value that has replaced the small one since, and of any write that started
+            // later.
             var current = row?.Revision > written ? CacheRow.Read(row)?.Id : null;
             var older = chunks
                 .GroupBy(chunk => IdOf(key, chunk))
@@ -218,6 +230,10 @@ internal sealed class ChunkedValues(CacheTable table)
             _chunkedKeys.Clear();
         }
     }
+
+    /// <summary>The content of a chunk or a marker: only bytes, without the fields of an entry.</summary>
+    private static CacheRow BareRow(ReadOnlyMemory<byte> value) =>
+        new(value, Until: null, Sliding: null, Id: null, Parts: 0);
 
     private static string IdOf(CacheKey key, Row chunk) => chunk.Key[key.ChunkPrefix.Length..].Split('/')[0];
 

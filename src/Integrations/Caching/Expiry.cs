@@ -23,6 +23,7 @@ internal readonly record struct Expiry(long? Until, long? Sliding)
 #pragma warning restore CA2208
         }
 
+        // Null if there is no relative expiration. If there are both, the relative one wins.
         var until = now.ToUnixTimeMilliseconds() + Milliseconds(options.AbsoluteExpirationRelativeToNow);
         return new(
             until ?? options.AbsoluteExpiration?.ToUnixTimeMilliseconds(),
@@ -30,15 +31,21 @@ internal readonly record struct Expiry(long? Until, long? Sliding)
         );
     }
 
-    /// <summary>Whether an access must extend the expiry of a row with this much time left.</summary>
+    /// <summary>
+    /// Whether an access must extend the expiry of a row with this much time left. It must if less than the sliding
+    /// expiration is left, unless the absolute expiration would allow no more than the slack to be added. <paramref
+    /// name="now"/> is in Unix milliseconds.
+    /// </summary>
     internal bool MustSlide(TimeSpan? left, long now) =>
         Sliding is { } sliding
         && left is { } time
         && time.TotalMilliseconds < Math.Min(sliding, (Until ?? long.MaxValue) - now - Slack(sliding));
 
-    /// <summary>Returns the TTL for the entry's row, within the range that a node accepts.</summary>
-    /// <param name="now">The time.</param>
-    /// <param name="extraMs">Milliseconds to add.</param>
+    /// <summary>
+    /// Returns the TTL for the entry's row, within the range that a node accepts. Beyond the maximum it is infinite.
+    /// </summary>
+    /// <param name="now">The time in Unix milliseconds.</param>
+    /// <param name="extraMs">Milliseconds to add, so that the chunks of a long value outlive its row.</param>
     internal TimeSpan TimeToLive(long now, long extraMs = 0)
     {
         var idle = Sliding is { } sliding ? sliding + Slack(sliding) : long.MaxValue;
@@ -48,7 +55,10 @@ internal readonly record struct Expiry(long? Until, long? Sliding)
             : TimeSpan.FromMilliseconds(Math.Max(time + extraMs, MinTtlMs));
     }
 
-    /// <summary>A row lives a little longer than asked, so that most reads of a hot entry write nothing.</summary>
+    /// <summary>
+    /// How many milliseconds a row lives longer than its sliding expiration, so that most reads of a hot entry write
+    /// nothing.
+    /// </summary>
     private static long Slack(long sliding) => Math.Min(sliding / 32, 1000);
 
     private static long? Milliseconds(TimeSpan? time) =>

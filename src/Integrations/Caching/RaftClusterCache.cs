@@ -8,7 +8,8 @@ namespace RaftCluster.Extensions.Caching;
 
 /// <summary>
 /// A distributed cache in a table without a leader. Sliding expiration moves a row's expiry and writes no value, so it
-/// never brings back a removed or older entry.
+/// never brings back a removed or older entry. A short value is stored in its entry's row, whose <c>Parts</c> is then
+/// 0. A long value is split into chunks in further rows, and its entry has their <c>Id</c> and their number.
 /// </summary>
 public sealed class RaftClusterCache : IBufferDistributedCache
 {
@@ -17,6 +18,8 @@ public sealed class RaftClusterCache : IBufferDistributedCache
 
     private readonly CacheTable _table;
     private readonly ChunkedValues _chunkedValues;
+
+    // The short entries that this process last read or wrote. Replacing one of them leaves no chunks to remove.
     private readonly ShortEntries _short = new();
     private readonly string? _instance;
     private readonly TimeProvider _time;
@@ -136,15 +139,19 @@ public sealed class RaftClusterCache : IBufferDistributedCache
         var replaced = mayHaveChunks
             ? CacheRow.Read(await _table.GetAsync(cacheKey.Row, token).ConfigureAwait(false))
             : null;
+
+        // The result is null if a later write has replaced this one before it was confirmed.
         var written = await _table.PutAsync(cacheKey.Row, entry, expiry.TimeToLive(Now), token).ConfigureAwait(false);
         if (mayHaveChunks)
         {
+            // The revision is the write's time. If it is unknown, 0 makes sure that no chunk is removed for its age.
             await _chunkedValues
                 .RemoveUnusedAsync(cacheKey, entry, replaced, written?.Revision ?? 0, token)
                 .ConfigureAwait(false);
         }
         else if (written is not null && !_short.ReplacedNoChunks(cacheKey, written))
         {
+            // The replaced entry may have been a long value of another process.
             await _chunkedValues.RemoveReplacedAsync(cacheKey, written.Revision, token).ConfigureAwait(false);
         }
 
@@ -174,6 +181,7 @@ public sealed class RaftClusterCache : IBufferDistributedCache
     public async Task RemoveAsync(string key, CancellationToken token = default)
     {
         var cacheKey = KeyOf(key);
+        // The result is false if a concurrent write has recreated the entry, whose chunks must then stay.
         if (await _table.DeleteAsync(cacheKey.Row, token).ConfigureAwait(false))
         {
             // Chunks may outlive their entry. A concurrent write that loses its chunks here is ordered before this
@@ -188,6 +196,7 @@ public sealed class RaftClusterCache : IBufferDistributedCache
         return new CacheKey(_instance ?? "", key);
     }
 
+    /// <summary>Reads an entry; null if it is missing, or past its absolute expiration (<c>Until</c>).</summary>
     private async Task<(Row Row, CacheRow Entry)?> FindAsync(CacheKey key, CancellationToken token)
     {
         var row = await _table.GetAsync(key.Row, token).ConfigureAwait(false);
@@ -208,10 +217,12 @@ public sealed class RaftClusterCache : IBufferDistributedCache
         }
         catch (RaftClusterException failed) when (failed.Problem?.Status is not 403)
         {
-            // The value was read successfully, so return it even while the cluster accepts no writes.
+            // The value was read successfully, so return it even while the cluster accepts no writes. A 403 is
+            // thrown, because a token that may not write is a mistake in the setup, and no entry would ever slide.
         }
     }
 
+    /// <summary>Extends the TTL of an entry and of its chunks, if its sliding expiration requires that.</summary>
     private async Task SlideAsync(CacheKey key, Row row, CacheRow entry, CancellationToken token)
     {
         if (!entry.Expiry.MustSlide(row.TimeLeft, Now))
@@ -222,6 +233,8 @@ public sealed class RaftClusterCache : IBufferDistributedCache
         while (true)
         {
             await _chunkedValues.TouchAsync(key, entry, Now, token).ConfigureAwait(false);
+
+            // Returns the revision of the write whose expiry it has moved; null if it has moved none.
             var moved = await _table.TouchAsync(key.Row, entry.Expiry.TimeToLive(Now), token).ConfigureAwait(false);
             if (moved is null || moved == row.Revision)
             {
@@ -229,6 +242,7 @@ public sealed class RaftClusterCache : IBufferDistributedCache
             }
 
             // The touch gave a newer entry the old entry's expiry. Restore its own, unless it was replaced in turn.
+            // The caller must not cancel this repair, or the wrong expiry would stay.
             if (
                 await FindAsync(key, CancellationToken.None).ConfigureAwait(false) is not { } newer
                 || newer.Row.Revision != moved
@@ -243,6 +257,7 @@ public sealed class RaftClusterCache : IBufferDistributedCache
         }
     }
 
+    /// <summary>Returns the underlying array if the value fills it, and otherwise a copy.</summary>
     private static byte[] ArrayOf(ReadOnlyMemory<byte> value) =>
         MemoryMarshal.TryGetArray(value, out var part) && part.Array?.Length == part.Count
             ? part.Array

@@ -3,7 +3,8 @@ using System.Collections.Immutable;
 namespace RaftCluster.Extensions.Configuration;
 
 /// <summary>
-/// The configuration values that each row provides, by row key. An array's own path has the value null.
+/// The configuration values that each row provides, by row key and then by path, such as <c>Mail:Host</c>. An array's
+/// own path has the value null, so that it replaces another row's array instead of merging with it.
 /// </summary>
 internal sealed record ConfigurationRows(ImmutableSortedDictionary<string, Dictionary<string, string?>> Rows)
 {
@@ -20,9 +21,11 @@ internal sealed record ConfigurationRows(ImmutableSortedDictionary<string, Dicti
     internal Dictionary<string, string?> Flatten()
     {
         var all = new Dictionary<string, string?>(_paths);
+        // The paths that have values below them, such as Mail for Mail:Host.
         var sections = new HashSet<string>(_paths);
         foreach (var (_, values) in Rows.OrderBy(row => row.Key.Length))
         {
+            // This row has a single value or an array where earlier rows had a section, so their values there go.
             foreach (var section in values.Keys.Where(sections.Contains))
             {
                 RemoveBelow(all, section);
@@ -44,10 +47,10 @@ internal sealed record ConfigurationRows(ImmutableSortedDictionary<string, Dicti
     /// </summary>
     internal IEnumerable<string> Clashes()
     {
-        foreach (var equals in Rows.GroupBy(row => row.Key.Length))
+        foreach (var equallyLong in Rows.GroupBy(row => row.Key.Length))
         {
             var seen = new Dictionary<string, (string Row, string? Value)>(_paths);
-            foreach (var (key, values) in equals)
+            foreach (var (key, values) in equallyLong)
             {
                 foreach (var (path, value) in values)
                 {
@@ -72,6 +75,7 @@ internal sealed record ConfigurationRows(ImmutableSortedDictionary<string, Dicti
         }
     }
 
+    /// <summary>The sections that contain a path: <c>A</c> and <c>A:B</c> for <c>A:B:C</c>.</summary>
     private static IEnumerable<string> SectionsOf(string path) =>
         Enumerable.Range(0, path.Length).Where(at => path[at] == ':').Select(at => path[..at]);
 }

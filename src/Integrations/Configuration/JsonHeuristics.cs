@@ -13,7 +13,10 @@ internal static partial class JsonHeuristics
     /// <summary>Whether a text begins with a bracket, behind any comments.</summary>
     internal static bool MayBeJson(string text) => WithoutComments(text) is ['[' or '{', ..];
 
-    /// <summary>Whether the text was apparently intended as JSON.</summary>
+    /// <summary>
+    /// Whether the text was apparently intended as JSON. If it then does not parse, that is an error. Any other text is
+    /// used as a plain value.
+    /// </summary>
     internal static bool IsMeantAsJson(string text)
     {
         var rest = WithoutComments(text);
@@ -27,14 +30,18 @@ internal static partial class JsonHeuristics
             return false;
         }
 
+        // It may be an array. Judge it by its first item, behind all opening brackets.
         var items = WithoutComments(rest.TrimStart("[ \t\r\n"));
         return IsObject(items) || FirstItem().IsMatch(items);
     }
 
+    /// <summary>Whether the text starts like a JSON object, and not like a template.</summary>
     private static bool IsObject(ReadOnlySpan<char> text) =>
         QuotedName().IsMatch(text) || (BareName().IsMatch(text) && !Template().IsMatch(text));
 
-    /// <summary>JSON has no comments with <c>#</c>, but people write them.</summary>
+    /// <summary>
+    /// Skips leading white space and comments. JSON has no comments with <c>#</c>, but people write them.
+    /// </summary>
     private static ReadOnlySpan<char> WithoutComments(ReadOnlySpan<char> text)
     {
         while (true)
@@ -55,6 +62,10 @@ internal static partial class JsonHeuristics
         }
     }
 
+    /// <summary>
+    /// Matches a brace that is followed by a quote (typographic ones too), a comment, a comma or nothing:
+    /// <c>{'Host':1}</c>.
+    /// </summary>
     [GeneratedRegex("""^\{ \s* ( ["'\u201c\u201d\u201e\u2018\u2019] | // | /\* | \#\s | , | \z )""", Options)]
     private static partial Regex QuotedName();
 
@@ -67,9 +78,13 @@ internal static partial class JsonHeuristics
             """,
         Options
     )]
+    /// <summary>
+    /// Matches an unquoted property name, as in <c>{Port:25}</c> or <c>{Host:"x"}</c>, but not a format item or route
+    /// constraint, as in <c>{Sum:0.00}</c> or <c>{id:int}</c>.
+    /// </summary>
     private static partial Regex BareName();
 
-    /// <summary>A placeholder with more text behind it.</summary>
+    /// <summary>Matches a placeholder with more text after it: <c>{Time: HH} {Message}</c>.</summary>
     [GeneratedRegex("""^\{ [^{}"\n]* \} \s* [^\s,;\]]""", Options)]
     private static partial Regex Template();
 
@@ -82,12 +97,17 @@ internal static partial class JsonHeuristics
             """,
         Options
     )]
+    /// <summary>
+    /// Matches the start of an array's items. Its lines are: a double quote or nothing; a single-quoted string; a
+    /// number, boolean or null, as in <c>80, 443</c>; a list of bare words, as in <c>a, b]</c>.
+    /// </summary>
     private static partial Regex FirstItem();
 
-    /// <summary>A range of numbers or versions, as NuGet and Maven write them.</summary>
+    /// <summary>Matches a range of numbers or versions, as NuGet and Maven write them: <c>[1.0,2.0)</c>.</summary>
     [GeneratedRegex("""^\[ [\w.+\s-]* , [\w.+\s-]* [)\[] \s* \z | ^\[ [\w.+\s-]* , \s* \d+(\.\d+){2} """, Options)]
     private static partial Regex Interval();
 
+    /// <summary>Matches an object after a comment that was never closed: <c>/* mail {"Host":"x"}</c>.</summary>
     [GeneratedRegex("""^/\* \s [^{]* \{ \s* " """, Options)]
     private static partial Regex UnclosedComment();
 }

@@ -22,6 +22,7 @@ internal sealed partial class LocalCopy(string path, string prefix, Action<Excep
             : null;
     }
 
+    /// <summary>Reads the cached values; null if the file is missing, unreadable, or for another prefix.</summary>
     internal ConfigurationRows? Read()
     {
         try

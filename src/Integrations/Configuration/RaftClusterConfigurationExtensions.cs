@@ -21,6 +21,7 @@ public static class RaftClusterConfigurationExtensions
     {
         ArgumentNullException.ThrowIfNull(builder);
         var source = new RaftClusterConfigurationSource(prefix);
+        // A ConfigurationManager can be read while it is being built. Any other builder must be built first.
         source.Settings.Read(builder as IConfiguration ?? BuildEarlier(builder));
         configure?.Invoke(source);
         return builder.Add(source);

@@ -13,11 +13,17 @@ internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, 
 
     private readonly RaftClusterConfigurationSource _source;
     private readonly RaftClusterClient _client;
+
+    // A file with the last good values, for a start while the cluster is unavailable; null for none.
     private readonly LocalCopy? _copy;
     private readonly Lock _gate = new();
     private CancellationTokenSource _following = new();
     private ConfigurationRows? _rows;
+
+    // The conflicts that were already reported: settings to which two rows give different values.
     private HashSet<string> _clashes = [];
+
+    // Whether the first load has ended. Only before that may a missing or unreadable row fail the application.
     private volatile bool _hasStarted;
 
     internal RaftClusterConfigurationProvider(RaftClusterConfigurationSource source)
@@ -32,6 +38,7 @@ internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, 
         CancellationToken stopped;
         lock (_gate)
         {
+            // A reload stops the task that an earlier load started.
             _following.Cancel();
             _following = new CancellationTokenSource();
             stopped = _following.Token;
@@ -59,6 +66,9 @@ internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, 
 
     public override string ToString() => $"RaftCluster '{_source.Prefix}'";
 
+    /// <summary>
+    /// Loads the rows. If the cluster is unavailable, it uses the last known ones, or none if the source is optional.
+    /// </summary>
     /// <returns>The first revision that was not read; null if the cluster is unavailable.</returns>
     private async Task<long?> StartAsync(CancellationToken stopped)
     {
@@ -71,7 +81,7 @@ internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, 
         }
         catch (RaftClusterException unavailable)
             when ((unavailable is ClusterUnavailableException || unavailable.Retryable)
-                && (HasValues(_rows) || _source.Optional)
+                && (AreUsable(_rows) || _source.Optional)
             )
         {
             var values = _rows is null ? "no values" : "the last known values";
@@ -91,13 +101,14 @@ internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, 
         }
     }
 
-    private bool HasValues(ConfigurationRows? rows) =>
+    // Whether the application can run with these rows. Having none is a failure only at startup with RequireRows.
+    private bool AreUsable(ConfigurationRows? rows) =>
         rows is not null && (_hasStarted || !_source.RequireRows || !rows.Rows.IsEmpty);
 
     private void CheckNotEmpty(ConfigurationRows rows)
     {
         var empty = $"'{_source.Prefix}' has no rows, so it gives no settings.";
-        if (!HasValues(rows))
+        if (!AreUsable(rows))
         {
             throw new InvalidDataException(empty);
         }
@@ -108,6 +119,8 @@ internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, 
         }
     }
 
+    // Applies the changes from the revision "next" on. While that is null, as after any failure, it first lists all
+    // rows again.
     private async Task FollowAsync(long? next, CancellationToken stopped)
     {
         string? reported = null;
@@ -117,7 +130,8 @@ internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, 
             {
                 if (next is null)
                 {
-                    // The history may have been compacted, or be that of a restored backup.
+                    // The feed may have failed because the history was compacted, or replaced by a restore. The
+                    // client's session would then refer to the old history, so it is dropped.
                     _client.SessionToken = null;
                     (var rows, next) = await ListAsync(stopped);
                     Publish(rows, stopped);
@@ -137,6 +151,7 @@ internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, 
             }
             catch (Exception failed)
             {
+                // Report each error once. An outage and a compaction are not reported, because retrying resolves them.
                 if (
                     !stopped.IsCancellationRequested
                     && failed.Message != reported
@@ -176,13 +191,16 @@ internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, 
             (rows, change) => change.After is { } value ? With(rows, rows, change.Key, value) : rows.Without(change.Key)
         );
 
+    // Returns the rows with this one added. If its value can't be parsed, it keeps the value that it has in "before".
     private ConfigurationRows With(ConfigurationRows rows, ConfigurationRows before, string key, RowValue value)
     {
+        // The key may only share the prefix, as config/apple does with config/app.
         if (RowReader.PathOf(_source.Prefix, key) is not { } path)
         {
             return rows;
         }
 
+        // An empty row whose key ends in a slash is only a folder, as in Consul's exports.
         if (RowReader.IsFolder(key, value))
         {
             return rows.Without(key);

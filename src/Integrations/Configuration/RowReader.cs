@@ -19,8 +19,9 @@ internal static class RowReader
     };
 
     /// <summary>
-    /// Returns a row's configuration path; null for a key that only shares the prefix, as config/apple does with
-    /// config/app.
+    /// Returns a row's configuration path: under the prefix config/app, the key config/app/Mail/Port has the path
+    /// Mail:Port, and the key config/app the empty path. Null for a key that only shares the prefix, such as
+    /// config/apple.
     /// </summary>
     internal static string? PathOf(string prefix, string key) =>
         key.Length == prefix.Length || prefix[^1] is '/' or ':' || key[prefix.Length] == '/'
@@ -30,10 +31,13 @@ internal static class RowReader
     /// <summary>Whether a row only represents a folder, as in Consul's exports.</summary>
     internal static bool IsFolder(string key, RowValue row) => key.EndsWith('/') && row.Value.IsEmpty;
 
+    /// <summary>Returns the settings in a row, by their paths.</summary>
     /// <exception cref="FormatException">The row is no text, or broken JSON.</exception>
     internal static Dictionary<string, string?> Read(string path, RowValue row)
     {
         var text = Text(row.Value);
+
+        // The row of the prefix itself has no path for a plain value. For other rows, the text or its type decides.
         var mustBeJson =
             path.Length == 0
             || JsonHeuristics.IsMeantAsJson(text)
@@ -46,7 +50,7 @@ internal static class RowReader
             }
             catch (Exception broken) when (broken is JsonException or InvalidOperationException)
             {
-                // Otherwise it is a text such as "{0} items".
+                // A text that only starts with a bracket, such as "{0} items", is used as a plain value below.
                 if (mustBeJson)
                 {
                     throw new FormatException($"It is not JSON: {broken.Message}", broken);
@@ -54,12 +58,13 @@ internal static class RowReader
             }
         }
 
-        // An editor or echo adds the last line end.
+        // Drop one final line end, which an editor or echo has usually added.
         return new() { [path] = text.EndsWith("\r\n", StringComparison.Ordinal) ? text[..^2] : WithoutLineEnd(text) };
     }
 
     private static string WithoutLineEnd(string text) => text.EndsWith('\n') ? text[..^1] : text;
 
+    /// <summary>Decodes UTF-8, or UTF-16 if the bytes start with its byte order mark.</summary>
     private static string Text(ReadOnlyMemory<byte> bytes)
     {
         try
@@ -108,6 +113,7 @@ internal static class RowReader
                 Set(values, path, "");
                 break;
             case JsonValueKind.Array:
+                // Null marks the path as an array, so that it replaces an array of another row instead of merging.
                 Set(values, path, null);
                 foreach (var (index, item) in element.EnumerateArray().Index())
                 {

@@ -6,9 +6,10 @@ namespace Medallion.Threading.RaftCluster;
 internal delegate Task<LockHandle?> TryAcquireLock(TimeSpan timeout, CancellationToken cancellationToken);
 
 /// <summary>
-/// Implements DistributedLock's four acquire methods on top of one <see cref="TryAcquireLock"/> delegate.
+/// Implements the four acquire methods of the DistributedLock library's interfaces on top of one <see
+/// cref="TryAcquireLock"/> delegate. When the timeout expires, the Try methods return null, and the others throw.
 /// </summary>
-internal sealed class Acquisition(string name, TryAcquireLock hold)
+internal sealed class Acquisition(string name, TryAcquireLock tryAcquire)
 {
     internal IDistributedSynchronizationHandle Acquire(TimeSpan? timeout, CancellationToken cancellationToken) =>
         TryAcquire(timeout ?? Timeout.InfiniteTimeSpan, cancellationToken) ?? throw TimedOut();
@@ -20,7 +21,7 @@ internal sealed class Acquisition(string name, TryAcquireLock hold)
 
     internal IDistributedSynchronizationHandle? TryAcquire(TimeSpan timeout, CancellationToken cancellationToken)
     {
-        Check(timeout);
+        ValidateTimeout(timeout);
         return BlockingCalls.Run(() => HoldAsync(timeout, cancellationToken));
     }
 
@@ -29,12 +30,12 @@ internal sealed class Acquisition(string name, TryAcquireLock hold)
         CancellationToken cancellationToken
     )
     {
-        Check(timeout);
+        ValidateTimeout(timeout);
         // Run on the thread pool, so that a caller that blocks its synchronization context does not deadlock.
         return new(Task.Run(() => HoldAsync(timeout, cancellationToken), cancellationToken));
     }
 
-    private static void Check(TimeSpan timeout)
+    private static void ValidateTimeout(TimeSpan timeout)
     {
         if (timeout != Timeout.InfiniteTimeSpan)
         {
@@ -49,7 +50,7 @@ internal sealed class Acquisition(string name, TryAcquireLock hold)
     )
     {
         cancellationToken.ThrowIfCancellationRequested();
-        return await hold(timeout, cancellationToken) is { } held ? new RaftClusterLockHandle(held) : null;
+        return await tryAcquire(timeout, cancellationToken) is { } held ? new RaftClusterLockHandle(held) : null;
     }
 
     private async ValueTask<IDistributedSynchronizationHandle> OrTimeoutAsync(

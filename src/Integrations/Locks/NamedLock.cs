@@ -5,13 +5,20 @@ using RaftCluster.Client;
 
 namespace Medallion.Threading.RaftCluster;
 
-/// <summary>The cluster, name and options of a lock. Only names that this package generates contain a tilde.</summary>
+/// <summary>
+/// The cluster, name and options of a lock. The tilde is reserved for the names that this package generates, so that
+/// they never collide with a user's.
+/// </summary>
 internal sealed class NamedLock
 {
     /// <summary>
-    /// The maximum name length. The rest of a lock name's 1,024 bytes is reserved for a ticket's suffix.
+    /// The maximum name length. The rest of a lock name's 1,024 bytes is reserved for the suffix of a ticket: the lock
+    /// that each holder or waiter of a semaphore or reader-writer lock has.
     /// </summary>
     private const int MaxLength = 960;
+
+    /// <summary>How many characters of an invalid name are kept. Each takes at most three bytes.</summary>
+    private const int MaxKeptCharacters = 256;
 
     internal NamedLock(string name, RaftClusterClient client, RaftClusterLockOptions? options)
     {
@@ -34,6 +41,7 @@ internal sealed class NamedLock
 
     internal LockOptions Options { get; }
 
+    /// <summary>Acquires the lock; null if it is still held by another at the timeout.</summary>
     internal async Task<LockHandle?> TryAcquireAsync(TimeSpan timeout, CancellationToken cancellationToken) =>
         (
             await Client.Locks.TryAcquireAsync(Name, Options with { Wait = timeout }, cancellationToken)
@@ -52,7 +60,7 @@ internal sealed class NamedLock
         }
 
         var hash = Convert.ToHexStringLower(SHA256.HashData(MemoryMarshal.AsBytes(name.AsSpan())));
-        return $"{string.Concat(name.TakeWhile(IsPlain).Take(256))}~{hash}";
+        return $"{string.Concat(name.TakeWhile(IsPlain).Take(MaxKeptCharacters))}~{hash}";
     }
 
     private static bool IsPlain(char letter) => letter != '~' && !char.IsControl(letter) && !char.IsSurrogate(letter);

@@ -21,7 +21,9 @@ public sealed class RaftClusterDistributedReaderWriterLock : IDistributedReaderW
         RaftClusterLockOptions? options = null
     )
     {
-        var queue = new TicketQueue(new NamedLock(name, client, options), "rw");
+        // Each request queues a ticket with its role, and holds the lock once the roles of the tickets ahead admit it:
+        // a reader when no writer is ahead, and a writer when nothing is.
+        var queue = new TicketQueue(new NamedLock(name, client, options), kind: "rw");
         Name = name;
         _read = new Acquisition(name, queue.Of("read", ahead => !ahead.Contains("write")));
         _write = new Acquisition(name, queue.Of("write", ahead => !ahead.Any()));

@@ -25,6 +25,7 @@ public sealed class RaftClusterDistributedSemaphore : IDistributedSemaphore
         var queue = new TicketQueue(new NamedLock(name, client, options), "semaphore");
         Name = name;
         MaxCount = maxCount;
+        // Each caller draws a ticket in the queue, and holds the semaphore once fewer than maxCount are ahead of it.
         _ticket = new Acquisition(name, queue.Of("ticket", ahead => ahead.Count() < maxCount));
     }
 

@@ -25,7 +25,7 @@ public sealed class RaftClusterLockHandle : IDistributedSynchronizationHandle
     /// </summary>
     public Fence Fence { get; }
 
-    /// <inheritdoc/>
+    /// <summary>Cancelled when the lock is lost, because its lease has ended or could not be renewed in time.</summary>
     public CancellationToken HandleLostToken =>
         (Volatile.Read(ref _held) ?? throw new ObjectDisposedException(nameof(RaftClusterLockHandle))).Lost;
 
@@ -35,6 +35,7 @@ public sealed class RaftClusterLockHandle : IDistributedSynchronizationHandle
         GC.SuppressFinalize(this);
         if (Interlocked.Exchange(ref _held, null) is { } held)
         {
+            // This runs on the caller's thread, so it completes even when the thread pool is exhausted.
             BlockingCalls.Run(() => held.DisposeAsync().AsTask());
         }
     }
@@ -46,6 +47,7 @@ public sealed class RaftClusterLockHandle : IDistributedSynchronizationHandle
         return new ValueTask(ReleaseAsync());
     }
 
+    // Releases only once. The work runs on the thread pool, so that it never blocks the finalizer's thread.
     private Task ReleaseAsync() =>
         Interlocked.Exchange(ref _held, null) is { } held
             ? Task.Run(() => held.DisposeAsync().AsTask())

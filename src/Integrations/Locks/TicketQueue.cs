@@ -8,6 +8,10 @@ namespace Medallion.Threading.RaftCluster;
 /// unique name, which gives it a lease and a fence. Fences order the tickets, so a new ticket never gets ahead of an
 /// existing one. A ticket waits until the tickets ahead of it admit it.
 /// </summary>
+/// <param name="namedLock">The name of the semaphore or lock, with its client and options.</param>
+/// <param name="kind">
+/// Keeps the tickets of a semaphore apart from those of a reader-writer lock of the same name.
+/// </param>
 internal sealed class TicketQueue(NamedLock namedLock, string kind)
 {
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(250);
@@ -22,8 +26,14 @@ internal sealed class TicketQueue(NamedLock namedLock, string kind)
         (timeout, cancellationToken) =>
             TryHoldAsync(role, ahead => admits(ahead.Select(RoleOf)), timeout, cancellationToken);
 
+    /// <summary>The role in a ticket's name, which is <c>NAME~KIND/ROLE/GUID</c>.</summary>
     private string RoleOf(string ticket) => ticket[_prefix.Length..].Split('/')[0];
 
+    /// <summary>
+    /// Takes a ticket and waits until it is admitted. If the ticket is lost meanwhile, as when its lease expires, this
+    /// queues again with a new one.
+    /// </summary>
+    /// <returns>The ticket; null after the timeout.</returns>
     private async Task<LockHandle?> TryHoldAsync(
         string role,
         Func<HashSet<string>, bool> admits,
@@ -32,7 +42,7 @@ internal sealed class TicketQueue(NamedLock namedLock, string kind)
     )
     {
         // A ticket that will not wait must not stand in the way of others who would be admitted.
-        if (timeout == TimeSpan.Zero && !admits(await ListAsync(long.MaxValue, cancellationToken)))
+        if (timeout == TimeSpan.Zero && !admits(await ListAsync(lastFence: long.MaxValue, cancellationToken)))
         {
             return null;
         }
@@ -75,6 +85,7 @@ internal sealed class TicketQueue(NamedLock namedLock, string kind)
         return null;
     }
 
+    /// <summary>Waits until the tickets ahead admit this one.</summary>
     /// <returns>False if the wait timed out or the ticket was lost.</returns>
     private async Task<bool> WaitAsync(
         LockHandle ticket,
@@ -94,6 +105,8 @@ internal sealed class TicketQueue(NamedLock namedLock, string kind)
                 }
                 catch (RaftClusterException dropped) when (dropped.Code is "compacted" or "malformed")
                 {
+                    // The feed can't start at the ticket's revision: that was compacted, or the cluster has not reached
+                    // it ("malformed"), as after a restore. Poll the list of tickets instead.
                     await Task.Delay(_pause, either.Token);
                     ahead = await ListAheadAsync(ticket, either.Token);
                 }
@@ -107,6 +120,10 @@ internal sealed class TicketQueue(NamedLock namedLock, string kind)
         }
     }
 
+    /// <summary>
+    /// Follows the ends of tickets in the change feed, and removes them from <paramref name="ahead"/>.
+    /// </summary>
+    /// <returns>True once the ticket is admitted; false if the ticket itself or the feed ends first.</returns>
     private async Task<bool> FollowAsync(
         LockHandle ticket,
         HashSet<string> ahead,
@@ -114,7 +131,7 @@ internal sealed class TicketQueue(NamedLock namedLock, string kind)
         CancellationToken waiting
     )
     {
-        // A fence is the revision of its grant.
+        // A fence is the revision of its grant, so the feed starts right after this ticket was granted.
         var query = new FeedQuery
         {
             From = ticket.Fence.Number + 1,
@@ -146,6 +163,7 @@ internal sealed class TicketQueue(NamedLock namedLock, string kind)
         return names.Remove(ticket.Name) ? names : null;
     }
 
+    /// <summary>Lists the names of the tickets whose fence is at most <paramref name="lastFence"/>.</summary>
     private ValueTask<HashSet<string>> ListAsync(long lastFence, CancellationToken cancellationToken) =>
         namedLock
             .Client.Locks.ListAsync(_prefix, _fresh, cancellationToken)

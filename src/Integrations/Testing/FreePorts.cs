@@ -11,7 +11,8 @@ internal static class FreePorts
     private const int First = 20_000;
     private const int Count = 12_000;
 
-    private static int _given = Random.Shared.Next(Count);
+    // Counts the ports that were tried. It starts at random, so that parallel processes seldom try the same ones.
+    private static int _cursor = Random.Shared.Next(Count);
 
     /// <summary>Returns free ports. This process reuses a port only after it has gone through all others.</summary>
     internal static int[] Find(int count)
@@ -20,7 +21,7 @@ internal static class FreePorts
         [
             .. Enumerable
                 .Range(0, Count)
-                .Select(_ => First + (Interlocked.Increment(ref _given) % Count))
+                .Select(_ => First + (Interlocked.Increment(ref _cursor) % Count))
                 .Where(IsFree)
                 .Take(count),
         ];

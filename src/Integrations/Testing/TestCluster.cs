@@ -10,6 +10,8 @@ public sealed class TestCluster : IAsyncDisposable
 {
     private const int MaxNodes = 9;
     private const int MaxTries = 3;
+
+    // Part of the error message for a node that could not listen on its address, which is exit code 4.
     private const string PortTaken = "ended with code 4:";
 
     private static readonly TimeSpan _healthTimeout = TimeSpan.FromSeconds(5);
@@ -21,6 +23,7 @@ public sealed class TestCluster : IAsyncDisposable
 
     private TestCluster(int nodes, TestClusterOptions options, NodeCommand command)
     {
+        // Each node needs two ports. The first half of the list is for HTTP, and the second for the peers.
         var ports = options.FirstPort is { } first
             ? [.. Enumerable.Range(first, 2 * nodes)]
             : FreePorts.Find(2 * nodes);
@@ -97,12 +100,14 @@ public sealed class TestCluster : IAsyncDisposable
             catch (Exception failed)
             {
                 await cluster.DisposeAsync().ConfigureAwait(false);
-                // Another process may take a port between its choice and its use.
-                if (
-                    tries == MaxTries
-                    || options.FirstPort is not null
-                    || !failed.Message.Contains(PortTaken, StringComparison.Ordinal)
-                )
+
+                // Another process may take a port between its choice and its use. Then try again with other ports,
+                // unless the caller has fixed them.
+                var mayRetry =
+                    tries != MaxTries
+                    && options.FirstPort is null
+                    && failed.Message.Contains(PortTaken, StringComparison.Ordinal);
+                if (!mayRetry)
                 {
                     throw;
                 }
@@ -163,6 +168,9 @@ public sealed class TestCluster : IAsyncDisposable
 
     internal void ThrowIfDisposed() => ObjectDisposedException.ThrowIf(_isDisposed, this);
 
+    /// <summary>
+    /// Waits until a node is ready. While no majority runs it can't become ready, so any response is enough.
+    /// </summary>
     internal Task AwaitReadyAsync(TestClusterNode node, CancellationToken cancellationToken) =>
         UntilAsync(
             $"{node.Id} is not ready",
@@ -201,6 +209,9 @@ public sealed class TestCluster : IAsyncDisposable
         }
     }
 
+    /// <summary>
+    /// Polls until the result is not null. It throws at the timeout, or if a node has exited by itself.
+    /// </summary>
     private async Task<TestClusterNode> UntilAsync(
         string timeoutMessage,
         Func<Task<TestClusterNode?>> poll,

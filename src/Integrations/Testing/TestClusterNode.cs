@@ -26,13 +26,13 @@ public sealed class TestClusterNode
         Endpoint = endpoint;
         _start = new ProcessStartInfo(program, arguments)
         {
-            // The node ends when this pipe does, however the test ends.
+            // The node runs with --exit-with-parent, so it stops when this pipe closes, however the test process ends.
             RedirectStandardInput = true,
             RedirectStandardOutput = true,
             RedirectStandardError = true,
             CreateNoWindow = true,
         };
-        // A node reads its options from these, and the machine's may be meant for another cluster.
+        // A node reads options from RAFT_ variables, and those of this machine may be meant for another cluster.
         foreach (var name in _start.Environment.Keys.Where(IsOption).ToList())
         {
             _ = _start.Environment.Remove(name);

@@ -18,6 +18,7 @@ internal class CallerOptions
     /// <summary>The last revision that the client's session saw; 0 when it sent no token.</summary>
     public long SeenRevision { get; set; }
 
+    /// <summary>For a bounded read: how far the node may be behind the leader.</summary>
     public TimeSpan MaxStaleness { get; set; }
 
     /// <summary>Whether a node that can't catch up in time may forward the read to the leader.</summary>
@@ -87,7 +88,7 @@ internal class CallerOptions
 
     public ReadFreshness ReadFreshness => new(Consistency, SeenRevision, MaxStaleness);
 
-    /// <summary>What must be true of the row.</summary>
+    /// <summary>What must be true of the row, as <see cref="IfMatch"/> or <see cref="IfNoneMatch"/> demands.</summary>
     public Precondition When
     {
         get

@@ -28,6 +28,7 @@ internal readonly struct Deadline : IDisposable
     /// <summary>Starts a deadline that expires after <paramref name="wait"/>.</summary>
     public static Deadline Start(TimeSpan wait, TimeProvider time)
     {
+        // The pooled sources run on the system's clock, so a simulated clock needs a source of its own.
         if (!ReferenceEquals(time, TimeProvider.System))
         {
             return new Deadline(new CancellationTokenSource(wait, time), time, wait);
@@ -68,6 +69,7 @@ internal readonly struct Deadline : IDisposable
         get
         {
             var ticks = Remaining.Ticks;
+            // The margin is a fifth of the time, and at most a quarter of a second.
             ticks -= Math.Min(ticks / 5, TimeSpan.TicksPerSecond / 4);
             return TimeSpan.FromTicks(
                 ticks < TimeSpan.TicksPerSecond ? ticks : ticks - (ticks % (TimeSpan.TicksPerSecond / 10))

@@ -34,7 +34,7 @@ internal static class DiskSpaceChecks
             return null;
         }
 
-        // Only this node's own disk has a known need.
+        // Needed is set only for this node's own disk, so this is the case in which the leader itself is low.
         if (full is [{ Needed: { } needed } local])
         {
             return Full(
@@ -64,6 +64,8 @@ internal static class DiskSpaceChecks
             return full.Detail;
         }
 
+        // MaxMerge is about a twelfth of the free space beyond the working space, so the factor 14 in the message is on
+        // the safe side.
         return bytes > MaxMerge(node)
             ? $"the disks have too little free space. "
                 + $"A transaction has {ByteSize.Format(bytes)} or more with the rows that it "
@@ -73,13 +75,16 @@ internal static class DiskSpaceChecks
 
     /// <summary>The maximum number of bytes from another site that the disks can accept at once.</summary>
     /// <remarks>
-    /// It is a little less than the check of the log entry allows, so that no link stages changes in vain.
+    /// <c>CostLimit</c> is the disk space that one transaction may use, and each merged byte uses <c>PerMergedByte</c>
+    /// bytes of it. The added 1 keeps the result a little below what the check of the log entry allows, so that no link
+    /// stages changes in vain.
     /// </remarks>
     public static long MaxMerge(NodeServices node) => node.Consensus.CostLimit / (EntryCost.PerMergedByte + 1);
 
     /// <summary>The error for a write that a disk had no space for when its log entry was built.</summary>
     public static Problem RejectionOf(Proposal.NoSpace full)
     {
+        // With a MaxCost, the disk still accepts smaller writes. Without one, it accepts no write that adds data.
         var left = $"the disk of {full.Node} has {ByteSize.Format(full.Free)} left";
         return Full(
             full.MaxCost is { } max
@@ -87,7 +92,7 @@ internal static class DiskSpaceChecks
                     + $"dropped, {ByteSize.Format(max)} may go at once; nothing was done: change less at once, "
                     + "and drop history (raftctl compact, POST /v1/compact) before the next"
                 : $"{left}, which is below its reserve (--disk-reserve); nothing was done: {Advice}",
-            [new FullDisk(full.Node, null, full.Free, null)]
+            [new FullDisk(full.Node, Folder: null, full.Free, Needed: null)]
         );
     }
 
@@ -102,12 +107,21 @@ internal static class DiskSpaceChecks
         }
 
         return node.Consensus.VotersLowOnSpace is { Count: > 0 } voters
-            ? [.. voters.Select(static voter => new FullDisk(voter.Member.Id, null, voter.DiskSpace!.Free, null))]
+            ?
+            [
+                .. voters.Select(static voter => new FullDisk(
+                    voter.Member.Id,
+                    Folder: null,
+                    voter.DiskSpace!.Free,
+                    Needed: null
+                )),
+            ]
             : [];
     }
 
     /// <summary>
-    /// The free space that a low disk needs. A disk stays low until it is a little above the threshold.
+    /// The free bytes that a low disk needs: its reserve and its working space. A disk that has regained those stays
+    /// low until it reaches a slightly higher threshold, so that its state does not flip with each write.
     /// </summary>
     private static long NeededBy(DiskSpace low) =>
         low.Free < low.Reserve + low.Working

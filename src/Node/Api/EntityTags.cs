@@ -5,8 +5,8 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// A list of entity tags (RFC 9110, 8.8.3). Ours are strong and hold a revision: <c>"42"</c>. Others are well-formed
-/// tags that match nothing here.
+/// A list of entity tags (RFC 9110, 8.8.3). Ours are strong and hold a revision: <c>"42"</c>. Any other
+/// well-formed tag is accepted and left out, because it can match no row.
 /// </summary>
 /// <param name="Any">The list is <c>*</c>.</param>
 /// <param name="Strong">The revisions of the strong tags.</param>
@@ -16,14 +16,16 @@ internal readonly record struct EntityTags(bool Any, ImmutableArray<long> Strong
     /// <summary>The expected form of a list, for error messages.</summary>
     public const string Form = "a list of entity tags in double quotes, or *";
 
-    /// <summary>Reads a list.</summary>
+    /// <summary>
+    /// Parses a header's value, such as <c>"42", W/"7"</c>. False if it is malformed or has too many tags.
+    /// </summary>
     public static bool TryParse(ReadOnlySpan<char> text, out EntityTags tags)
     {
         tags = default;
         text = text.Trim(" \t");
         if (text is "*")
         {
-            tags = new EntityTags(true, [], []);
+            tags = new EntityTags(Any: true, Strong: [], Weak: []);
             return true;
         }
 
@@ -36,7 +38,7 @@ internal readonly record struct EntityTags(bool Any, ImmutableArray<long> Strong
             text = text.TrimStart(" \t,");
             if (text.IsEmpty && count > 0)
             {
-                tags = new EntityTags(false, strong.DrainToImmutable(), weak?.DrainToImmutable() ?? []);
+                tags = new EntityTags(Any: false, strong.DrainToImmutable(), weak?.DrainToImmutable() ?? []);
                 return true;
             }
 
@@ -47,13 +49,15 @@ internal readonly record struct EntityTags(bool Any, ImmutableArray<long> Strong
                 return false;
             }
 
-            var end = text[1..].IndexOf('"');
-            if (end < 0 || text[1..(end + 1)].ContainsAnyInRange('\0', ' '))
+            // A tag is the text between two quotes, and has no spaces or control characters.
+            text = text[1..];
+            var closingQuote = text.IndexOf('"');
+            if (closingQuote < 0 || text[..closingQuote].ContainsAnyInRange('\0', ' '))
             {
                 return false;
             }
 
-            if (TryParseRevision(text[1..(end + 1)], out var revision))
+            if (TryParseRevision(text[..closingQuote], out var revision))
             {
                 if (isWeak)
                 {
@@ -66,7 +70,7 @@ internal readonly record struct EntityTags(bool Any, ImmutableArray<long> Strong
                 }
             }
 
-            text = text[(end + 2)..].TrimStart(" \t");
+            text = text[(closingQuote + 1)..].TrimStart(" \t");
             if (++count > FieldLimits.MaximumRevisions)
             {
                 return false;

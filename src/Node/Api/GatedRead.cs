@@ -7,8 +7,8 @@ namespace RaftCluster.Node.Api;
 /// </summary>
 internal abstract class GatedRead : RowsQuery, IAuthorizable
 {
-    /// <inheritdoc/>
-    /// <remarks>A kind of request that does not name its keys is for administrators alone.</remarks>
+    /// <summary>Returns the error if the caller may not make this read; otherwise null.</summary>
+    /// <remarks>A subclass that does not override this with a check of its keys is for administrators alone.</remarks>
     public virtual Problem? Authorize(RequestContext request, Caller caller) => caller.Require(Right.Admin);
 
     /// <summary>The request's body, in case it must be forwarded to the leader.</summary>

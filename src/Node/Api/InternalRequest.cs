@@ -20,10 +20,10 @@ internal sealed class InternalRequest(NodeServices node) : RequestContext
     /// <inheritdoc/>
     public override CancellationToken Aborted => node.Health.Ending;
 
-    /// <inheritdoc/>
+    /// <summary>Always true, because the request is a write.</summary>
     public override bool MayChange => true;
 
-    /// <inheritdoc/>
+    /// <summary>Does nothing, because there is no client.</summary>
     public override ValueTask RespondAsync(Result result) => default;
 
     /// <summary>Reports an unknown outcome, because there is no request to forward.</summary>

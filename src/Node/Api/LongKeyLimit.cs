@@ -12,8 +12,8 @@ namespace RaftCluster.Node.Api;
 internal sealed class LongKeyLimit
 {
     /// <summary>
-    /// Measuring copies the files' keys, so a measurement is reused for a second, or until new keys add up to the
-    /// budget divided by this number.
+    /// Measuring is expensive, because it copies the files' keys. So a measurement is reused for a second, or until the
+    /// keys that were accepted since add up to a 16th of the budget.
     /// </summary>
     private const int MeasurementsPerBudget = 16;
 

@@ -29,6 +29,7 @@ internal class NodeServices
 
     public required NodeOptions Options { get; init; }
 
+    /// <summary>The cluster's id and epoch. Revisions are comparable only within one history.</summary>
     public required History History { get; init; }
 
     /// <summary>Identifies this cluster's history in session tokens and page tokens.</summary>
@@ -41,28 +42,35 @@ internal class NodeServices
     /// <summary>The pools of memory and open files.</summary>
     public required NodeBudgets Budgets { get; init; }
 
+    /// <summary>Tracks how stale this node's replica can be, for reads with bounded staleness.</summary>
     public required Freshness Freshness { get; init; }
 
     /// <summary>Runs the reads that take long.</summary>
     public required LongReads LongReads { get; init; }
 
+    /// <summary>Holds each read until this node's replica is as fresh as the reader requests.</summary>
     public required ReadGate Gate { get; init; }
 
+    /// <summary>Runs the readiness checks.</summary>
     public required Health Health { get; init; }
 
+    /// <summary>Delivers the applied changes to the readers of the change feed.</summary>
     public required ChangeHub Feeds { get; init; }
 
     public required LeaseService Leases { get; init; }
 
     public required BackupSource Backups { get; init; }
 
+    /// <summary>Lets requests wait for a lock, on the leader.</summary>
     public required LockQueue LockQueue { get; init; }
 
     /// <summary>Removes waiters from the queues of locks when they stop waiting.</summary>
     public required LockExits LockExits { get; init; }
 
+    /// <summary>Tracks the open lock requests, to detect waiters that have disconnected.</summary>
     public required LockVisits LockVisits { get; init; }
 
+    /// <summary>Looks up table definitions by name.</summary>
     public required Definitions Definitions { get; init; }
 
     /// <summary>The free space on this node's disk; null when it is not monitored.</summary>
@@ -86,12 +94,15 @@ internal class NodeServices
     /// <summary>The node's measurements of itself.</summary>
     public required NodeDiagnosis Diagnosis { get; init; }
 
+    /// <summary>Queries all members for their views of the cluster.</summary>
     public MemberSurvey Survey { get; } = new();
 
+    /// <summary>Gives reads the remaining time of their rows' leases.</summary>
     public LeaseTimes LeaseTimes { get; } = new();
 
     public WriteMemoryLimits WriteMemoryLimits { get; } = new();
 
+    /// <summary>Throttles large or slow writes, so that small ones don't queue behind many of them.</summary>
     public WriteThrottle WriteThrottle { get; } = new();
 
     /// <summary>
@@ -102,8 +113,10 @@ internal class NodeServices
     /// <summary>Metrics are collected for one request at a time, shared fairly between tokens.</summary>
     public FairQueue<string> ScrapeQueue { get; } = new(capacity: 1);
 
+    /// <summary>Decides what a token that is limited to some rows may do with a lease.</summary>
     public LeaseScopes LeaseScopes { get; } = new();
 
+    /// <summary>Derives token secrets from passwords.</summary>
     public Passwords Passwords { get; } = new();
 
     /// <summary>The links to other clusters; null before there are any.</summary>
@@ -113,7 +126,9 @@ internal class NodeServices
 
     public required ILogger Log { get; init; }
 
-    /// <summary>The features that hold history. They add themselves before the node listens.</summary>
+    /// <summary>
+    /// The features that keep old revisions from being compacted. They add themselves before the node listens.
+    /// </summary>
     public List<IHistoryHolder> HistoryHolders { get; } = [];
 
     /// <summary>Adds a service of a feature, whose type the core does not know. Only before the node listens.</summary>

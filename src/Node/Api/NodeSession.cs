@@ -44,6 +44,7 @@ internal sealed class NodeSession(NodeServices node)
     }
 
     /// <summary>Waits until this node has every write that any node has acknowledged so far.</summary>
+    /// <remarks>A node that is being rebuilt can't serve reads from its rows, so it fails at once.</remarks>
     public ValueTask<ReadGateResult> ConfirmAsync(Deadline deadline) =>
         node.Consensus.Leadership.IsRebuilding
             ? new(ReadGateResult.NotCaughtUp)
@@ -60,6 +61,7 @@ internal sealed class NodeSession(NodeServices node)
     /// <returns>Whether there is one.</returns>
     public async ValueTask<bool> HasLeaderSoonAsync(TimeSpan election, Deadline deadline)
     {
+        // The time without a leader counts from when a leader last confirmed this node's rows, or else from its start.
         var left = election - (node.Freshness.Staleness ?? node.Diagnosis.Now - node.Diagnosis.StartedAt);
         if (left <= TimeSpan.Zero)
         {
@@ -92,6 +94,7 @@ internal sealed class NodeSession(NodeServices node)
             async (_, limit) =>
                 await (renews ? LeaseRequests.RenewAsync(node, id, limit) : node.Leases.GetAsync(id, limit)) switch
                 {
+                    // Null tells LeaderPath that this node does not lead after all.
                     LeaseResponse.NotLeader => null,
                     LeaseResponse.Alive alive => new Result.LeaseTime(id, alive.Ttl, alive.Remaining),
                     LeaseResponse.NoSpace full => LeaseRequests.Reject(full),

@@ -185,7 +185,10 @@ internal sealed record Problem(ProblemCode Code, string Detail, string? Field = 
     /// </summary>
     public (string Owner, long Fence, long Since)? Holder { get; init; }
 
-    /// <summary>With out-of-step: the device's last upload here, which has no hash if there is none.</summary>
+    /// <summary>
+    /// For <see cref="ProblemCode.OutOfStep"/>: the device's last upload that the cluster has applied. Its hash is null
+    /// if the cluster has applied none.
+    /// </summary>
     public (long Number, string? Hash)? LastUpload { get; init; }
 
     /// <summary>The disks that a 507 names; empty otherwise.</summary>

@@ -22,7 +22,7 @@ internal static class Proposals
     /// nothing and stores no outcome. If the key is known, it returns the stored outcome instead.
     /// </summary>
     private static readonly byte[] _keyProbe = EntryCodec.EncodeTransaction(
-        new Transaction([new TableRequirement(SystemTables.Tables, long.MaxValue)], [], [], [])
+        new Transaction([new TableRequirement(SystemTables.Tables, long.MaxValue)], If: [], Then: [], Else: [])
     );
 
     /// <summary>Proposes a change.</summary>
@@ -46,6 +46,7 @@ internal static class Proposals
         var options = request.Options;
         // Each round examines the write against the local rows, and proposes it. It is repeated if the rows were stale,
         // if the cluster needs an older entry format, or if a table's definition changed before the entry was applied.
+        // Every wait clears deferred: the caller has moved on by then, and would not submit a deferred proposal.
         var hasCaughtUp = false;
         while (true)
         {
@@ -56,7 +57,7 @@ internal static class Proposals
                 deferred = false;
                 if (!await sites.WaitForIdentityAsync(deadline.Token))
                 {
-                    return new Decision(new Proposal.NotLeader(), null);
+                    return new Decision(new Proposal.NotLeader(), Rejection: null);
                 }
             }
 
@@ -70,7 +71,7 @@ internal static class Proposals
                 // The rejection may come from stale rows. Catch up once, and prepare again.
                 if (hasCaughtUp)
                 {
-                    return new Decision(null, rejection);
+                    return new Decision(Proposal: null, rejection);
                 }
 
                 if (await CatchUpAsync(request, key, deadline) is { } final)
@@ -84,6 +85,8 @@ internal static class Proposals
             }
 
             var transaction = plan.Transaction;
+
+            // A write that lets history be compacted must pass on a full disk, because it is a way to free space.
             if (!change.FreesHistory)
             {
                 capacityProblem ??= DiskSpaceChecks.Reject(node, transaction.Span);
@@ -93,18 +96,20 @@ internal static class Proposals
             {
                 // A retry still gets the outcome that is stored under its key.
                 var earlier = key is null ? null : await CatchUpAsync(request, key, deadline);
-                return earlier ?? new Decision(null, capacityProblem);
+                return earlier ?? new Decision(Proposal: null, capacityProblem);
             }
 
             var proposal = isLarge
                 ? await node.WriteMemoryLimits.ProposeLargeRemovalAsync(node, transaction, key, options, deadline.Token)
                 : await ProposeAsync(request, change, Frame(key, options, transaction), deferred, deadline);
+            // Some member can't apply the entry's format. Prepare it again in an older one, if there is one.
             if (proposal is Proposal.TooNew && change.TryUseOlderFormat())
             {
                 deferred = false;
                 continue;
             }
 
+            // A disk is too full. As above, a retry still gets the outcome that is stored under its key.
             if (
                 proposal is Proposal.NoSpace
                 && key is not null
@@ -116,13 +121,13 @@ internal static class Proposals
 
             if (!IsTableChanged(proposal))
             {
-                return new Decision(proposal, null);
+                return new Decision(proposal, Rejection: null);
             }
 
             if (deadline.IsExpired)
             {
                 return new Decision(
-                    null,
+                    Proposal: null,
                     new Problem(ProblemCode.Conflict, "the table's definition kept changing; nothing was done")
                     {
                         Retryable = true,
@@ -130,12 +135,16 @@ internal static class Proposals
                 );
             }
 
+            // A definition has changed, so prepare again. The entry has been applied here, so the rows are up to date.
             hasCaughtUp = true;
             deferred = false;
         }
     }
 
-    /// <summary>The key and limits with which a request's outcome is stored; null when it is not stored.</summary>
+    /// <summary>
+    /// The key and limits with which a request's outcome is stored. The key is put into the caller's namespace. Null
+    /// for a caller that may not write, and so has no outcomes to store.
+    /// </summary>
     public static IdempotencyOptions? KeyOf(RequestContext request, string key, Hash128 hash) =>
         (request.Caller is { } caller ? caller.OutcomeKeyFor(key) : key) is { } name
             ? new(
@@ -169,9 +178,12 @@ internal static class Proposals
                 Durability.Quorum,
                 deadline.Token
             );
-            return IsTableChanged(probe) ? null : new Decision(probe, null);
+
+            // The probe fails on its requirement if no outcome is stored. Any other result is final.
+            return IsTableChanged(probe) ? null : new Decision(probe, Rejection: null);
         }
 
+        // Without a key, wait as a linearizable read does.
         if (await node.Gate.ConfirmAsync(deadline.Token) == ReadGateResult.Open)
         {
             return null;
@@ -179,21 +191,23 @@ internal static class Proposals
 
         return deadline.IsExpired
             ? new Decision(
-                null,
+                Proposal: null,
                 new Problem(ProblemCode.NoLeader, "no leader could be confirmed in time; nothing was done")
                 {
                     Retryable = true,
                 }
             )
-            : new Decision(new Proposal.NotLeader(), null);
+            : new Decision(new Proposal.NotLeader(), Rejection: null);
     }
 
+    /// <summary>Examines a write that may scan many rows, for which it queues with the long reads.</summary>
     private static ValueTask<ExaminedWrite> ExamineRemovalAsync(
         RequestContext request,
         Change change,
         Deadline deadline
     ) => WriteWorkLimits.ExamineRemovalAsync(request, () => Examine(request, change, deferred: false), deadline);
 
+    /// <summary>Prepares the transaction, and checks it against the memory limits.</summary>
     private static ExaminedWrite Examine(RequestContext request, Change change, bool deferred)
     {
         var node = request.Node;
@@ -203,18 +217,16 @@ internal static class Proposals
             : change.Prepare(request);
         if (plan.Rejection is not null)
         {
-            return new ExaminedWrite(plan, null, IsLarge: false);
+            return new ExaminedWrite(plan, CapacityProblem: null, IsLarge: false);
         }
 
         var transaction = plan.Transaction.Span;
         var capacityProblem = change.FreesHistory
             ? null
             : memory.Reject(request, transaction, mayRemove: change.RemovesMany || change.PutsOnLease);
-        return new ExaminedWrite(
-            plan,
-            capacityProblem,
-            capacityProblem is null && !deferred && change.RemovesMany && memory.IsLarge(node.Store, transaction)
-        );
+        var isLarge =
+            capacityProblem is null && !deferred && change.RemovesMany && memory.IsLarge(node.Store, transaction);
+        return new ExaminedWrite(plan, capacityProblem, isLarge);
     }
 
     /// <summary>Items of a batch bypass the throttle, because the batch has already passed it as a whole.</summary>

@@ -10,7 +10,10 @@ namespace RaftCluster.Node.Api;
 internal static class ReadAdmission
 {
     /// <summary>Admits a read immediately if it has nothing to wait for.</summary>
-    /// <returns>Whether it was admitted.</returns>
+    /// <returns>
+    /// Whether it was admitted. Only a local read of the newest rows is, and none while the node is being rebuilt,
+    /// because its rows are incomplete then.
+    /// </returns>
     public static bool TryAdmitImmediately(RequestContext request, RowsQuery read)
     {
         var node = request.Node;
@@ -28,7 +31,10 @@ internal static class ReadAdmission
         return true;
     }
 
-    /// <summary>Waits at the gate.</summary>
+    /// <summary>
+    /// Waits at the read gate, which opens when the replica is fresh enough. The wait also ends when the node is about
+    /// to exit.
+    /// </summary>
     public static async ValueTask<ReadGateResult> OpenAsync(RequestContext request, RowsQuery read, TimeSpan wait)
     {
         var node = request.Node;
@@ -79,7 +85,10 @@ internal static class ReadAdmission
         return read.Revision > node.Store.Applied.Revision ? FutureRevision(read) : null;
     }
 
-    /// <summary>The error for a read whose gate did not open in time.</summary>
+    /// <summary>
+    /// The error for a read whose gate did not open in time. It is <c>NoLeader</c> only if the caller would have
+    /// accepted a response from the leader. A caller that insists on this node always gets <c>NotCaughtUp</c>.
+    /// </summary>
     public static Problem Rejection(ReadGateResult gateResult, CallerOptions options) =>
         gateResult == ReadGateResult.NoLeader && options.FallsBackToLeader
             ? new Problem(ProblemCode.NoLeader, "no leader could be confirmed in time") { Retryable = true }

@@ -38,7 +38,7 @@ internal static class Rejections
             Outcome.Failed failed => new Problem(Code(failed.Kind), failed.Detail, change.FieldOf(failed))
             {
                 Revision = failed.Revision,
-                // The home is moving, or the request is for another site.
+                // A retry can succeed: the row's home may be moving, or the retry may be routed to it.
                 Retryable = failed.Kind == FailureKind.NotHome,
             },
             _ => null,
@@ -77,8 +77,8 @@ internal static class Rejections
         new(ProblemCode.Absent, "there is no row of this key; nothing changed") { Revision = revision };
 
     /// <summary>
-    /// Anyone who knows a fence can write to the guarded rows. So a token without access to the lock is told neither
-    /// the fence nor whether the lock is held.
+    /// The message for a write that lacks a lock's fence. Anyone who knows a fence can write to the guarded rows. So a
+    /// token without access to the lock is told neither the fence nor whether the lock is held.
     /// </summary>
     private static string Detail(Outcome.Fenced fenced, CallerOptions options, Caller? caller)
     {
@@ -93,6 +93,7 @@ internal static class Rejections
             return DetailOfGuard(fenced);
         }
 
+        // Fence is that of the current holder, and 0 if there is none.
         if (fenced.Fence == 0)
         {
             return $"nobody holds the lock '{fenced.Lock}'; nothing changed";
@@ -174,6 +175,7 @@ internal static class Rejections
     public static Problem? OfProposal(Proposal proposal, bool isRetryable) =>
         proposal switch
         {
+            // The client asked for the durability "all", which timed out. That matters only if something was written.
             Proposal.Done { OnEveryVoter: false } late when Changed(late.Outcome) => new Problem(
                 ProblemCode.DurabilityTimeout,
                 "committed and applied, but not every voter had it on disk in time"

@@ -13,7 +13,10 @@ namespace RaftCluster.Node.Api;
 /// <summary>
 /// The result of a request, independent of the protocol. Each protocol translates it into its own response.
 /// </summary>
-/// <remarks>These are the cases of the core. Each feature declares its own, and writes their responses.</remarks>
+/// <remarks>
+/// These are the cases of the core. Each feature declares its own, and writes their responses. <c>Revision</c> is the
+/// revision that the request wrote or read at. <c>Next</c> is where the next page starts, or null on the last page.
+/// </remarks>
 internal abstract record Result
 {
     /// <summary>The request failed. The problem says whether a change was applied.</summary>
@@ -23,12 +26,14 @@ internal abstract record Result
     public sealed record Accepted(long Index, long Term) : Result;
 
     /// <summary>
-    /// A row was written. <paramref name="Existed"/> means that it replaced a row, even if its version is 1.
+    /// A row was written. Version 1 normally means that it was created; <paramref name="Existed"/> says that it
+    /// replaced a row nevertheless. The lease is 0 for none.
     /// </summary>
     public sealed record Written(long Revision, long Version, long Lease = 0, bool Existed = false) : Result;
 
     /// <summary>
-    /// A table was defined. <paramref name="Existed"/> means that it replaced a definition, even if its version is 1.
+    /// A table was defined. Version 1 normally means that it was created; <paramref name="Existed"/> says that it
+    /// existed nevertheless, as <c>kv</c> does before its first definition.
     /// </summary>
     public sealed record TableDefined(long Revision, long Version, bool Existed, DefinitionNotes Notes) : Result;
 
@@ -47,7 +52,9 @@ internal abstract record Result
     /// <summary>A transaction was decided.</summary>
     public sealed record Transacted(TransactionInput Input, Outcome.Transacted Outcome) : Result
     {
-        /// <summary>The remaining milliseconds of its rows' leases; null if they were not looked up.</summary>
+        /// <summary>
+        /// The remaining milliseconds of its rows' leases, by lease id; null if they were not looked up.
+        /// </summary>
         public Dictionary<long, long>? LeaseTimes { get; init; }
     }
 
@@ -80,7 +87,7 @@ internal abstract record Result
     /// <summary>A table. The size is present only for a built-in table.</summary>
     public sealed record TableFound(long Revision, Table Table, TableSize? Size) : Result;
 
-    /// <summary>The tables as of <paramref name="At"/>.</summary>
+    /// <summary>The tables as of the revision <paramref name="At"/>.</summary>
     public sealed record TablesListed(long Revision, long At, IReadOnlyList<(Table Table, TableSize? Size)> Items)
         : Result;
 
@@ -90,7 +97,7 @@ internal abstract record Result
     /// <summary>All tokens.</summary>
     public sealed record TokensListed(long Revision, IReadOnlyList<NamedToken> Items) : Result;
 
-    /// <summary>An issuer.</summary>
+    /// <summary>An issuer: an identity provider whose JWTs the cluster accepts.</summary>
     public sealed record IssuerFound(long Revision, Issuer Issuer) : Result;
 
     /// <summary>An issuer was defined. Its version is 1 if its name is new.</summary>
@@ -139,7 +146,10 @@ internal abstract record Result
     /// <summary>Changes or rows for another site, and the remaining chunks of a long transaction.</summary>
     public sealed record SitePageRead(SitePage Page, IEnumerable<ReadOnlyMemory<byte>>? Rest) : Result;
 
-    /// <summary>The linked sites, those that only tables name, and the numbers of open and lost conflicts.</summary>
+    /// <summary>
+    /// The linked sites, the sites that tables name but that have no link, and the numbers of open conflicts and lost
+    /// versions.
+    /// </summary>
     public sealed record SitesListed(
         long Revision,
         OwnSite? Local,
@@ -150,7 +160,7 @@ internal abstract record Result
         List<SiteWarning> Warnings
     ) : Result;
 
-    /// <summary>The versions of a row. Only that of a shared table has a revision.</summary>
+    /// <summary>The versions of a row. <paramref name="RowRevision"/> is null unless the table is shared.</summary>
     public sealed record VersionsFound(Table Table, ConflictView Row, long? RowRevision = null) : Result;
 
     /// <summary>A page of conflicts, and the first key of the next.</summary>

@@ -16,9 +16,10 @@ internal abstract class Change
     public abstract Plan Prepare(RequestContext request);
 
     /// <summary>
-    /// The transaction, if it follows from the request alone, and the response from the request and the outcome. A
-    /// follower can then forward just the transaction. Empty when the leader needs the request itself.
+    /// Builds the transaction on a follower, which then forwards only that instead of the request. This is possible if
+    /// the transaction depends only on the request, and the response only on the request and the outcome.
     /// </summary>
+    /// <returns>The encoded transaction; empty when the leader needs the request itself.</returns>
     public virtual ReadOnlyMemory<byte> PrepareOnFollower(RequestContext request) => default;
 
     /// <summary>
@@ -38,7 +39,9 @@ internal abstract class Change
     /// </summary>
     public virtual bool FreesHistory => false;
 
-    /// <summary>The path of a failed operation in the request; null when it has none.</summary>
+    /// <summary>
+    /// The JSON path of the request's part that caused a failure, for the error response; null when there is none.
+    /// </summary>
     public virtual string? FieldOf(Outcome.Failed failed) => null;
 }
 
@@ -81,16 +84,17 @@ internal abstract class Write : Change, IAuthorizable
         new(true);
 
     /// <summary>
-    /// Whether this node is retrying a write under its idempotency key, because a leader did not respond. Only the
-    /// log's record of the key can settle the outcome. Any other rejection applies to the retry alone, and leaves the
-    /// outcome unknown.
+    /// Whether this node is retrying a write under its idempotency key (<c>IsRetryable</c>), because a leader did not
+    /// respond (<c>MayBeApplied</c>). Only the log's record of the key can settle the outcome. Any other rejection
+    /// applies to the retry alone, and leaves the outcome unknown. An idempotent request is never in doubt, because it
+    /// can simply run again.
     /// </summary>
     public static bool IsInDoubt(RequestContext request) =>
         request.MayBeApplied && request.Options.IsRetryable && !request.IsIdempotent;
 
     /// <summary>
-    /// Turns the leader's decision into a result. It also records in the request whether the result is fresh, and
-    /// whether it is a replay.
+    /// Turns the leader's decision into a result. It also records in the request whether the result is fresh (based on
+    /// the newest rows), and whether it is a replay (the outcome stored under its idempotency key).
     /// </summary>
     public Result ResultOf(RequestContext request, Decision decision)
     {
@@ -101,7 +105,7 @@ internal abstract class Write : Change, IAuthorizable
 
         if (decision.Rejection is { } rejection)
         {
-            // The rejection is based on rows that were confirmed to be up to date.
+            // The rejection is based on rows that were confirmed to be up to date, unless no leader could confirm them.
             request.IsFresh = rejection.Code != ProblemCode.NoLeader;
             return new Result.Rejected(rejection);
         }
@@ -114,12 +118,14 @@ internal abstract class Write : Change, IAuthorizable
 
         if (decision.Proposal is Proposal.Accepted accepted)
         {
+            // The client waits only for the leader's disk. The entry is not applied yet, so there is no outcome.
             return new Result.Accepted(accepted.Index, accepted.Term);
         }
 
         var outcome = ((Proposal.Done)decision.Proposal!).Outcome;
         if (outcome is Outcome.Replayed replayed)
         {
+            // If this node's own earlier attempt has stored the outcome, the client sees it for the first time.
             request.IsReplayed = !request.HasOutcomeFromEarlierAttempt;
             outcome = replayed.First;
         }
@@ -148,10 +154,10 @@ internal abstract class Write : Change, IAuthorizable
 internal readonly record struct Plan(ReadOnlyMemory<byte> Transaction, Problem? Rejection)
 {
     /// <summary>A plan that proposes a transaction.</summary>
-    public static Plan Propose(ReadOnlyMemory<byte> transaction) => new(transaction, null);
+    public static Plan Propose(ReadOnlyMemory<byte> transaction) => new(transaction, Rejection: null);
 
     /// <summary>A plan that rejects the write.</summary>
-    public static Plan Reject(Problem problem) => new(default, problem);
+    public static Plan Reject(Problem problem) => new(Transaction: default, problem);
 }
 
 /// <summary>A write whose transaction does not depend on the current rows.</summary>

@@ -39,8 +39,9 @@ internal sealed class WriteMemoryLimits
     public long MaxLeases { get; set; } = MemoryPlan.OfProcess.Leases / BytesPerLease;
 
     /// <summary>
-    /// Rejects a new lease while the existing ones fill their budget. Leases can't be counted per token, because a
-    /// lease does not name one. So limited tokens may fill only three quarters of the budget.
+    /// Rejects a new lease while the existing ones fill their budget. Tokens that are limited to some rows may together
+    /// fill only three quarters of it, so that they can't lock out the others. They have no limit each, because a lease
+    /// does not name its token.
     /// </summary>
     /// <param name="request">The request.</param>
     /// <param name="lockName">
@@ -70,7 +71,8 @@ internal sealed class WriteMemoryLimits
     }
 
     /// <summary>
-    /// Returns the transaction if a follower may forward it as it is; empty if the leader must check its memory needs.
+    /// Returns the transaction if a follower may forward it as it is. Returns empty if the leader must get the request
+    /// itself, to check its very long keys or its new leases against the memory limits.
     /// </summary>
     public ReadOnlyMemory<byte> TransactionIfForwardable(RequestContext request, ReadOnlyMemory<byte> transaction) =>
         transaction.IsEmpty
@@ -90,6 +92,7 @@ internal sealed class WriteMemoryLimits
 
         using var rows = store.Read();
         var row = rows.Get(SystemTables.Locks, Encoding.UTF8.GetBytes(acquire.Name), rows.Position.Revision);
+        // The lock has all these guards already, so they need no more memory.
         if (row is { } found && !acquire.Guards.Except(LockRow.Read(found.Value.Span).Guards).Any())
         {
             return null;
@@ -114,6 +117,7 @@ internal sealed class WriteMemoryLimits
     public Problem? Reject(RequestContext request, ReadOnlySpan<byte> transaction, bool mayRemove)
     {
         var node = request.Node;
+        // Without the store, this skips the search for removed keys, and counts only the very long ones.
         var keys = Growth.MemoryOfKeys(transaction, mayRemove ? node.Store : null, _leases, MaxKeyBytes);
         return keys.ToRemove <= MaxKeyBytes
             ? RejectTtl(request, transaction) ?? LongKeys.Reject(node, keys.OfLongKeys)
@@ -165,7 +169,8 @@ internal sealed class WriteMemoryLimits
 
         try
         {
-            // A lease with very many rows is first emptied in steps, so that its end fits into one entry.
+            // A lease with very many rows is first emptied in steps, so that its end fits into one entry. TrimAsync
+            // returns a result only if a step has failed. Term 0 marks a revocation, as opposed to an expiry.
             var steps = new LargeLeases(node.Consensus, node.Store, MaxKeyBytes) { Fences = options.Fences };
             if (
                 Growth.AsEndLeases(transaction.Span) is { Ids: [var lease] }
@@ -176,6 +181,7 @@ internal sealed class WriteMemoryLimits
             }
 
             var framed = Proposals.Frame(key, options, transaction);
+            // Conclude adds the rows that the steps have removed to the result.
             return steps.Conclude(await node.Consensus.ProposeAsync(framed, options.Durability, cancellation));
         }
         finally
@@ -187,14 +193,15 @@ internal sealed class WriteMemoryLimits
     // Rejects puts with a TTL while the budget for leases is full, because each creates a lease.
     private Problem? RejectTtl(RequestContext request, ReadOnlySpan<byte> transaction)
     {
-        // The cheap checks come first, because every write passes here.
+        // The cheap checks come first, because every write passes here. A plain one is a put or delete without a lease.
         if (Growth.IsPlain(transaction) || RejectLease(request) is not { } problem)
         {
             return null;
         }
 
-        // A client that keeps its row alive by rewriting it must still be able to. The rewrite ends the row's old lease
-        // only if no other rows are on it, so it has a higher limit of its own.
+        // A client that keeps its row alive by rewriting it must still be able to, so rows that have a lease already
+        // are exempt. Their old lease ends only if no other rows are on it, so the count can still grow. The exemption
+        // therefore ends at a quarter above the limit.
         using var rows = request.Node.Store.Read();
         var mayRenew = rows.SizeOf(SystemTables.Leases).Rows <= MaxLeases + (MaxLeases / 4);
         return Growth.PutsWithTtl(transaction).All(put => mayRenew && HasLease(put)) ? null : problem;

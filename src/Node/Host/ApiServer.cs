@@ -40,14 +40,15 @@ internal sealed class ApiServer(
     public async Task StopAsync(CancellationToken cancellation)
     {
         BeginStop();
-        // Feeds never end by themselves, so stop them: their readers resume on another node. So do requests that wait
-        // for a lock or a leader.
+        // Feeds, and the streams of features, never end by themselves, so stop them. Their readers resume on another
+        // node.
         foreach (var feature in api.Features)
         {
             feature.BeginStop();
         }
 
         api.Feeds.Stop();
+        // Requests that wait for a lock or a leader could take long too, so they are cancelled after the grace period.
         ending.CancelAfter(_gracePeriod);
         await (listener?.StopAsync(cancellation) ?? Task.CompletedTask);
     }

@@ -16,7 +16,7 @@ internal static partial class ClusterJoin
     private static readonly TimeSpan _maxPause = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan _checkTimeout = TimeSpan.FromSeconds(2);
 
-    /// <summary>Joins, retrying indefinitely, and then claims the data folder.</summary>
+    /// <summary>Joins, retrying indefinitely, and then claims the data folder: writes its identity there.</summary>
     /// <param name="options">The node's options.</param>
     /// <param name="folder">Its folder, which is not claimed yet.</param>
     /// <param name="time">The clock.</param>
@@ -32,7 +32,8 @@ internal static partial class ClusterJoin
         CancellationToken stop
     )
     {
-        using var client = new MembersClient(options.Security, static () => []);
+        using var client = new MembersClient(options.Security, known: static () => []);
+        // Until it has joined, this server reports that the node is alive, so that no supervisor kills it.
         using var waiting = new JoinStatusServer(options, time);
         for (var pause = _firstPause; ; pause = Backoff.Next(pause, _maxPause))
         {
@@ -60,7 +61,7 @@ internal static partial class ClusterJoin
     /// <exception cref="OperationCanceledException">The node was told to stop first.</exception>
     public static async Task<Uri?> FindAsync(NodeOptions options, CancellationToken stop)
     {
-        using var client = new MembersClient(options.Security, static () => []);
+        using var client = new MembersClient(options.Security, known: static () => []);
         using var expiry = CancellationTokenSource.CreateLinkedTokenSource(stop);
         expiry.CancelAfter(_checkTimeout);
         // The --join address may be this node or be down, so query the other members too.
@@ -74,12 +75,10 @@ internal static partial class ClusterJoin
             {
                 try
                 {
-                    return
-                        await client.ListAsync(url, expiry.Token, "300ms")
-                            is MembersReply.Done
-                                or MembersReply.Rejected { ByNode: true }
-                        ? url
-                        : null;
+                    // The other node waits only briefly for a leader. A rejection shows that the cluster exists too,
+                    // unless it came from a proxy.
+                    var reply = await client.ListAsync(url, expiry.Token, wait: "300ms");
+                    return reply is MembersReply.Done or MembersReply.Rejected { ByNode: true } ? url : null;
                 }
                 catch (OperationCanceledException) when (!stop.IsCancellationRequested)
                 {
@@ -97,7 +96,7 @@ internal static partial class ClusterJoin
     /// <returns>Why it must not be used; null when it may.</returns>
     public static async Task<StartFault?> CheckAsync(NodeOptions options, DataFolder folder)
     {
-        using var client = new MembersClient(options.Security, static () => []);
+        using var client = new MembersClient(options.Security, known: static () => []);
         using var expiry = new CancellationTokenSource(_checkTimeout);
         try
         {
@@ -130,8 +129,10 @@ internal static partial class ClusterJoin
         ) with
         {
             Epoch = members.Epoch,
+            // MadeWith limits the first state version of a new cluster. An older release may have begun this one, so
+            // this node's version must not count.
             MadeWith = null,
-        }; // An older release may have begun the cluster.
+        };
         if (options.Specified.Cluster && options.Cluster != members.Cluster)
         {
             return new StartFault(

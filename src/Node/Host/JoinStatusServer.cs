@@ -76,23 +76,28 @@ internal sealed class JoinStatusServer(NodeOptions options, TimeProvider time) :
 
         var isProbe = isLiveness || path == "/readyz";
         response.ContentType = isProbe ? "text/plain; charset=utf-8" : "application/problem+json";
-        await response.Body.WriteAsync(
-            isLiveness ? "ok\n"u8.ToArray()
-                : isProbe ? Encoding.UTF8.GetBytes($"[-]joined: {why}\nreadyz failed\n")
-                : JsonText.Write(json =>
-                {
-                    var (code, title) = HttpCodes.Text(ProblemCode.NotCaughtUp);
-                    json.WriteStartObject();
-                    json.WriteString("type", $"/problems/{code}");
-                    json.WriteString("title", title);
-                    json.WriteNumber("status", response.StatusCode);
-                    json.WriteString("detail", why);
-                    json.WriteString("code", code);
-                    json.WriteString("outcome", HttpCodes.Text(ProblemOutcome.NotApplied));
-                    json.WriteBoolean("retryable", true);
-                    json.WriteEndObject();
-                }),
-            context.RequestAborted
-        );
+        var body = path switch
+        {
+            "/livez" => "ok\n"u8.ToArray(),
+            "/readyz" => Encoding.UTF8.GetBytes($"[-]joined: {why}\nreadyz failed\n"),
+            _ => ProblemJson(response.StatusCode, why),
+        };
+        await response.Body.WriteAsync(body, context.RequestAborted);
     }
+
+    /// <summary>The body of a retryable rejection, in the form that the node's real API uses.</summary>
+    private static byte[] ProblemJson(int status, string why) =>
+        JsonText.Write(json =>
+        {
+            var (code, title) = HttpCodes.Text(ProblemCode.NotCaughtUp);
+            json.WriteStartObject();
+            json.WriteString("type", $"/problems/{code}");
+            json.WriteString("title", title);
+            json.WriteNumber("status", status);
+            json.WriteString("detail", why);
+            json.WriteString("code", code);
+            json.WriteString("outcome", HttpCodes.Text(ProblemOutcome.NotApplied));
+            json.WriteBoolean("retryable", true);
+            json.WriteEndObject();
+        });
 }

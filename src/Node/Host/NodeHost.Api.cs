@@ -26,7 +26,7 @@ internal sealed partial class NodeHost
 {
     /// <summary>Builds the services that handle requests, and starts listening.</summary>
     /// <param name="options">The node's options.</param>
-    /// <param name="history">The history that its tokens name.</param>
+    /// <param name="history">The cluster id and the epoch, which session tokens and feed cursors carry.</param>
     /// <param name="consensus">The consensus layer.</param>
     /// <param name="store">The rows.</param>
     /// <param name="leases">Tracks the expiry of leases.</param>
@@ -63,6 +63,7 @@ internal sealed partial class NodeHost
         var gate = new ReadGate(consensus, store, freshness);
         var forwarder = new Forwarder(options, time, () => consensus.Status.Members.Select(member => member.Member));
         var log = logging.CreateLogger("RaftCluster.Node.Http");
+        // Cancelled when the node is about to exit, which ends the requests that still wait.
         var ending = new CancellationTokenSource();
         var health = new Health(consensus, store, checkWritable, time)
         {
@@ -73,6 +74,7 @@ internal sealed partial class NodeHost
             IsDiskLow = () => space?.Current.IsLow == true,
         };
         var feeds = new ChangeHub(consensus, store, FeedLimits.Of(options), time, history.CursorMark);
+        // feeds.Dropped retains just-compacted history for readers that kept up.
         feeds.Dropped.IsDiskLow = () => space?.GetRecent().IsLow == true;
         var definitions = feeds.Tables;
         var reads = new LongReads { Waiting = budgets.WaitingRows };
@@ -84,6 +86,7 @@ internal sealed partial class NodeHost
             issuers,
             new KeyFetcher(options.IssuerAllow, time),
             time,
+            // Only the leader fetches an identity provider's keys, so a follower sends it this request.
             (leader, name, limit) => forwarder.TryPostAsync(leader, IssuerEndpoint.ThrottledRefreshOf(name), limit),
             ending.Token
         );
@@ -112,6 +115,7 @@ internal sealed partial class NodeHost
             Space = space,
             Audit = audit,
             Leaderless = leaderless,
+            // Without administrators' tokens, the node requires no authentication.
             Authenticator = options.Security.Admins is { } admins
                 ? new Authenticator(
                     admins,
@@ -139,6 +143,7 @@ internal sealed partial class NodeHost
 
         try
         {
+            // Network is set in a simulation, where the node opens no port.
             var listener = options.Network is not null
                 ? null
                 : await ApiListener.StartAsync(

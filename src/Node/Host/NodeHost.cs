@@ -40,6 +40,8 @@ internal sealed partial class NodeHost(
     TimeProvider time
 )
 {
+    private const long BytesPerMiB = 1 << 20;
+
     /// <summary>The timeout of each step of a shutdown.</summary>
     private static readonly TimeSpan _stopStepTimeout = TimeSpan.FromSeconds(5);
 
@@ -79,6 +81,8 @@ internal sealed partial class NodeHost(
                 return membershipFault;
             }
 
+            // Wait while the clock is behind the stored history, as just after a boot. False means that the node was
+            // told to stop meanwhile, which is no fault.
             if (!await ClockCheck.WaitAsync(storage.Rows.Applied, storage.Newest, options, stop, supervisor, log, time))
             {
                 return null;
@@ -100,12 +104,15 @@ internal sealed partial class NodeHost(
                 time,
                 logging.CreateLogger("RaftCluster.Node.Space")
             );
+
+            // The row store reports the space that its rewrites need, and is told how much they may use.
             space.Budget.Add(() => storage.Rows.WorkingSpace, storage.Rows.SetAvailableSpace);
             // The tracing libraries are loaded only if tracing is on.
             using IDisposable? traces = options.Otlp is null ? null : StartTraces(options, logging, time);
             await using var consensus = ConsensusNode.Open(
                 ConsensusOptionsOf(options) with
                 {
+                    // The newest state version of the release that made the folder. Old releases recorded none.
                     BegunWith = folder.Identity.MadeWith ?? ClusterConfiguration.LastWithoutFolderVersion,
                     DiskSpace = () => space.Current,
                     DiskSpaceNow = space.PollNow,
@@ -131,6 +138,8 @@ internal sealed partial class NodeHost(
         {
             await using var leases = new LeaseService(consensus, store, time);
             store.LeaseListener = leases;
+
+            // When the cluster's time jumps forward, the timers for rows with a fixed deadline must be set again.
             consensus.Clock.Advanced += (_, _) => leases.RecountDeadlines();
             var plan = MemoryPlan.OfProcess with { FeedBuffer = options.FeedBuffer };
             var connections = new NodeConnections(
@@ -182,6 +191,8 @@ internal sealed partial class NodeHost(
                 connections,
                 leaderless
             );
+
+            // Both ports are open. Start consensus and the background work, which runs until it is disposed of.
             await consensus.StartAsync();
             leases.Start();
             await using var tokens = new TokenSweep(api.Node);
@@ -216,9 +227,11 @@ internal sealed partial class NodeHost(
                 options.Peer.ToString(),
                 Product.Version
             );
-            LogMemory(log, plan.Heap >> 20, plan.Requests >> 20);
+            LogMemory(log, plan.Heap / BytesPerMiB, plan.Requests / BytesPerMiB);
             await using var announcer = AddressAnnouncer.Start(options, consensus, time, log);
             var watchdog = WatchdogNotifier.Start(options, supervisor, consensus, time, log);
+
+            // Serve until a stop is requested, or the cluster removes this node. Removed completes with the reason.
             await Task.WhenAny(stop.Requested, consensus.Removed);
             var removed = consensus.Removed.IsCompletedSuccessfully ? await consensus.Removed : null;
             // Stop the watchdog's heartbeats. If the shutdown hangs, the service manager's stop timeout ends it.
@@ -233,6 +246,7 @@ internal sealed partial class NodeHost(
                         or IOException { InnerException: InvalidOperationException or SocketException }
             )
         {
+            // Kestrel wraps a failure to bind a port in an IOException.
             return new StartFault(
                 ExitCode.Address,
                 $"{options.HttpEndPoint} or {options.PeerEndPoint} can't be listened on: {OneLine.Of(bindError)}"

@@ -39,12 +39,14 @@ internal static partial class NodeProcess
         TimeProvider time
     )
     {
+        // RocksDB's native library loads on another thread meanwhile, which shortens the start.
         var loading = RowStore.LoadAheadAsync();
         var diagnosis = new NodeDiagnosis(time);
         var levels = new LevelSwitch(options.LogLevel);
         using var logging = NodeLogging.Create(options, time, levels, diagnosis.Log);
         var log = logging.CreateLogger("RaftCluster.Node");
         watchTasks(log);
+        // From here on, a signal switches the log level.
         using var switching = levels.Listen(log);
         foreach (var warning in options.Warnings)
         {
@@ -59,6 +61,7 @@ internal static partial class NodeProcess
         );
         DataFolder? folder = null;
         IBackupStore? backupStore = null;
+        // Each step returns why the node can't start, or null. The first failure skips the later steps.
         var fault =
             NodeSecurity.Open(options.Tls, options.AdminTokenFile, time, log, out var security)
             ?? ScheduledBackups.OpenStore(options, time, log, out backupStore)
@@ -79,27 +82,25 @@ internal static partial class NodeProcess
                 }
 
                 // A folder that is still new after ClaimAsync means that the node was stopped while it waited to join.
-                fault =
-                    await ClaimAsync(options, folder, stop, log, time)
-                    ?? (
-                        folder.IsNew
-                            ? null
-                            : await new NodeHost(
-                                WithIdentity(options, folder.Identity),
-                                folder,
-                                backupStore,
-                                diagnosis,
-                                stop,
-                                supervisor,
-                                logging,
-                                log,
-                                time
-                            ).RunAsync()
-                    );
+                fault = await ClaimAsync(options, folder, stop, log, time);
+                if (fault is null && !folder.IsNew)
+                {
+                    fault = await new NodeHost(
+                        WithIdentity(options, folder.Identity),
+                        folder,
+                        backupStore,
+                        diagnosis,
+                        stop,
+                        supervisor,
+                        logging,
+                        log,
+                        time
+                    ).RunAsync();
+                }
             }
         }
 
-        // A process that ends while a library initialises may crash, and lose its exit code.
+        // A process that ends while RocksDB's library is still loading may crash, and lose its exit code.
         await loading;
         if (fault is not null)
         {
@@ -115,6 +116,7 @@ internal static partial class NodeProcess
     /// Claims the data folder: an existing one after a check, and a new one by starting or joining a cluster. The
     /// folder stays unclaimed if the node is stopped first.
     /// </summary>
+    /// <returns>Why the node can't start; null if it can, or was stopped.</returns>
     private static async Task<StartFault?> ClaimAsync(
         NodeOptions options,
         DataFolder folder,
@@ -123,15 +125,17 @@ internal static partial class NodeProcess
         TimeProvider time
     )
     {
-        // An existing folder, or a new cluster. With --join alone, check that the folder belongs to that cluster.
+        // There is nothing to join: the folder has a cluster already, or the node starts a new one.
         if (!folder.IsNew || options.Join is null)
         {
-            return folder.Claim(NodeIdentity.Of(options), options.Specified)
-                ?? (
-                    options.Join is null || !options.Members.IsEmpty
-                        ? null
-                        : await ClusterJoin.CheckAsync(options, folder)
-                );
+            if (folder.Claim(NodeIdentity.Of(options), options.Specified) is { } fault)
+            {
+                return fault;
+            }
+
+            // With --join and no list of members, check that the folder belongs to the cluster at that address.
+            var hasOnlyJoin = options.Join is not null && options.Members.IsEmpty;
+            return hasOnlyJoin ? await ClusterJoin.CheckAsync(options, folder) : null;
         }
 
         try

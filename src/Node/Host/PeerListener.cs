@@ -52,6 +52,8 @@ internal sealed class PeerListener : IAsyncDisposable
         );
         IConnectionListenerFactory transport = sockets;
         var allowsPlaintext = protection?.Plaintext is not null;
+        // The port speaks only TLS, only plaintext, or both. For both, this endpoint serves plaintext, and the shared
+        // transport passes the connections that start with a TLS handshake to a second one.
         options.Listen(address, endpoint => Serve(endpoint, isSecure: protection is not null && !allowsPlaintext));
         if (allowsPlaintext)
         {
@@ -73,6 +75,7 @@ internal sealed class PeerListener : IAsyncDisposable
         async Task ServeAsync(ConnectionContext connection)
         {
             using var admission = new Admission(connection, time);
+            // The callback calls Admit through this feature, once the other node has identified itself.
             connection.Features.Set<IPeerAdmission>(admission);
             await serve(connection);
         }

@@ -8,7 +8,7 @@ namespace RaftCluster.Node.Host;
 /// </summary>
 internal static unsafe class ProcessTuning
 {
-    // glibc's M_TRIM_THRESHOLD, M_MMAP_THRESHOLD and M_ARENA_MAX.
+    // glibc's parameter numbers M_TRIM_THRESHOLD, M_MMAP_THRESHOLD and M_ARENA_MAX.
     private const int TrimThreshold = -1;
     private const int MmapThreshold = -3;
     private const int ArenaMax = -8;
@@ -21,13 +21,16 @@ internal static unsafe class ProcessTuning
         // Each writing thread would also have its own arena, which fragments memory.
         if (NativeLibrary.TryGetExport(NativeLibrary.GetMainProgramHandle(), "mallopt", out var found))
         {
+            // Use one arena, map only blocks from 4 MiB on separately, and keep up to 64 MiB of freed memory.
             var set = (delegate* unmanaged<int, int, int>)found;
             _ = set(ArenaMax, 1);
             _ = set(MmapThreshold, 4 << 20);
             _ = set(TrimThreshold, 64 << 20);
         }
 
+        // Makes DOTNET_GCHeapHardLimit=0x... work, which the packaged runtime would ignore because of the prefix.
         HeapLimit.Apply();
+
         // Reading the limit on open files raises it to the hard limit.
         _ = OpenFiles.Limit;
 

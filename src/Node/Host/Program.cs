@@ -8,12 +8,14 @@ using RaftCluster.Node.Tools.LogTool;
 using RaftCluster.Node.Tools.Offline;
 
 #if CHAOS
+// Only in the build for chaos tests: switch on a deliberate bug (a mutant), which the tests must detect.
 RaftCluster.StateMachine.Mutant.Begin(
     Environment.GetEnvironmentVariable("RAFTCLUSTER_MUTANT"),
     static () => UnixTime.ToMicroseconds(DateTimeOffset.UtcNow)
 );
 #endif
 
+// Set the umask before any command creates a file, so that other users can't read the rows.
 FileCreation.DenyOthers();
 if (args is ["log", ..])
 {
@@ -40,6 +42,7 @@ if (args is ["openapi", ..])
     return OpenApiCommand.Run(args.AsSpan(1), NodeFeatures.AllRoutes, Console.OpenStandardOutput(), Console.Error);
 }
 
+// Without one of those commands, run a node. First configure the allocator, the process limits and the thread pool.
 ProcessTuning.Apply();
 AppDomain.CurrentDomain.UnhandledException += (_, unhandled) =>
     FailStop.Now(ExitCode.Internal, OneLine.Of(unhandled.ExceptionObject.ToString() ?? "an unexpected exception"));
@@ -47,6 +50,7 @@ FailStop.OnBrokenInvariants();
 
 switch (OptionReader.Read(args, Environment.GetEnvironmentVariables()))
 {
+    // For --help or --version.
     case OptionsResult.Information asked:
         Console.Out.WriteLine(asked.Text);
         return ExitCode.Ok;

@@ -10,7 +10,10 @@ namespace RaftCluster.Node.Host;
 /// <summary>Turns a node's options into what its <see cref="BackupScheduler"/> needs.</summary>
 internal static class ScheduledBackups
 {
-    /// <summary>Reads the recipients and the credentials, and opens the store. It sends no request.</summary>
+    /// <summary>
+    /// Reads the recipients (the public keys that backups are encrypted to) and the bucket's credentials, and opens the
+    /// store. It sends no request.
+    /// </summary>
     /// <param name="options">The node's options.</param>
     /// <param name="time">The clock.</param>
     /// <param name="log">The log.</param>
@@ -23,6 +26,7 @@ internal static class ScheduledBackups
         {
             if (options.BackupRecipients is { } recipients)
             {
+                // Read only to validate the file, so that a mistake stops the start and not the first backup.
                 AgeRecipients.Read(recipients);
             }
 
@@ -45,7 +49,8 @@ internal static class ScheduledBackups
         new(options.BackupEvery, options.BackupKeep, options.BackupIncrements)
         {
             ArchiveEvery = options.ArchiveEvery,
-            // Nodes that share a folder without segments have independent sets, as in 0.3.0.
+            // An archive belongs to the whole cluster, so a node also removes the old files of other nodes from it. In
+            // a plain folder without continuous archiving, each node counts and removes only its own backups.
             IsArchive = options.BackupUrl is not null || options.ArchiveEvery is not null,
             Encryption = options.BackupRecipients is { } file ? new BackupEncryption(file, dataFolder) : null,
         };

@@ -37,14 +37,16 @@ internal static partial class StartChecks
             );
         }
 
+        // --members matches neither the folder's initial members (options.Members) nor the current ones.
         if (
             options.SpecifiedMembers is { } specified
             && !specified.SequenceEqual(options.Members.Select(member => member.Id))
             && !specified.SequenceEqual(newest.Members.Select(member => member.Id))
         )
         {
-            // After a recovery the other members were dropped on purpose, so the list is an error. Otherwise it is
-            // merely outdated, and a node that stayed down because of a line in a unit file would weaken the majority.
+            // After a recovery (a later epoch, with one member) the other members were dropped on purpose, so the list
+            // is an error. Otherwise it is merely outdated, and the node starts, because staying down would weaken the
+            // majority.
             if (folder.Identity.Epoch > 1 && newest.Members.Length == 1 && storage.RebuildReason is null)
             {
                 return new StartFault(
@@ -55,13 +57,15 @@ internal static partial class StartChecks
                 );
             }
 
-            // With --join, all nodes get the same options: the initial members, and the address to join through.
+            // With --join the difference is normal, and gets no warning: all nodes may be given the same options, which
+            // name the initial members.
             if (options.Join is null)
             {
                 LogOtherMembers(log, options.Node, string.Join(", ", specified), newest.ToString());
             }
         }
 
+        // A rebuild that has already started (it has a reason) may continue.
         return options.Rebuild && newest.Members.Length == 1 && storage.RebuildReason is null
             ? new StartFault(
                 ExitCode.Usage,
@@ -95,6 +99,7 @@ internal static partial class StartChecks
 
         return options with
         {
+            // Correct the scheme, because the stored address may be from before TLS was turned on or off.
             Http = options.Security.AddressOf(http),
             Peer = peer,
         };

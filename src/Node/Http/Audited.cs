@@ -19,7 +19,7 @@ internal static partial class Audited
     /// <summary>Of a longer body, only the length is logged.</summary>
     private const int MaxLoggedBody = 16 << 10;
 
-    /// <summary>The parameter of a backup.</summary>
+    /// <summary>The only query parameter that is logged. It says where an incremental backup starts.</summary>
     private const string Since = "since";
 
     private static readonly ConcurrentDictionary<Handler, string> _names = new();
@@ -45,6 +45,7 @@ internal static partial class Audited
     /// </summary>
     public static async ValueTask RejectAsync(Call call, string name, Problem problem)
     {
+        // The limiter returns null to suppress this line, and otherwise how many lines it has suppressed before it.
         if (
             call.Api.Audit is { } audit
             && (call.Caller is null ? audit.UnauthenticatedLimiter : audit.RejectionLimiter).TryAcquire() is { } leftOut
@@ -175,8 +176,10 @@ internal static partial class Audited
         }
     }
 
+    /// <summary>The outcome to log for a finished request, and its error code; null if it has none.</summary>
     private static (string Outcome, string? Problem) OutcomeOf(Call call)
     {
+        // This node closed the connection before the response was complete, so its status proves nothing.
         if (call.IsAborted)
         {
             return (call.IsWrite ? AuditLog.Unknown : AuditLog.NotApplied, null);
@@ -191,7 +194,9 @@ internal static partial class Audited
         {
             StatusCodes.Status202Accepted => ("accepted", null),
             < StatusCodes.Status300MultipleChoices => (AuditLog.Applied, null),
+            // A redirect does nothing.
             < StatusCodes.Status400BadRequest => (AuditLog.NotApplied, null),
+            // This node has rejected nothing, so the error is from the node to which it forwarded the request.
             _ => OutcomeOf(call.ForwardedRejection.Span),
         };
     }
@@ -242,6 +247,8 @@ internal static partial class Audited
         }
 
         var body = TextFile.Utf8(received.ToArray()).ToArray();
+
+        // Mark the body as examined but not consumed, so that the handler can still read it.
         call.Request.BodyReader.AdvanceTo(received.Start, received.End);
         return body;
     }
@@ -284,6 +291,7 @@ internal static partial class Audited
     {
         json.WriteString("method", call.Method);
         json.WriteString("path", call.Target.Path);
+        // Read returns an error, so null means that the query is valid.
         if (QueryParameters.Read(call.Target.Query, out var query) is null && query.Take(Since) is { } since)
         {
             json.WriteString(Since, since);

@@ -17,6 +17,8 @@ internal sealed partial class Call
     /// </returns>
     public Problem? ReserveResponseOrReject(long length)
     {
+        // A short response is covered by the fixed charge for each request (UnchargedBytes). A response to HEAD has no
+        // body, and a request that is rejected already needs no second error.
         if (length <= Math.Max(ReservedResponseBytes, ResponseSlice.UnchargedBytes) || IsHead || Rejection is not null)
         {
             return null;
@@ -28,7 +30,8 @@ internal sealed partial class Call
     }
 
     /// <summary>
-    /// Rejects a read if the budget has no memory for a response of this length. Returns null otherwise.
+    /// Rejects a read if the budget has no memory for a response of this length. Returns null otherwise. A request that
+    /// may change something is never rejected here, because its client must learn the outcome.
     /// </summary>
     public Problem? RejectIfOverBudget(long length) =>
         MayChange || AdmitsResponse(length)
@@ -39,7 +42,8 @@ internal sealed partial class Call
             };
 
     /// <summary>
-    /// Whether the budget has memory for a response now. <see cref="long.MaxValue"/> means any long response.
+    /// Whether the budget has memory for a response now. <see cref="long.MaxValue"/> means a long response of unknown
+    /// length, for which it tests the smallest amount that the budget treats as large.
     /// </summary>
     public bool AdmitsResponse(long length) =>
         length <= ResponseSlice.UnchargedBytes

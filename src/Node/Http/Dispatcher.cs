@@ -25,10 +25,13 @@ internal sealed partial class Dispatcher(HttpServices api)
     /// </summary>
     public const int MaxUrlLength = 16 << 10;
 
+    // Whether logging is on at all. Log lines name their trace, so every request then needs a span.
     private readonly bool _isLogged = api.Log.IsEnabled(LogLevel.Critical);
     private readonly RouteMeters _meters = new(api.Diagnosis.Metrics, Routes.With(api.Features).Count());
 
     /// <summary>Handles a request.</summary>
+    /// <param name="http">The request.</param>
+    /// <param name="lacksSlot">Whether its connection has not yet reserved memory (a slot) for it.</param>
     public Task InvokeAsync(HttpContext http, bool lacksSlot)
     {
         _meters.Begin();
@@ -45,6 +48,7 @@ internal sealed partial class Dispatcher(HttpServices api)
             response = new ValueTask(FailAsync(call, failure));
         }
 
+        // A response that is complete and has no memory reserved ends below, without an async state machine.
         if (!response.IsCompletedSuccessfully || call.ReservedResponseBytes > 0)
         {
             var responded = AwaitAsync(call, response, span, started);
@@ -59,6 +63,7 @@ internal sealed partial class Dispatcher(HttpServices api)
 
     private ValueTask RespondAsync(Call call, bool lacksSlot)
     {
+        // Add the CORS headers, and recognize a WebSocket handshake, first: a rejection depends on both.
         api.Origins?.Admit(call.Http);
         call.IsSocket = api.WebSockets.Recognize(call);
 
@@ -114,6 +119,10 @@ internal sealed partial class Dispatcher(HttpServices api)
         }
     }
 
+    /// <summary>
+    /// Ends the request in its caller's account, the trace and the metrics. The load statistics leave out one that
+    /// failed while it was awaited.
+    /// </summary>
     private void End(Call call, Activity? span, long started, bool countsAsLoad)
     {
         call.LeaveAccount();

@@ -7,22 +7,27 @@ namespace RaftCluster.Node.Http;
 /// <summary>The services of a node, plus those that only HTTP needs.</summary>
 internal sealed class HttpServices : NodeServices
 {
+    /// <summary>Sets the headers that every response carries.</summary>
     public required ResponseHeaderWriter Headers { get; init; }
 
+    /// <summary>Sends requests to other nodes, such as writes to the leader.</summary>
     public required Forwarder Forwarder { get; init; }
 
     /// <summary>Receives the bodies of requests.</summary>
     public BodyReceiver Bodies => field ??= new BodyReceiver(Budgets);
 
     /// <summary>
-    /// How long a client may hold memory that others lack, not counting the extra time that a long response gets.
+    /// How long a client may leave a response unread. After that it is disconnected if other requests lack the memory
+    /// that it holds. A long response gets extra time.
     /// </summary>
     public TimeSpan LongestStall { get; set; } = TimeSpan.FromMinutes(1);
 
-    /// <summary>Blocks other sites' web pages; null when tokens already do that.</summary>
+    /// <summary>
+    /// Blocks requests from the pages of other websites; null when the node requires tokens, which such pages lack.
+    /// </summary>
     public BrowserGuard? Browsers { get; init; }
 
-    /// <summary>The other origins whose pages are allowed; null for none.</summary>
+    /// <summary>The other web origins whose pages may call this node (CORS); null for none.</summary>
     public AllowedOrigins? Origins { get; init; }
 
     /// <summary>The features of this node, in the order in which they start.</summary>

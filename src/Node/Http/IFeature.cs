@@ -16,8 +16,8 @@ internal interface IFeature : IAsyncDisposable
     IReadOnlyList<SeriesDefinition> Series { get; }
 
     /// <summary>
-    /// Creates its services, and adds them to the node with its collectors and history holders. The host calls this
-    /// once, before the node listens.
+    /// Creates its services, and adds them to the node, including those that collect its metrics and those that keep
+    /// the old revisions it needs from being compacted. The host calls this once, before the node listens.
     /// </summary>
     void Register(HttpServices node, ILoggerFactory logging);
 
@@ -30,7 +30,10 @@ internal interface IFeature : IAsyncDisposable
     /// <summary>Starts its background work, once the node listens.</summary>
     void Start() { }
 
-    /// <summary>Starts to close its endless connections, so that the listener can stop. It must not block.</summary>
+    /// <summary>
+    /// Starts to close its connections that never end by themselves, such as WebSockets, so that the listener can stop.
+    /// It must not block.
+    /// </summary>
     void BeginStop() { }
 
     /// <summary>Stops its background work and waits for it, before the core's services are disposed.</summary>

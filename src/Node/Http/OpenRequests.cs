@@ -6,8 +6,9 @@ using RaftCluster.Node.Platform.Connections;
 namespace RaftCluster.Node.Http;
 
 /// <summary>
-/// Charges the budgets for open requests, in either protocol. Long-lived requests have their own pool, so that they
-/// can't block short ones.
+/// Charges the budgets for open requests, of the HTTP API and of etcd's. A short request needs a slot: a fixed amount
+/// of memory. Long-lived requests (streams) have their own pool, so that they can't block short ones. Each reservation
+/// has an owner, who may use only a share of a pool.
 /// </summary>
 internal static class OpenRequests
 {
@@ -30,7 +31,7 @@ internal static class OpenRequests
         }
 
         // While the port is crowded, a busy connection also counts against its caller's share, so that one caller can't
-        // take all connections.
+        // take all connections. LacksOwner says that the port is crowded, and this connection is not counted yet.
         if (
             connection.LacksOwner
             && NeedsShare(call, owner)
@@ -49,12 +50,14 @@ internal static class OpenRequests
     {
         var budgets = call.Api.Budgets;
         var http = call.Http;
+        // Without tokens there is no BudgetOwner, and each connection has its own share.
         var owner = call.BudgetOwner ?? http.Connection.Id;
         if (budgets.Streams.TryReserve(RequestSlots.Cost + BytesOfHead(call), owner) is not { } memory)
         {
             return Reject(budgets.Streams);
         }
 
+        // The connection itself is charged too while it has a stream. BeginStream returns the pool that rejects that.
         var connection = http.Features.Get<TrackedConnection>();
         if (connection?.Charges.BeginStream(budgets, call.BudgetOwner, owner) is { } full)
         {
@@ -62,6 +65,7 @@ internal static class OpenRequests
             return Reject(full);
         }
 
+        // The request no longer counts as a short one, so release the charge for those if it was the only one.
         connection?.ReleaseOwnerIfIdle();
         http.Response.OnCompleted(() =>
         {
@@ -94,7 +98,9 @@ internal static class OpenRequests
             Retryable = true,
         };
 
-    /// <summary>The target and the headers stay in memory as UTF-16, the target twice.</summary>
+    /// <summary>
+    /// The memory for a request's target and headers, which are retained as UTF-16, the target twice.
+    /// </summary>
     private static long BytesOfHead(Call call)
     {
         var characters = 2L * (call.Target.Path.Length + call.Target.Query.Length);
@@ -106,7 +112,7 @@ internal static class OpenRequests
             }
         }
 
-        return 2 * characters;
+        return sizeof(char) * characters;
     }
 
     /// <summary>

@@ -31,7 +31,8 @@ internal static class RequestSpan
             return;
         }
 
-        // An unknown HTTP method must not become a span's name.
+        // An unknown HTTP method must not become a span's name. Verb is the method's index in the route; -1 if the
+        // route has no such method.
         var method = call.Route is { } known && call.Verb >= 0 ? known.Verbs[call.Verb].Verb : null;
         span.DisplayName = route is null ? method ?? "HTTP" : $"{method ?? "HTTP"} {route}";
         _ = span.SetTag(SpanAttributes.Method, method ?? "_OTHER")
@@ -48,6 +49,7 @@ internal static class RequestSpan
             )
             .SetTag(SpanAttributes.Status, http.Response.StatusCode)
             .SetTag(SpanAttributes.Node, call.Api.Options.Node);
+        // Etcd is null for a request of the HTTP API.
         if (call.Etcd is var (named, code))
         {
             TagEtcd(span, call, named, code);
@@ -63,6 +65,7 @@ internal static class RequestSpan
     /// </summary>
     private static void TagEtcd(Activity span, Call call, RpcMethod method, StatusCode code)
     {
+        // The name is a service and a method, such as KV/Range. An unknown method is named "other", without a slash.
         var slash = method.Name.IndexOf('/', StringComparison.Ordinal);
         span.DisplayName = slash < 0 ? "etcdserverpb" : $"etcdserverpb.{method.Name}";
         _ = span.SetTag(SpanAttributes.RpcSystem, "grpc").SetTag(SpanAttributes.RpcStatus, (int)code);
@@ -85,6 +88,7 @@ internal static class RequestSpan
 
     private static void TagOptions(Activity span, Call call)
     {
+        // A request that was rejected for its path or its options has none.
         if (!call.HasOptions)
         {
             return;
@@ -117,6 +121,7 @@ internal static class RequestSpan
             _ = span.SetTag(SpanAttributes.Revision, revision);
         }
 
+        // The response is that of an earlier request with the same idempotency key.
         if (call.IsReplayed)
         {
             _ = span.SetTag(SpanAttributes.Replayed, true);

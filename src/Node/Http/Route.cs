@@ -15,7 +15,7 @@ internal delegate ValueTask Handler(Call call);
 /// <param name="Verbs">Its verbs; a GET comes first.</param>
 internal sealed record Route(string Path, params RouteVerb[] Verbs)
 {
-    /// <summary>The maximum number of verbs of a route.</summary>
+    /// <summary>The maximum number of verbs of a route. The metrics reserve this many slots for each route.</summary>
     public const int MaxVerbs = 6;
 
     /// <summary>The longest body of a transaction that is parsed to see whether it writes.</summary>
@@ -34,7 +34,9 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
     /// <summary>The right that all other methods need.</summary>
     public Right RightToWrite { get; init; } = Right.Admin;
 
-    /// <summary>The part of the API that it belongs to, if <c>without</c> can take that away.</summary>
+    /// <summary>
+    /// The part of the API that it belongs to, if a token's <c>without</c> list can exclude that part.
+    /// </summary>
     public Capability Capability { get; init; }
 
     /// <summary>
@@ -56,7 +58,7 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
 
     private static int _count;
 
-    /// <summary>Its index among all routes.</summary>
+    /// <summary>Its index among all routes, by which the metrics find its counters.</summary>
     public int Number { get; } = Interlocked.Increment(ref _count) - 1;
 
     /// <summary>Handles a request to this path.</summary>
@@ -99,8 +101,10 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
         }
     }
 
+    /// <summary>Checks the limits and the rights of an authenticated caller, and then serves the request.</summary>
     private ValueTask AdmitAsync(Call call, Caller caller, Right right)
     {
+        // A caller's roles may let it read more rows than it may write.
         caller = call.IsWrite ? caller : caller.AsReader();
         if (caller.Right == Right.Site)
         {
@@ -108,6 +112,7 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
         }
 
         call.Caller = caller;
+        // EnterAccount counts the request against the caller's limits, and returns the error if one is exceeded.
         if (call.EnterAccount(caller, KindOf(call)) is { } limited)
         {
             return call.RejectAsync(limited);
@@ -116,7 +121,10 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
         return CheckAccess(call, caller, right) is { } problem ? RejectAsync(call, problem) : ServeAsync(call);
     }
 
-    /// <summary>A long transaction counts as a write, so that its body is not read only to be rejected.</summary>
+    /// <summary>
+    /// The kind under which a request counts against its caller's limits. Whether a transaction writes is known only
+    /// from its body. A long one counts as a write, so that its body is not read only to be rejected.
+    /// </summary>
     private RequestKind KindOf(Call call) =>
         Verbs[call.Verb].Kind switch
         {
@@ -125,22 +133,38 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
             var kind => kind,
         };
 
+    /// <summary>Rejects a request, and records that in the audit log if its handler is an audited one.</summary>
     private ValueTask RejectAsync(Call call, Problem problem) =>
         Audited.NameOf(Verbs[call.Verb].Handler) is { } action
             ? Audited.RejectAsync(call, action, problem)
             : call.RejectAsync(problem);
 
     /// <summary>Whether a long-running request is still authorized, because its token may have been revoked.</summary>
-    public bool IsStillAuthorized(Call call) =>
-        call.Caller is null
-        || (
-            call.Api.Authenticator!.Find(HttpCredentials.Of(call.Request, call.Api.Options.Security)) is { } caller
-            // An administrator's feed includes the tokens, so it needs that right throughout.
-            && (call.Caller.Right < Right.Admin || caller.Right == Right.Admin)
-            && CheckAccess(call, call.IsWrite ? caller : caller.AsReader(), call.IsWrite ? RightToWrite : RightToRead)
-                is null
-        );
+    public bool IsStillAuthorized(Call call)
+    {
+        // The request needed no token.
+        if (call.Caller is null)
+        {
+            return true;
+        }
 
+        if (call.Api.Authenticator!.Find(HttpCredentials.Of(call.Request, call.Api.Options.Security)) is not { } caller)
+        {
+            return false;
+        }
+
+        // An administrator's feed includes the tokens, so it needs that right throughout.
+        if (call.Caller.Right == Right.Admin && caller.Right != Right.Admin)
+        {
+            return false;
+        }
+
+        var right = call.IsWrite ? RightToWrite : RightToRead;
+        return CheckAccess(call, call.IsWrite ? caller : caller.AsReader(), right) is null;
+    }
+
+    // Returns the error, or null if access is allowed. Identify (reading one's own name and rights) is open to every
+    // valid token.
     private Problem? CheckAccess(Call call, Caller caller, Right right) =>
         right == Permissions.Identify
             ? null
@@ -148,6 +172,7 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
 
     private Problem? CheckScopes(Call call, Caller caller, Right right)
     {
+        // Scopes limit only the access to rows, and monitoring reads none.
         if (!caller.IsLimited || right <= Right.Monitor)
         {
             return null;
@@ -156,11 +181,14 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
         return CheckScope is null ? caller.OutOfScope($"{call.Method} {Path}") : CheckScope(call, caller);
     }
 
-    private ValueTask ServeAsync(Call call) =>
-        (call.ReadOptions() ?? (AcceptsReplicaOptions ? null : TableDispatch.Reject(call)) ?? Reserve(call))
-            is { } problem
-            ? call.RejectAsync(problem)
-            : Verbs[call.Verb].Handler(call);
+    // Parses and checks the request's options, and runs the handler. Each step returns its error, or null.
+    private ValueTask ServeAsync(Call call)
+    {
+        var problem = call.ReadOptions() ?? RejectReplicaOptions(call) ?? Reserve(call);
+        return problem is not null ? call.RejectAsync(problem) : Verbs[call.Verb].Handler(call);
+    }
+
+    private Problem? RejectReplicaOptions(Call call) => AcceptsReplicaOptions ? null : TableDispatch.Reject(call);
 
     // A request that may stay open for long needs memory from the budget for such requests.
     private Problem? Reserve(Call call) =>

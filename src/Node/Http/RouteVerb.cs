@@ -22,7 +22,10 @@ internal sealed record RouteVerb(string Verb, Handler Handler, Func<EndpointSpec
     /// </summary>
     public static RouteVerb Open(RouteVerb verb) => verb with { StaysOpen = true };
 
-    /// <summary>Which of its caller's limits can reject a request.</summary>
+    /// <summary>
+    /// Which of its caller's limits can reject a request. The limits on the number of requests always can. A read also
+    /// counts against the bytes read, a write against the bytes written, and a plain request against neither.
+    /// </summary>
     public RequestKind Kind { get; init; } =
         Verb switch
         {

@@ -17,6 +17,13 @@ using static RaftCluster.Node.Http.RouteVerb;
 namespace RaftCluster.Node.Http;
 
 /// <summary>The paths of the core. The OpenAPI document is generated from them and those of the features.</summary>
+/// <remarks>
+/// Each verb has a handler and an OpenAPI description. <c>Open</c> marks a verb whose requests may stay open for long,
+/// and <c>Exempt</c> one that no rate limit rejects. <c>Audited.As</c> records its requests in the audit log.
+/// <c>TableDispatch.Table</c> has one handler for tables with a leader, and one for those without. A right that a route
+/// does not specify is the administrator's. <c>CheckScope</c> checks a token that is limited to some tables or keys,
+/// and <c>ForSites</c> admits the tokens of other sites.
+/// </remarks>
 internal static class Routes
 {
     private const string KeyRoot = "/v1/kv/";
@@ -211,6 +218,7 @@ internal static class Routes
         RightToRead = Permissions.Public,
     };
 
+    // The routes whose paths have no parameter, and so are found by comparing the complete path.
     private static readonly Route[] _fixed =
     [
         Changes,
@@ -346,13 +354,13 @@ internal static class Routes
         var path = call.Target.Path;
         if (path.StartsWith(KeyRoot, StringComparison.Ordinal))
         {
-            call.SetPathParts(TableNames.KeyValue, KeyRoot.Length);
+            call.SetPathParts(TableNames.KeyValue, keyStart: KeyRoot.Length);
             return _row.RespondAsync(call);
         }
 
         if (path == _rows.Path)
         {
-            call.SetPathParts(TableNames.KeyValue, path.Length);
+            call.SetPathParts(TableNames.KeyValue, keyStart: path.Length);
             return _rows.RespondAsync(call);
         }
 
@@ -397,8 +405,12 @@ internal static class Routes
         if (path.StartsWith(SitePath.Root, StringComparison.Ordinal))
         {
             var end = path.AsSpan(SitePath.Root.Length);
-            var route = end.EndsWith(SitePath.Changes, StringComparison.Ordinal) ? _siteChanges : _site;
-            return (end.EndsWith(SitePath.Compare, StringComparison.Ordinal) ? _siteCompare : route).RespondAsync(call);
+            if (end.EndsWith(SitePath.Compare, StringComparison.Ordinal))
+            {
+                return _siteCompare.RespondAsync(call);
+            }
+
+            return (end.EndsWith(SitePath.Changes, StringComparison.Ordinal) ? _siteChanges : _site).RespondAsync(call);
         }
 
         if (path.StartsWith(ProblemRoot, StringComparison.Ordinal))
@@ -437,15 +449,18 @@ internal static class Routes
     /// <returns>The error; null if it is valid.</returns>
     public static Problem? ReadKey(Call call, out byte[] key)
     {
+        // A malformed escape gives null, which the check rejects.
         key = PercentEncoding.Decode(call.KeyText)!;
         return Keys.Check("key", key, mayBeEmpty: false, call.TableText);
     }
 
-    /// <summary>Finds the route of a path that names a table; null when there is none.</summary>
+    /// <summary>
+    /// Finds the route of a path that names a table; null if none. Records the table and key in the call.
+    /// </summary>
     private static Route? FindTableRoute(Call call, string path)
     {
         var end = path.IndexOf('/', TableRoot.Length);
-        call.SetPathParts(end < 0 ? path[TableRoot.Length..] : path[TableRoot.Length..end], path.Length);
+        call.SetPathParts(end < 0 ? path[TableRoot.Length..] : path[TableRoot.Length..end], keyStart: path.Length);
         if (end < 0)
         {
             return _table;
@@ -459,7 +474,7 @@ internal static class Routes
 
         if (rest.StartsWith("/holders/", StringComparison.Ordinal))
         {
-            call.SetPathParts(call.TableText, end + "/holders/".Length);
+            call.SetPathParts(call.TableText, keyStart: end + "/holders/".Length);
             return _tableHolders;
         }
 
@@ -473,7 +488,7 @@ internal static class Routes
             return _tableRows;
         }
 
-        call.SetPathParts(call.TableText, end + RowsPart.Length + 1);
+        call.SetPathParts(call.TableText, keyStart: end + RowsPart.Length + 1);
         return rest[RowsPart.Length] == '/' ? _tableRow : null;
     }
 }

@@ -36,7 +36,9 @@ internal sealed class ClusterRows(SqliteFile file, List<Scope> scopes)
     // Replaced as a whole, so that any thread may read it.
     private volatile Dictionary<Scope, ScopeState> _states = [];
 
-    public ScopeState StateOf(Scope scope) => _states.GetValueOrDefault(scope) ?? new ScopeState(null, null);
+    /// <summary>A scope's state; that of a scope which was never listed if it is unknown.</summary>
+    public ScopeState StateOf(Scope scope) =>
+        _states.GetValueOrDefault(scope) ?? new ScopeState(Next: null, Shape: null);
 
     public TableShape? ShapeOf(string table) =>
         scopes
@@ -48,6 +50,7 @@ internal sealed class ClusterRows(SqliteFile file, List<Scope> scopes)
     public bool HasReached(ReplicaKey row, long revision) =>
         scopes.Find(scope => scope.Covers(row.Table, row.Key)) is not { } scope || StateOf(scope).Next > revision;
 
+    /// <summary>Reads the states of all scopes from the file into memory.</summary>
     public void Load()
     {
         var states = new Dictionary<Scope, ScopeState>();
@@ -55,6 +58,7 @@ internal sealed class ClusterRows(SqliteFile file, List<Scope> scopes)
         {
             var scope = new Scope(row.GetString(0), row.GetString(1));
             var text = row[3] as string;
+            // Keep the parsed columns unless their text has changed.
             var known = StateOf(scope).Shape;
             states[scope] = new(row[2] as long?, text is null || known?.Text == text ? known : new TableShape(text));
         }
@@ -62,7 +66,10 @@ internal sealed class ClusterRows(SqliteFile file, List<Scope> scopes)
         _states = states;
     }
 
-    /// <summary>Drops the scopes that the app no longer asks for. Rows stay that another scope covers now.</summary>
+    /// <summary>
+    /// Stores the app's new scopes, and drops those that it no longer asks for, with their rows. Rows that another
+    /// scope covers now stay.
+    /// </summary>
     public void DropUnlistedScopes()
     {
         Load();
@@ -97,6 +104,10 @@ internal sealed class ClusterRows(SqliteFile file, List<Scope> scopes)
         Load();
     }
 
+    /// <summary>
+    /// Called when the cluster has another history, as after a restore, so that the known revisions mean nothing. The
+    /// rows stay readable, and every scope is listed again.
+    /// </summary>
     public void ForgetRevisions()
     {
         file.Run("UPDATE rows SET revision = 0; UPDATE scopes SET next = NULL");
@@ -110,6 +121,7 @@ internal sealed class ClusterRows(SqliteFile file, List<Scope> scopes)
     public bool HasRevisions(Scope scope) =>
         file.Value($"SELECT 1 FROM rows WHERE {InScope} AND revision > 0", scope.Table, scope.Prefix) is not null;
 
+    /// <summary>Whether the device has a row at exactly this revision.</summary>
     public bool Has(string table, SentRow row) =>
         row.Revision.Equals(file.Value("SELECT revision FROM rows WHERE tbl = $1 AND key = $2", table, row.Key));
 
@@ -122,14 +134,15 @@ internal sealed class ClusterRows(SqliteFile file, List<Scope> scopes)
     public bool ApplyChanges(Scope scope, long from, List<SentRow> changes, long next)
     {
         // Skip the changes if the scope must be listed first, if they would leave a gap, or if they are already stored.
-        if (StateOf(scope) is not ({ } first, { } shape) || first < from || first >= next)
+        if (StateOf(scope) is not { Next: { } cursor, Shape: { } shape } || cursor < from || cursor >= next)
         {
             return false;
         }
 
         var anyMismatch = false;
-        foreach (var (key, value, revision) in changes.Where(change => change.Revision >= first))
+        foreach (var (key, value, revision) in changes.Where(change => change.Revision >= cursor))
         {
+            // The app is notified of the touched rows after the commit.
             file.Touched.Add(new ReplicaKey(scope.Table, key));
             if (value is null)
             {
@@ -137,6 +150,7 @@ internal sealed class ClusterRows(SqliteFile file, List<Scope> scopes)
                 continue;
             }
 
+            // Fit the row to the table's current columns. The device's version supplies those that it lacks.
             var normalized = shape.Normalize(value, () => Find(scope.Table, key), out var isMismatch);
             file.Run("INSERT OR REPLACE INTO rows VALUES ($1, $2, $3, $4)", scope.Table, key, normalized, revision);
             anyMismatch |= isMismatch;
@@ -148,7 +162,7 @@ internal sealed class ClusterRows(SqliteFile file, List<Scope> scopes)
 
     /// <summary>
     /// Clears a scope's cursor so that it is listed again, because the cluster no longer has the changes from that
-    /// revision on.
+    /// revision on. A cursor that has moved meanwhile stays.
     /// </summary>
     public void ClearCursor(Scope scope, long from)
     {

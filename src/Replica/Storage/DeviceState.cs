@@ -4,10 +4,11 @@ namespace RaftCluster.Replica.Storage;
 
 /// <summary>
 /// The device's id, its upload counter, and the cluster history that it follows. A restore starts a new history, in
-/// which revisions mean something else.
+/// which revisions mean something else. The properties cache the single row of the SQLite table <c>device</c>.
 /// </summary>
 internal sealed class DeviceState(SqliteFile file)
 {
+    // In milliseconds since 1970; 0 before the first sync.
     private long _synced;
 
     public string Id { get; private set; } = "";
@@ -18,7 +19,10 @@ internal sealed class DeviceState(SqliteFile file)
     /// <summary>A session token of the history; null until a node has named one.</summary>
     public string? History { get; private set; }
 
-    /// <summary>Whether the device knows which of its uploads this history has.</summary>
+    /// <summary>
+    /// Whether the device knows which of its uploads this history has. After a restore it is false, until the device
+    /// has compared its uploads with the cluster.
+    /// </summary>
     public bool IsChecked { get; private set; }
 
     /// <summary>When the device last had all rows. Any thread may read it.</summary>
@@ -27,6 +31,7 @@ internal sealed class DeviceState(SqliteFile file)
 
     public static string NewId() => RandomNumberGenerator.GetHexString(32, lowercase: true);
 
+    /// <summary>Inserts the row of a new file: a new id, no uploads, no history, and so nothing to check.</summary>
     public void Initialize() =>
         file.Run("INSERT INTO device SELECT $1, 0, NULL, 1, NULL WHERE NOT EXISTS (SELECT 1 FROM device)", NewId());
 
@@ -45,6 +50,10 @@ internal sealed class DeviceState(SqliteFile file)
     /// <summary>Adopts a history, unless the device already has one.</summary>
     public void EnterHistory(string token) => Change("UPDATE device SET history = $1 WHERE history IS NULL", token);
 
+    /// <summary>
+    /// Forgets the history, because the cluster was restored. The restore may have lost uploads, so if the file retains
+    /// any, they must be checked.
+    /// </summary>
     public void LeaveHistory() =>
         Change("UPDATE device SET history = NULL, is_checked = NOT EXISTS (SELECT 1 FROM uploads)");
 
@@ -55,6 +64,7 @@ internal sealed class DeviceState(SqliteFile file)
     public void RecordSynced(DateTimeOffset time) =>
         Change("UPDATE device SET synced = $1", time.ToUnixTimeMilliseconds());
 
+    /// <summary>Starts again as a new device, because the uploads of the old id are out of step.</summary>
     public void AssignNewId() => Change("UPDATE device SET id = $1, number = 0", NewId());
 
     private void Change(string sql, params ReadOnlySpan<object?> values)

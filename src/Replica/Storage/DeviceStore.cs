@@ -24,23 +24,34 @@ internal sealed class DeviceStore : IAsyncDisposable
         Uploads = new SentUploads(file, Device, Outbox, Edits);
     }
 
+    /// <summary>The tables and key prefixes that the device replicates.</summary>
     public IReadOnlyList<Scope> Scopes { get; }
 
+    /// <summary>The device's id, its upload counter, and the cluster history that it follows.</summary>
     public DeviceState Device { get; }
 
+    /// <summary>The rows as they were downloaded.</summary>
     public ClusterRows Rows { get; }
 
+    /// <summary>The local changes of rows, until they are rejected or come back in a download.</summary>
     public LocalEdits Edits { get; }
 
+    /// <summary>What the app reads: the downloaded rows with the local edits on top.</summary>
     public VisibleRows Visible { get; }
 
+    /// <summary>The queue of the device's writes.</summary>
     public Outbox Outbox { get; }
 
+    /// <summary>Packs pending writes into uploads, and remembers the acknowledged ones.</summary>
     public SentUploads Uploads { get; }
 
     /// <summary>Called with the changed rows after their transaction, outside the lock.</summary>
     public Action<IReadOnlyList<ReplicaKey>>? Changed { get; set; }
 
+    /// <summary>
+    /// Opens the file. It drops the scopes that the app no longer lists, and the edits that the downloaded rows
+    /// include.
+    /// </summary>
     public static DeviceStore Open(string path, List<Scope> scopes)
     {
         var store = new DeviceStore(SqliteFile.Open(path), scopes);
@@ -63,9 +74,10 @@ internal sealed class DeviceStore : IAsyncDisposable
         }
     }
 
+    /// <summary>Runs a function under the lock. Writes use this too.</summary>
     public async Task<T> ReadAsync<T>(Func<T> read, CancellationToken cancellation)
     {
-        // SQLite blocks, and the caller may be the thread of a user interface.
+        // Always continue on the thread pool: SQLite blocks, and the caller may be the thread of a user interface.
         await _gate.WaitAsync(cancellation).ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
         try
         {
@@ -79,7 +91,7 @@ internal sealed class DeviceStore : IAsyncDisposable
     }
 
     public Task<T> WriteAsync<T>(Func<T> write, CancellationToken cancellation) =>
-        WriteAsync(write, null, cancellation);
+        WriteAsync(write, committed: null, cancellation);
 
     /// <summary>
     /// Runs a write transaction and, if it commits, calls <paramref name="committed"/> while still holding the lock.
@@ -105,7 +117,10 @@ internal sealed class DeviceStore : IAsyncDisposable
             cancellation
         );
 
-    /// <summary>Stores a cluster's response, unless the device has left that history in the meantime.</summary>
+    /// <summary>
+    /// Stores a cluster's response, unless the device has left that history in the meantime. A restore of the cluster
+    /// starts a new history.
+    /// </summary>
     public Task WriteIfInHistoryAsync(string history, Action write, CancellationToken cancellation) =>
         WriteAsync(
             () =>
@@ -147,17 +162,20 @@ internal sealed class DeviceStore : IAsyncDisposable
         }
     }
 
+    /// <summary>Runs a write in a SQLite transaction, and returns its result and the rows that it changed.</summary>
     private (T Result, ReplicaKey[] Touched) Commit<T>(Func<T> write, Action? committed)
     {
         try
         {
             var result = _file.InTransaction(write);
+            // Other threads see the new number of pending writes only once it is committed.
             Outbox.PublishCount();
             committed?.Invoke();
             return (result, [.. _file.Touched]);
         }
         catch
         {
+            // The transaction was rolled back, but the cached state may still have its changes.
             Reload();
             throw;
         }

@@ -5,8 +5,17 @@ namespace RaftCluster.Replica.Storage;
 /// are also combined into one <see cref="RowOverlay"/> (in the SQLite table <c>tops</c>), so a read costs the same
 /// however many there are.
 /// </summary>
+/// <remarks>
+/// <code>
+/// edits(tbl, key, write, revision, changed, value)
+/// tops(tbl, key, write, changed, value)
+/// </code>
+/// <c>write</c> is the number of the app's write, and in <c>tops</c> that of the newest. <c>revision</c> is where the
+/// cluster applied it, and NULL until then. <c>changed</c> and <c>value</c> are the two parts of an overlay.
+/// </remarks>
 internal sealed class LocalEdits(SqliteFile file, ClusterRows rows)
 {
+    /// <summary>Stores an edit, and puts it on top of the row's overlay.</summary>
     public void Add(long write, ReplicaChange change)
     {
         var row = new ReplicaKey(change.Table, change.Key);
@@ -19,10 +28,10 @@ internal sealed class LocalEdits(SqliteFile file, ClusterRows rows)
             edit.Changed,
             edit.Value
         );
-        var below = file.Query("SELECT changed, value FROM tops WHERE tbl = $1 AND key = $2", row.Table, row.Key)
+        var earlier = file.Query("SELECT changed, value FROM tops WHERE tbl = $1 AND key = $2", row.Table, row.Key)
             .Select(static overlay => new RowOverlay(overlay[0] as string, overlay[1] as byte[]))
             .FirstOrDefault();
-        Store(row, write, below?.Then(edit) ?? edit);
+        Store(row, write, earlier?.Then(edit) ?? edit);
     }
 
     /// <summary>Records the revision at which a range of writes was applied.</summary>
@@ -64,11 +73,14 @@ internal sealed class LocalEdits(SqliteFile file, ClusterRows rows)
     }
 
     /// <summary>
-    /// Resets the revisions of applied edits after a restore, so that they stay until the next listing, whatever its
-    /// revision.
+    /// Called after a restore, when the revisions of applied edits belong to the former history. With revision 0, they
+    /// stay until their scope is listed again, and are then dropped, whatever that listing's revision is.
     /// </summary>
     public void ForgetRevisions() => file.Run("UPDATE edits SET revision = 0 WHERE revision IS NOT NULL");
 
+    /// <summary>
+    /// Combines the remaining edits of each row again, because an edit can't be taken out of an overlay.
+    /// </summary>
     private void RebuildOverlays(HashSet<ReplicaKey> changed)
     {
         foreach (var row in changed)
@@ -92,8 +104,10 @@ internal sealed class LocalEdits(SqliteFile file, ClusterRows rows)
         }
     }
 
+    /// <summary>Stores a row's overlay, or removes it if it is null.</summary>
     private void Store(ReplicaKey row, long write, RowOverlay? overlay)
     {
+        // Record that the row may read differently now.
         file.Touched.Add(row);
         if (overlay is null)
         {

@@ -15,10 +15,18 @@ internal sealed record OpenUpload(long Seq, string Device, long Number, int Writ
     /// cancels the original.
     /// </summary>
     public byte[] Cancellation =>
-        BodyOf(Device, Number, [new PendingWrite(0, $"cancel-{HashOf(Body)}", false, 0, "[]"u8.ToArray())]);
+        BodyOf(
+            Device,
+            Number,
+            [new PendingWrite(Seq: 0, Id: $"cancel-{HashOf(Body)}", Wins: false, Count: 0, Rows: "[]"u8.ToArray())]
+        );
 
+    /// <summary>
+    /// The hash by which the cluster identifies an upload: the first 16 bytes of its SHA-256, in hex.
+    /// </summary>
     public static string HashOf(byte[] body) => Convert.ToHexStringLower(SHA256.HashData(body), 0, 16);
 
+    /// <summary>Encodes the JSON body of an upload of the device <paramref name="id"/>.</summary>
     public static byte[] BodyOf(string id, long number, List<PendingWrite> writes) =>
         RowJson.Write(json =>
         {
@@ -40,5 +48,6 @@ internal sealed record OpenUpload(long Seq, string Device, long Number, int Writ
             json.WriteEndObject();
         });
 
+    /// <summary>Whether the last upload that the cluster has is the cancellation of this one.</summary>
     public bool WasCancelled(LastUpload last) => last.Number == Number && last.Hash == HashOf(Cancellation);
 }

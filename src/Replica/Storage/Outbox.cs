@@ -3,14 +3,22 @@ using System.Security.Cryptography;
 namespace RaftCluster.Replica.Storage;
 
 /// <summary>A write to which the cluster has not responded yet.</summary>
+/// <param name="Seq">Its sequence number in the outbox.</param>
+/// <param name="Id">Its random id.</param>
+/// <param name="Wins">Whether it also replaces values that this device had not seen.</param>
+/// <param name="Count">How many rows it changes.</param>
+/// <param name="Rows">Its changes, as JSON.</param>
 internal sealed record PendingWrite(long Seq, string Id, bool Wins, int Count, byte[] Rows);
 
 /// <summary>
 /// The queue of the device's writes, stored in SQLite. A write's <c>state</c> is pending (0), applied (1) or rejected
 /// (2). The outbox also keeps the count of pending writes.
 /// </summary>
+/// <param name="file">The device's file.</param>
+/// <param name="edits">The changes of those writes, which the device shows on top of the cluster's rows.</param>
 internal sealed class Outbox(SqliteFile file, LocalEdits edits)
 {
+    /// <summary>The maximum number of row changes in an upload, and so in one write.</summary>
     public const int MaxRows = 1000;
 
     /// <summary>The maximum size of an upload, in bytes.</summary>
@@ -19,6 +27,7 @@ internal sealed class Outbox(SqliteFile file, LocalEdits edits)
     /// <summary>An upper bound on the JSON overhead of an upload, and of each write in it.</summary>
     public const int Envelope = 128;
 
+    /// <summary>The maximum bytes of a write's changes, so that it fits in an upload by itself.</summary>
     public const int MaxWriteLength = MaxUploadLength - (2 * Envelope);
 
     private int _uncommittedPending;
@@ -30,13 +39,18 @@ internal sealed class Outbox(SqliteFile file, LocalEdits edits)
     /// <summary>The sequence number of the newest stored write; 0 if there is none.</summary>
     public long Newest => file.Value("SELECT max(seq) FROM writes") as long? ?? 0;
 
+    /// <summary>Recounts the pending writes in the file.</summary>
     public void Count() => _uncommittedPending = (int)(long)file.Value("SELECT count(*) FROM writes WHERE state = 0")!;
 
+    /// <summary>Shows the count to other threads. Called once the SQLite transaction is committed.</summary>
     public void PublishCount() => _pending = _uncommittedPending;
 
     public bool HasPendingUpTo(long write) =>
         file.Value("SELECT 1 FROM writes WHERE state = 0 AND seq <= $1", write) is not null;
 
+    /// <summary>
+    /// Queues a write, and shows its changes in the local rows. <paramref name="rows"/> is the same changes as JSON.
+    /// </summary>
     public void Add(List<ReplicaChange> changes, byte[] rows, bool wins)
     {
         var write = (long)
@@ -84,6 +98,7 @@ internal sealed class Outbox(SqliteFile file, LocalEdits edits)
                 }),
         ];
 
+    /// <summary>Queues a rejected write again, as a new one.</summary>
     public void Retry(long write, bool wins)
     {
         if (Discard(write) is { } rows)
@@ -92,6 +107,7 @@ internal sealed class Outbox(SqliteFile file, LocalEdits edits)
         }
     }
 
+    /// <summary>Deletes a rejected write.</summary>
     /// <returns>The write's rows; null if it is gone already.</returns>
     public byte[]? Discard(long write) =>
         file.Value("DELETE FROM writes WHERE seq = $1 AND state = 2 RETURNING rows", write) as byte[];

@@ -4,19 +4,23 @@ using System.Text.Json;
 namespace RaftCluster.Replica.Storage;
 
 /// <summary>
-/// The combined effect of the device's local edits on one row, which reads overlay on the cluster's row.
+/// The combined effect of the device's pending edits on one row. A read applies it to the row that was downloaded from
+/// the cluster.
 /// </summary>
 /// <param name="Changed">
-/// The changed columns as a JSON array; null if the edits replace the cluster's row entirely.
+/// The names of the changed columns as a JSON array; null if the edits replace the cluster's row entirely.
 /// </param>
 /// <param name="Value">The complete row after the edits; null if they deleted it.</param>
 internal sealed record RowOverlay(string? Changed, byte[]? Value)
 {
+    /// <summary>
+    /// The overlay of a single edit. Its <c>Value</c> is null for a delete, and its <c>Base</c> for an insert.
+    /// </summary>
     public static RowOverlay Of(ReplicaChange change)
     {
         if (change.Value is null)
         {
-            return new RowOverlay(null, null);
+            return new RowOverlay(Changed: null, Value: null);
         }
 
         // An insert's null columns don't count as changes, so they don't erase values of a row that the cluster already
@@ -31,16 +35,21 @@ internal sealed record RowOverlay(string? Changed, byte[]? Value)
     /// <summary>Combines this overlay with a later edit.</summary>
     public RowOverlay Then(RowOverlay later)
     {
+        // This overlay deleted the row, or the later one deletes or replaces it. Then nothing of the cluster's row
+        // remains.
         if (Value is null || later.Changed is null)
         {
             return later with { Changed = null };
         }
 
+        // An overlay that replaced the row still does. Otherwise the changed columns add up.
         var changed = Changed is null ? null : TextOf(NamesIn(Changed).Union(NamesIn(later.Changed)));
         return new RowOverlay(changed, later.ApplyTo(Value));
     }
 
-    /// <summary>Applies the overlay to the cluster's row.</summary>
+    /// <summary>
+    /// Applies the overlay to the cluster's row. For both the argument and the result, null means that there is no row.
+    /// </summary>
     public byte[]? ApplyTo(byte[]? row) =>
         row is null || Changed is null
             ? Value

@@ -9,6 +9,11 @@ internal readonly record struct LastUpload(long Number, string? Hash);
 /// Packs pending writes into numbered uploads. It remembers acknowledged uploads for seven days, to find out which
 /// writes a restored cluster has lost.
 /// </summary>
+/// <remarks>
+/// In the table <c>writes</c>, <c>state</c> is 0 for pending, 1 for applied and 2 for rejected, and <c>upload</c> is
+/// the <c>seq</c> of the write's upload, or NULL until it is packed. In <c>uploads</c>, <c>answered</c> is the time of
+/// the response in seconds since 1970, or NULL for the one upload that is still open.
+/// </remarks>
 internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox outbox, LocalEdits edits)
 {
     private static readonly TimeSpan _retention = TimeSpan.FromDays(7);
@@ -21,7 +26,8 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
     public OpenUpload? Next(int maxWrites, int maxBytes) => FindOpen() ?? Pack(maxWrites, maxBytes);
 
     /// <summary>
-    /// Records that the cluster applied an upload's cancellation, so that its writes can be packed again.
+    /// Records that the cluster applied an upload's cancellation: an empty upload with the same number, which keeps the
+    /// original from being applied. So its writes can be packed again.
     /// </summary>
     public void RecordCancelled(OpenUpload upload, DateTimeOffset now)
     {
@@ -35,6 +41,10 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
         device.RecordAcknowledged(upload.Number);
     }
 
+    /// <summary>
+    /// Records that the cluster applied an upload at a revision, except for the <paramref name="rejected"/> writes,
+    /// which are keyed by their ids. It also forgets the uploads that are older than the retention.
+    /// </summary>
     public void RecordResponse(
         OpenUpload upload,
         long revision,
@@ -49,6 +59,7 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
         file.Run("UPDATE writes SET state = 1 WHERE state = 0 AND upload = $1", upload.Seq);
         edits.Confirm(writes[0].Seq, writes[^1].Seq, revision);
         device.RecordAcknowledged(upload.Number);
+        // Update the cached number of pending writes.
         outbox.Count();
 
         file.Run(
@@ -131,6 +142,8 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
             // another site, which received them by replication.
             RejectOutOfStep(lost, mayBeApplied: !isFromThisFile);
             file.Run($"DELETE {Lost}", id, lastConfirmed);
+            // The id is out of step if the cluster's last upload is not this file's, or is older than the last one that
+            // it acknowledged.
             if (id == device.Id && (lastConfirmed != last.Number || lastConfirmed < device.Number))
             {
                 Abandon(mayBeApplied: !isFromThisFile);
@@ -158,7 +171,8 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
 
     private OpenUpload? Pack(int maxWrites, int maxBytes)
     {
-        // Always include the first write, however large, because a write can't be split.
+        // Always include the first write, however large, because a write can't be split. Envelope bounds the JSON
+        // overhead of the upload, and of each write.
         var rows = 0;
         var bytes = (long)Outbox.Envelope;
         var writes = new List<PendingWrite>();

@@ -11,8 +11,10 @@ internal sealed class SqliteFile : IDisposable
     /// <summary>The file's <c>application_id</c>: "RaCl".</summary>
     private const int ApplicationId = 0x5261436C;
 
+    /// <summary>The error code <c>SQLITE_BUSY</c>: another connection has locked the file.</summary>
     private const int Busy = 5;
 
+    /// <summary>The tables of a new file. docs/internals/formats/replica.md says what each holds.</summary>
     private const string Tables = """
         CREATE TABLE device(id TEXT NOT NULL, number INTEGER NOT NULL, history TEXT, is_checked INTEGER NOT NULL,
             synced INTEGER);
@@ -33,7 +35,10 @@ internal sealed class SqliteFile : IDisposable
             PRIMARY KEY(tbl, key)) WITHOUT ROWID;
         """;
 
-    /// <summary>The tables that files of 0.3.0 lack. That version ignores them.</summary>
+    /// <summary>
+    /// The tables for a download of all rows of a scope. Files written by release 0.3.0 lack them, so every open adds
+    /// them if needed. That release ignores them, so they need no new <see cref="Format"/>.
+    /// </summary>
     private const string ListingTables = """
         CREATE TABLE IF NOT EXISTS staged(scope TEXT, key TEXT, value BLOB, revision INTEGER NOT NULL,
             PRIMARY KEY(scope, key)) WITHOUT ROWID;
@@ -41,6 +46,7 @@ internal sealed class SqliteFile : IDisposable
             columns TEXT NOT NULL, token TEXT NOT NULL);
         """;
 
+    /// <summary>Holds the rest of a long list that the app is reading page by page.</summary>
     private const string TemporaryTables = """
         CREATE TEMP TABLE listed(list INTEGER, key TEXT, value BLOB NOT NULL, is_pending INTEGER NOT NULL,
             PRIMARY KEY(list, key)) WITHOUT ROWID;
@@ -54,12 +60,16 @@ internal sealed class SqliteFile : IDisposable
             new SqliteConnectionStringBuilder
             {
                 DataSource = Path.GetFullPath(path),
+                // Without pooling, Dispose really closes the file. A locked file is given up after one second.
                 Pooling = false,
                 DefaultTimeout = 1,
             }.ToString()
         );
 
-    /// <summary>The rows that may read differently once the open transaction is committed.</summary>
+    /// <summary>
+    /// The rows that may read differently once the open transaction is committed. The code that writes adds them, so
+    /// that the app can be notified after the commit.
+    /// </summary>
     public HashSet<ReplicaKey> Touched { get; } = [];
 
     /// <exception cref="IOException">It can't be opened, is in use, or is no replica of this version.</exception>
@@ -122,7 +132,8 @@ internal sealed class SqliteFile : IDisposable
         }
         finally
         {
-            // After some errors, such as a full disk, SQLite has rolled back by itself.
+            // Roll back only if the transaction is still open (autocommit is off). After some errors, such as a full
+            // disk, SQLite has rolled back by itself.
             if (SQLitePCL.raw.sqlite3_get_autocommit(_connection.Handle) == 0)
             {
                 Run("ROLLBACK");
@@ -157,6 +168,8 @@ internal sealed class SqliteFile : IDisposable
             throw new IOException($"{path} has format {format}, and this version reads {Format}: update the app.");
         }
 
+        // Each commit is synced to disk; fullfsync makes that true on Apple's systems. A write-ahead log that has grown
+        // is truncated to 8 MiB when it is reused.
         Run("PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA fullfsync = ON");
         Run("PRAGMA journal_size_limit = 8388608; BEGIN EXCLUSIVE");
         if (isNew)

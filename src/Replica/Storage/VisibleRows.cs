@@ -6,11 +6,17 @@ internal sealed record VisibleRow(string Key, byte[] Value, bool IsPending);
 /// <summary>Reads the cluster's rows with the device's own edits on top.</summary>
 internal sealed class VisibleRows(SqliteFile file, ClusterRows rows)
 {
+    /// <summary>A page ends with the row that brings it to this many bytes.</summary>
     private const int PageBytes = 1 << 20;
 
     /// <summary>What a row takes in memory beside its value.</summary>
     private const int RowBytes = 128;
 
+    /// <summary>
+    /// Selects the keys of the table $1 from $2 up to $2 followed by $3. <c>rows</c> has the cluster's rows,
+    /// <c>edits</c> the device's single edits, and <c>tops</c> the overlays: all edits of a row combined, with the
+    /// number of the newest write.
+    /// </summary>
     private const string RowsWithOverlays = """
         SELECT k.key, r.value, t.write, t.changed, t.value, e.revision
         FROM (SELECT key FROM rows WHERE tbl = $1 AND key BETWEEN $2 AND $2 || $3
@@ -24,9 +30,9 @@ internal sealed class VisibleRows(SqliteFile file, ClusterRows rows)
     /// <summary>Sorts behind every text, since no UTF-8 has this byte.</summary>
     private static readonly byte[] _afterAllKeys = [0xFF];
 
-    private long _lists;
+    private long _lastListId;
 
-    public VisibleRow? Find(string table, string key) => Read(table, key, "").FirstOrDefault();
+    public VisibleRow? Find(string table, string key) => Read(table, key, ending: "").FirstOrDefault();
 
     /// <summary>
     /// Reads the first page of a listing, and copies the rest to a temporary table so that all rows are from one
@@ -37,7 +43,7 @@ internal sealed class VisibleRows(SqliteFile file, ClusterRows rows)
     {
         var page = new List<VisibleRow>();
         var bytes = 0L;
-        var rest = (long?)null;
+        var listId = (long?)null;
         foreach (var row in Read(table, prefix, _afterAllKeys))
         {
             if (bytes < PageBytes)
@@ -49,7 +55,7 @@ internal sealed class VisibleRows(SqliteFile file, ClusterRows rows)
             {
                 file.Run(
                     "INSERT INTO listed VALUES ($1, $2, $3, $4)",
-                    rest ??= ++_lists,
+                    listId ??= ++_lastListId,
                     row.Key,
                     row.Value,
                     row.IsPending
@@ -57,7 +63,7 @@ internal sealed class VisibleRows(SqliteFile file, ClusterRows rows)
             }
         }
 
-        return (page, rest);
+        return (page, listId);
     }
 
     /// <summary>Takes the next page of a list; an empty one at its end.</summary>
@@ -81,20 +87,25 @@ internal sealed class VisibleRows(SqliteFile file, ClusterRows rows)
 
     public void EndList(long list) => file.Run("DELETE FROM listed WHERE list = $1", list);
 
+    /// <summary>
+    /// Reads the rows from the key <paramref name="start"/> up to that key followed by <paramref name="ending"/>. An
+    /// empty ending selects one key, and <see cref="_afterAllKeys"/> all keys with that prefix.
+    /// </summary>
     private IEnumerable<VisibleRow> Read(string table, string start, object ending)
     {
+        // The table's columns, if known. They fill in the defaults that the cluster will add to a row written here.
         var shape = rows.ShapeOf(table);
         foreach (var row in file.Query(RowsWithOverlays, table, start, ending))
         {
             var key = row.GetString(0);
             var stored = row[1] as byte[];
-            // Without an overlay (column 2), the row is the cluster's. With one, it is pending until its newest edit
-            // has a revision (column 5).
+            // Without an overlay (column 2), the row is the cluster's. With one, it is pending until the cluster has
+            // given its newest edit a revision (column 5). ApplyTo returns null if the edits have deleted the row.
             if (row.IsDBNull(2))
             {
                 yield return new VisibleRow(key, stored!, IsPending: false);
             }
-            else if (new RowOverlay(row[3] as string, row[4] as byte[]).ApplyTo(stored) is { } value)
+            else if (new RowOverlay(Changed: row[3] as string, Value: row[4] as byte[]).ApplyTo(stored) is { } value)
             {
                 yield return new VisibleRow(key, shape?.WithDefaults(value) ?? value, IsPending: row.IsDBNull(5));
             }

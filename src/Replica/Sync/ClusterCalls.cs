@@ -8,7 +8,8 @@ using RaftCluster.Replica.Storage;
 namespace RaftCluster.Replica.Sync;
 
 /// <summary>
-/// The requests that a replica sends. Each names the history that the device follows, so a restored cluster rejects it.
+/// The requests that a device sends to the cluster. <c>history</c> is a session token that identifies the cluster's
+/// history, and is null until the device has one. A restore starts a new history, so a restored cluster rejects it.
 /// The client tries other nodes within its timeout, which does not interrupt a transfer that is making progress.
 /// </summary>
 internal sealed class ClusterCalls(RaftClusterClient client)
@@ -35,7 +36,7 @@ internal sealed class ClusterCalls(RaftClusterClient client)
     }
 
     /// <summary>Reads a page of rows as they were at a revision.</summary>
-    /// <returns>The rows, where the next page begins, and the response's length.</returns>
+    /// <returns>The rows, where the next page begins (null after the last), and the response's length.</returns>
     /// <exception cref="ResponseTooLongException">The page has several rows, and is too long to be read.</exception>
     public async Task<(List<SentRow> Rows, string? Next, int Bytes)> ListAsync(
         Listing listing,
@@ -47,6 +48,7 @@ internal sealed class ClusterCalls(RaftClusterClient client)
         var target = RangeTarget.Page($"{PathOf(listing.Table)}/rows", query, after, listing.Revision);
         var call = Get("replica.list", target, listing.History) with
         {
+            // After a response that is too long, the caller requests fewer rows. A single row can't be split.
             MaxResponse = query.PageSize > 1 ? PageSizes.MaxResponseLength : null,
         };
         var response = await client.SendForReplicaAsync(call, cancellation);
@@ -58,6 +60,7 @@ internal sealed class ClusterCalls(RaftClusterClient client)
     /// Reads a batch of a scope's change feed. It uses batches instead of a stream, because a batch reports the node's
     /// revision at once even if the scope has no changes.
     /// </summary>
+    /// <returns>The changes, and the revision to request next.</returns>
     public async Task<(List<SentRow> Changes, long Next)> FollowAsync(
         Scope scope,
         long from,
@@ -69,17 +72,23 @@ internal sealed class ClusterCalls(RaftClusterClient client)
         var query = new FeedQuery { Table = scope.Table, Prefix = scope.Prefix.Length > 0 ? scope.Prefix : null };
         var call = Get("replica.changes", query.Target(from), history) with
         {
+            // Here Raft-Wait is how long to wait for changes, so the client must not add its own.
             Headers = [("Accept", "application/json"), ("Raft-Wait", WireNames.Of(wait))],
             SendsWaitHeader = false,
+
+            // A wait of zero is for catching up. A long poll can go to any node, and its timeout must outlast the wait.
             PrefersLeader = wait == TimeSpan.Zero,
             Timeout = wait == TimeSpan.Zero ? null : 2 * wait,
         };
         var response = await client.SendForReplicaAsync(call, cancellation);
+
+        // 204 means that the scope has no changes up to the node's revision.
         return response.Status == HttpStatusCode.NoContent
             ? ([], (response.Headers.Revision ?? throw Requests.Malformed("Raft-Revision")) + 1)
             : Read(response, static json => (ChangesOf(json), json.GetProperty("next").GetInt64()));
     }
 
+    /// <summary>Sends an upload. Retrying it is safe, because the cluster applies it exactly once.</summary>
     /// <returns>The upload's revision, and its rejected writes by their ids.</returns>
     public async Task<(long Revision, Dictionary<string, Rejection> Refused)> UploadAsync(
         byte[] body,
@@ -99,11 +108,11 @@ internal sealed class ClusterCalls(RaftClusterClient client)
 
     /// <summary>Finds the cluster's history with an empty upload, which needs no permission for any scope.</summary>
     public async Task<string> ReadHistoryAsync(CancellationToken cancellation) =>
-        HistoryOf(await PostAsync("""{"writes":[]}"""u8.ToArray(), null, cancellation));
+        HistoryOf(await PostAsync("""{"writes":[]}"""u8.ToArray(), history: null, cancellation));
 
     /// <summary>
-    /// Queries the cluster's last upload from a device id. Upload number 0 is always out of step, so it changes
-    /// nothing.
+    /// Finds the last upload that the cluster has from a device id. It sends upload number 0, which is always rejected
+    /// as out of step, and the rejection names the last upload.
     /// </summary>
     public async Task<LastUpload> ReadLastUploadAsync(string device, string history, CancellationToken cancellation)
     {
@@ -170,6 +179,7 @@ internal sealed class ClusterCalls(RaftClusterClient client)
             page.TryGetProperty("next", out var next) ? next.GetString() : null
         );
 
+    /// <summary>Flattens a batch of the feed into its changes. A delete gets a null value.</summary>
     private static List<SentRow> ChangesOf(JsonElement batch) =>
         [
             .. batch

@@ -20,13 +20,19 @@ internal sealed class Download(DeviceStore store, ClusterCalls cluster, Scope sc
     /// </summary>
     private const int MaximumBrokenBatches = 2;
 
+    // Lets only one catch-up run at a time.
     private readonly SemaphoreSlim _gate = new(1);
 
     /// <summary>The listing that a failure has interrupted; null for none.</summary>
     private Listing? _listing;
+
+    // Whether the device's file was checked for a listing that an earlier run of the app left unfinished.
     private bool _hasLoadedListing;
     private int _brokenBatches;
 
+    /// <summary>
+    /// The feed's cursor: the first revision that the device lacks; null while the scope must be listed.
+    /// </summary>
     private long? Next => store.Rows.StateOf(scope).Next;
 
     /// <summary>Brings the rows up to the revision of a linearizable read.</summary>
@@ -47,12 +53,13 @@ internal sealed class Download(DeviceStore store, ClusterCalls cluster, Scope sc
                 }
                 catch (RaftClusterException rejected) when (rejected.Code == "compacted" && restarts++ < MaxRestarts)
                 {
-                    // The rows are listed at a newer revision.
+                    // The cluster no longer has the revision. The next attempt lists the rows at a newer one.
                     _listing = null;
                 }
                 catch (RaftClusterException rejected)
                     when (history is not null && ClusterCalls.IsOfOtherHistory(rejected) && restarts++ < MaxRestarts)
                 {
+                    // The cluster was restored. The next attempt adopts its new history.
                     await store.LeaveHistoryAsync(history, cancellation);
                 }
             }
@@ -70,7 +77,13 @@ internal sealed class Download(DeviceStore store, ClusterCalls cluster, Scope sc
         var (history, next) = await store.ReadAsync(() => (store.Device.History, Next), cancellation);
         try
         {
-            return history is not null && next is { } from && !await PullAsync(history, from, wait, cancellation);
+            if (history is null || next is not { } from)
+            {
+                return false;
+            }
+
+            var mayHaveNewColumns = await PullAsync(history, from, wait, cancellation);
+            return !mayHaveNewColumns;
         }
         catch (RaftClusterException rejected)
             when (rejected.Code == "compacted" || ClusterCalls.IsOfOtherHistory(rejected))
@@ -97,7 +110,7 @@ internal sealed class Download(DeviceStore store, ClusterCalls cluster, Scope sc
             _hasLoadedListing = true;
         }
 
-        // Discard an interrupted listing that is outdated.
+        // Discard an interrupted listing if the history or the columns have changed, or if the feed is already past it.
         if (
             _listing is not null
             && (_listing.History != history || _listing.Columns != columns || Next > _listing.Revision + 1)
@@ -106,7 +119,8 @@ internal sealed class Download(DeviceStore store, ClusterCalls cluster, Scope sc
             _listing = null;
         }
 
-        // A change of columns affects how every row reads, and the feed does not report it.
+        // List the scope if it has no cursor, or if its columns have changed. That affects how every row reads, and the
+        // feed does not report it.
         var state = store.Rows.StateOf(scope);
         if (state.Next is null || state.Shape?.Text != columns)
         {
@@ -120,7 +134,7 @@ internal sealed class Download(DeviceStore store, ClusterCalls cluster, Scope sc
             await CatchUpByFeedAsync(history, from, cancellation);
             if (Next == from)
             {
-                // The node lags. The next linearizable read waits for it, or fails.
+                // The feed brought nothing, so its node lags. The next linearizable read waits for it, or fails.
                 return false;
             }
         }
@@ -143,6 +157,7 @@ internal sealed class Download(DeviceStore store, ClusterCalls cluster, Scope sc
         {
             if (++_brokenBatches >= MaximumBrokenBatches)
             {
+                // Without a cursor, the next catch-up lists the scope.
                 _brokenBatches = 0;
                 await store.WriteIfInHistoryAsync(history, () => store.Rows.ClearCursor(scope, from), cancellation);
             }
@@ -151,6 +166,7 @@ internal sealed class Download(DeviceStore store, ClusterCalls cluster, Scope sc
         }
     }
 
+    /// <summary>Reads one batch of the feed from a revision on, and stores it together with the new cursor.</summary>
     /// <returns>Whether a row suggests that the table's definition has changed.</returns>
     private async Task<bool> PullAsync(string history, long from, TimeSpan wait, CancellationToken cancellation)
     {
@@ -163,6 +179,8 @@ internal sealed class Download(DeviceStore store, ClusterCalls cluster, Scope sc
                 () =>
                 {
                     isMismatch = store.Rows.ApplyChanges(scope, from, changes, next);
+
+                    // Local edits that the downloaded rows now include are no longer needed.
                     store.Edits.DropDownloaded();
                 },
                 cancellation

@@ -7,10 +7,14 @@ namespace RaftCluster.Replica.Sync;
 /// Downloads a scope's rows at one revision, and stages them until all have arrived. After a failure it resumes after
 /// the last received page, with smaller pages. A full listing also survives a restart of the process.
 /// </summary>
+/// <remarks>
+/// A full listing fetches every row. If the device has the rows already, it lists only keys and revisions first, and
+/// then fetches the ranges in which rows differ.
+/// </remarks>
 /// <param name="store">The device's store.</param>
 /// <param name="cluster">The client for the cluster.</param>
 /// <param name="scope">The scope.</param>
-/// <param name="history">The history of the revision.</param>
+/// <param name="history">Identifies the cluster's history that has the revision. A restore starts a new one.</param>
 /// <param name="revision">The revision.</param>
 /// <param name="columns">The table's columns at the revision.</param>
 internal sealed class Listing(
@@ -30,7 +34,8 @@ internal sealed class Listing(
     private const int FirstPageRows = 256;
     private const int MaximumPageRows = 100_000;
 
-    private readonly TransferSize _size = new(1 << 20);
+    /// <summary>The target size of a page in bytes, which shrinks after broken transfers.</summary>
+    private readonly TransferSize _size = new(maximum: 1 << 20);
 
     /// <summary>The ranges whose rows are still to be fetched, in order.</summary>
     private readonly LinkedList<RangeQuery> _ranges = [];
@@ -42,7 +47,10 @@ internal sealed class Listing(
     private string? _after;
     private int _pageRows = FirstPageRows;
 
-    /// <summary>The number of unchanged keys listed since the last changed one.</summary>
+    /// <summary>
+    /// The number of unchanged keys listed since the last changed one. It starts at the maximum, so that the first
+    /// changed key begins a new range.
+    /// </summary>
     private int _gap = MaxGap;
 
     public string Table => scope.Table;
@@ -80,6 +88,7 @@ internal sealed class Listing(
         {
             await FetchAsync(range, cancellation);
             _ranges.RemoveFirst();
+            // The page size was tuned to bare keys. The complete rows that follow are much larger.
             if (range.KeysOnly)
             {
                 _pageRows = Math.Min(_pageRows, FirstPageRows);
@@ -90,6 +99,7 @@ internal sealed class Listing(
             history,
             () =>
             {
+                // Replace the scope's rows with the staged ones, and drop the local edits that these now include.
                 store.Rows.EndListing(scope, revision, columns);
                 store.Edits.DropDownloaded();
             },
@@ -111,6 +121,7 @@ internal sealed class Listing(
             },
             cancellation
         );
+        // A table that does not exist has nothing to fetch, so the listing ends with no rows.
         if (columns != TableShape.Absent)
         {
             _ranges.AddLast(EntireScope with { KeysOnly = _listsKeysFirst });
@@ -160,16 +171,20 @@ internal sealed class Listing(
                     cancellation
                 );
                 _size.Grow();
+
+                // Request as many rows as fit into the target size, but at most eight times as many as before.
                 var fitting = (long)_size.Bytes * Math.Max(1, rows.Count) / Math.Max(1, bytes);
                 _pageRows = (int)Math.Clamp(fitting, 1, Math.Min(MaximumPageRows, 8L * _pageRows));
                 return (rows, next);
             }
             catch (ResponseTooLongException)
             {
+                // The rows are far larger than expected. Retry at once with far fewer.
                 _pageRows = Math.Max(1, _pageRows / 16);
             }
             catch (Exception failure) when (TransferSize.IsBrokenTransfer(failure))
             {
+                // The connection is poor. The caller retries later, and this listing then resumes with smaller pages.
                 _size.Shrink(_size.Bytes);
                 _pageRows = Math.Max(1, _pageRows / 4);
                 throw;
@@ -177,17 +192,20 @@ internal sealed class Listing(
         }
     }
 
+    /// <summary>Stores a page. For a page of keys, it also queues the changed ones to be fetched.</summary>
     private async Task StageAsync(List<SentRow> rows, bool areKeys, string? next, CancellationToken cancellation)
     {
         var isUnchanged = await store.WriteAsync(
             () =>
             {
                 store.Rows.Stage(scope, rows);
+                // Only a full listing can be resumed after a restart. The ranges of changed rows exist only in memory.
                 if (!_listsKeysFirst && next is not null)
                 {
                     store.Rows.SaveProgress(scope, new ListingProgress(history, revision, columns, next));
                 }
 
+                // Has is true if the device has the row with the same revision.
                 return areKeys ? rows.ConvertAll(row => store.Rows.Has(scope.Table, row)) : [];
             },
             cancellation
@@ -200,6 +218,7 @@ internal sealed class Listing(
         _after = next;
     }
 
+    /// <summary>Adds a changed key to the last range if that is near, and otherwise starts a new range.</summary>
     private void QueueIfChanged(string key, bool isUnchanged)
     {
         if (isUnchanged)
@@ -208,7 +227,7 @@ internal sealed class Listing(
             return;
         }
 
-        // No key has a NUL, so this is the first one that can follow.
+        // The range's end is exclusive. No key contains a NUL, so this is the first possible key after this one.
         var end = $"{key}\u0001";
         if (_gap < MaxGap)
         {

@@ -8,6 +8,9 @@ namespace RaftCluster.Replica.Sync;
 /// <summary>Runs the uploads and each scope's download independently, so that none blocks another.</summary>
 internal sealed class Synchronizer : IAsyncDisposable
 {
+    /// <summary>The pause has long reached its maximum by this many failures, so the count stops there.</summary>
+    private const int MaxCountedFailures = 16;
+
     /// <summary>How long a node holds a request for changes. Proxies often cut off at 30 s or 60 s.</summary>
     private static readonly TimeSpan _longPoll = TimeSpan.FromSeconds(20);
 
@@ -57,10 +60,12 @@ internal sealed class Synchronizer : IAsyncDisposable
             ]);
     }
 
+    /// <summary>The current failure of the uploads, or else of a download; null if all succeeded last time.</summary>
     public Exception? Error => _errors.LastOrDefault(static error => error is not null);
 
     public void WakeUploads() => _wake.Writer.TryWrite(true);
 
+    /// <summary>Uploads all pending writes, and brings every scope up to date, once.</summary>
     public async Task SyncAsync(CancellationToken cancellation)
     {
         ObjectDisposedException.ThrowIf(_end.IsCancellationRequested, typeof(LocalReplica));
@@ -68,11 +73,14 @@ internal sealed class Synchronizer : IAsyncDisposable
         var hadWork = await _store.ReadAsync(() => _store.Outbox.Pending > 0, either.Token);
         var upload = PushAsync(either.Token);
         var download = CatchUpAsync(either.Token);
+
+        // Wait for both, and throw only the upload's failure now. The download's counts only if it is not repeated.
         await Task.WhenAll(upload, download).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await upload;
 
-        // Upload again, because a download may have found a new history. If there were writes, download again too,
-        // because the first download may have finished before they were applied.
+        // Upload again, because a download may have found a new history (the cluster was restored, and may have lost
+        // uploads). If there were writes, download again too, because the first download may have finished before they
+        // were applied.
         await PushAsync(either.Token);
         await (hadWork ? CatchUpAsync(either.Token) : download);
     }
@@ -97,6 +105,7 @@ internal sealed class Synchronizer : IAsyncDisposable
             () =>
             {
                 _caughtUp[scope] = began;
+                // The device is only as fresh as its least recent scope.
                 if (Array.TrueForAll(_caughtUp, static time => time is not null))
                 {
                     _store.Device.RecordSynced(_caughtUp.Min()!.Value);
@@ -115,6 +124,10 @@ internal sealed class Synchronizer : IAsyncDisposable
         await _wake.Reader.ReadAsync(end);
     }
 
+    /// <summary>
+    /// Catches up, and then long-polls for changes. It returns when the next check with the leader is due, or the scope
+    /// must catch up again, and is then repeated.
+    /// </summary>
     private async Task FollowAsync(int scope, CancellationToken end)
     {
         await CatchUpAsync(scope, end);
@@ -156,7 +169,7 @@ internal sealed class Synchronizer : IAsyncDisposable
             catch (Exception)
             {
                 var pause = Backoff.Of(failures, _firstPause, _maxPause, Random.Shared.NextDouble());
-                failures = Math.Min(failures + 1, 16);
+                failures = Math.Min(failures + 1, MaxCountedFailures);
                 await Task.Delay(pause, _time, _end.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }

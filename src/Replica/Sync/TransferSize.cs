@@ -20,11 +20,14 @@ internal sealed class TransferSize(int maximum)
         failure switch
         {
             OperationCanceledException => false,
+            // Request timeout, bad gateway and gateway timeout.
             RaftClusterException { Problem: { } problem } => problem.Status is 408 or 502 or 504,
             _ => true,
         };
 
-    /// <summary>Reduces the size after a transfer of <paramref name="failed"/> bytes broke.</summary>
+    /// <summary>
+    /// Reduces the size to a quarter, or less, after a transfer of <paramref name="failed"/> bytes broke.
+    /// </summary>
     public void Shrink(int failed) => Bytes = Math.Max(Minimum, Math.Min(Bytes, failed) / 4);
 
     /// <summary>Increases the size after a successful transfer.</summary>

@@ -16,7 +16,10 @@ internal sealed class Uploader(DeviceStore store, ClusterCalls cluster, TimeProv
     /// </summary>
     private const int MaxHistories = 5;
 
+    // Allows one push at a time, because uploads are numbered in sequence.
     private readonly SemaphoreSlim _gate = new(1);
+
+    // The limits of the next upload, in bytes and in writes. They shrink after a failure, and grow after a success.
     private readonly TransferSize _size = new(Outbox.MaxUploadLength);
     private int _maxWrites = Outbox.MaxRows;
 
@@ -32,6 +35,8 @@ internal sealed class Uploader(DeviceStore store, ClusterCalls cluster, TimeProv
         {
             for (var histories = 0; ; )
             {
+                // history identifies the cluster's history that the device follows; null for none yet. isChecked says
+                // whether the device knows which of its uploads that history has.
                 var (history, isChecked, hasWork) = await store.ReadAsync(
                     () => (store.Device.History, store.Device.IsChecked, store.Outbox.HasPendingUpTo(newest)),
                     cancellation
@@ -55,6 +60,7 @@ internal sealed class Uploader(DeviceStore store, ClusterCalls cluster, TimeProv
                 catch (RaftClusterException failed)
                     when (ClusterCalls.IsOfOtherHistory(RejectionIn(failed)) && histories++ < MaxHistories)
                 {
+                    // The cluster was restored. The next round adopts its new history.
                     await store.LeaveHistoryAsync(history, cancellation);
                 }
             }
@@ -76,6 +82,10 @@ internal sealed class Uploader(DeviceStore store, ClusterCalls cluster, TimeProv
         problem.Status == 413
         || (problem.Code == "malformed" && problem.Field?.StartsWith("writes", StringComparison.Ordinal) == true);
 
+    /// <summary>
+    /// Fetches the last upload that a history has of each id that this device has used, and rejects the writes that the
+    /// history lacks.
+    /// </summary>
     private async Task ReconcileAsync(string history, CancellationToken cancellation)
     {
         var known = new Dictionary<string, LastUpload>();
@@ -91,6 +101,7 @@ internal sealed class Uploader(DeviceStore store, ClusterCalls cluster, TimeProv
         );
     }
 
+    /// <summary>Sends the upload that has no response yet, or else a new one, and stores the outcome.</summary>
     private async Task SendAsync(string history, CancellationToken cancellation)
     {
         if (await store.WriteAsync(() => store.Uploads.Next(_maxWrites, _size.Bytes), cancellation) is not { } upload)
@@ -98,6 +109,7 @@ internal sealed class Uploader(DeviceStore store, ClusterCalls cluster, TimeProv
             return;
         }
 
+        // An upload that was built before the limit shrank is withdrawn, so that its writes go in smaller ones.
         var isTooLong = upload.Writes > 1 && upload.Body.Length > _size.Bytes;
         if (isTooLong && await TryCancelAsync(upload, history, cancellation))
         {
@@ -123,8 +135,8 @@ internal sealed class Uploader(DeviceStore store, ClusterCalls cluster, TimeProv
         catch (RaftClusterException failed) when (failed.Problem is { } problem && IsUnreadable(problem))
         {
             // Halve the number of writes per upload until the one unreadable write is found, so that the others get
-            // through.
-            var why = new Rejection(problem.Code ?? "too-large", problem.Detail, null, []);
+            // through. Unpack withdraws the upload, rejects its write if it has only one, and returns their number.
+            var why = new Rejection(problem.Code ?? "too-large", problem.Detail, Row: null, Columns: []);
             recordOutcome = () => _maxWrites = Math.Max(1, store.Uploads.Unpack(upload, why) / 2);
         }
         catch (Exception failure) when (TransferSize.IsBrokenTransfer(failure))

@@ -17,7 +17,10 @@ public abstract record Command(string Table)
             _ => throw new InvariantException($"unknown command {this}"),
         };
 
-    /// <summary>The version that a command's operation wrote, or the number of rows that it removed.</summary>
+    /// <summary>
+    /// Reduces the result of a command to one number: the new version of the row for a put, and the number of removed
+    /// rows for a delete or a range delete.
+    /// </summary>
     internal static long CountOf(OperationResult? result) =>
         result switch
         {

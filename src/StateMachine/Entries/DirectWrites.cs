@@ -9,7 +9,10 @@ namespace RaftCluster.StateMachine;
 /// </summary>
 internal sealed class DirectWrites(IRowChanges rows, ChangeList changes, Quotas quotas, SharedTables shared)
 {
-    /// <summary>Whether a command can use the fast path. Its row must be the one that was last looked up.</summary>
+    /// <summary>
+    /// Whether a command can use the fast path. The caller must just have looked up the command's row, whose metadata
+    /// is <paramref name="current"/>. That lookup selects the row that <see cref="Apply"/> writes or removes.
+    /// </summary>
     public bool CanApply(in TransactionView command, in RowMetadata current) =>
         current.Lease == 0
         && !SystemTables.IsSystem(command.Table)
@@ -22,7 +25,7 @@ internal sealed class DirectWrites(IRowChanges rows, ChangeList changes, Quotas 
         };
 
     /// <summary>Applies a command that <see cref="CanApply"/> has accepted.</summary>
-    /// <returns>The version that it wrote, or the number of rows that it removed.</returns>
+    /// <returns>The version that it wrote, or the number of rows that it removed; 0 if nothing changed.</returns>
     public long Apply(in TransactionView command, in RowMetadata current, long revision)
     {
         switch (command.Kind)
@@ -38,6 +41,7 @@ internal sealed class DirectWrites(IRowChanges rows, ChangeList changes, Quotas 
                 return 1;
             case CommandKind.Delete:
                 return 0;
+            // The only other kind is DeleteRange.
             default:
                 return rows.RemoveRange(command.Table, command.Start, command.End, revision, changes);
         }

@@ -5,6 +5,10 @@ namespace RaftCluster.StateMachine;
 /// <content>Replays the revisions of another store, in their order.</content>
 internal sealed partial class EntryApplication
 {
+    /// <summary>
+    /// Applies the operations as a sequence of transactions, one for each revision that they had in the other store.
+    /// It stops at the first that fails.
+    /// </summary>
     /// <returns>
     /// The results of the revisions before the first failed one; or the failure, if the very first revision failed.
     /// </returns>
@@ -17,14 +21,17 @@ internal sealed partial class EntryApplication
         var results = ImmutableArray.CreateBuilder<OperationResult>(operations.Length);
         while (results.Count < operations.Length)
         {
-            var end = results.Count + 1;
+            // Each operation has one result, so the next revision starts at results.Count. Find its end.
+            var start = results.Count;
+            var end = start + 1;
             while (end < operations.Length && operations[end] is not Operation.Import { BeginsRevision: true })
             {
                 end++;
             }
 
+            // With isLast false, the writes are visible to the lookups of the revisions that follow.
             _rows.Begin(isLast: false);
-            var outcome = Transact(ref position, Transaction.Of(operations.AsSpan()[results.Count..end]), fences);
+            var outcome = Transact(ref position, Transaction.Of(operations.AsSpan()[start..end]), fences);
             if (outcome is Outcome.Transacted done)
             {
                 results.AddRange(done.Results);
@@ -39,6 +46,6 @@ internal sealed partial class EntryApplication
             }
         }
 
-        return new Outcome.Transacted(position.Revision, true, results.ToImmutable());
+        return new Outcome.Transacted(position.Revision, Succeeded: true, results.ToImmutable());
     }
 }

@@ -25,6 +25,8 @@ internal sealed partial class EntryApplication
 
         var table = Encoding.UTF8.GetBytes(clearing.Table);
         var range = clearing.Range;
+        // A lock guards keys in the range, and the request does not have its fence. The rejection uses a fresh overlay,
+        // because the changes so far are discarded.
         if (_guards.Any && _guards.FindMissingFence(table, range.Start.Span, range.End.Span, fences) is { } guard)
         {
             return TransactionEvaluation.Fenced(new Overlay(_rows, position), position.Revision, guard);
@@ -34,6 +36,7 @@ internal sealed partial class EntryApplication
         if (_shared.Has(table))
         {
             var removed = Operation.DeleteRange.Remove(overlay, clearing.Table, range);
+            // The changes may break the rules of a shared table, or exceed a quota.
             if (FindRejection(position, overlay) is { } rejected)
             {
                 return rejected;
@@ -43,7 +46,8 @@ internal sealed partial class EntryApplication
             return WithRangeResult(first, position.Revision, removed);
         }
 
-        // The rows are not deleted one by one, so nothing else would take them off their leases.
+        // The rows are not deleted one by one, so nothing else would take them off their leases (lease 0
+        // means none).
         foreach (var (lease, row) in _rows.LeasedRows(table, range))
         {
             overlay.Lists.Move(row, lease, to: 0);
@@ -51,6 +55,7 @@ internal sealed partial class EntryApplication
 
         // If the operations above dropped the table, the versions that lost its conflicts go with it.
         DropLostVersions(overlay, clearing.Table);
+        // Known is the range's size at an earlier revision, so that its rows need not all be counted now.
         var size = _rows.SizeOf(clearing.Table, range, clearing.Known, position.Revision);
         Commit(ref position, overlay, size.Rows > 0 ? new RangeRemoval(table, range, size) : null);
         return WithRangeResult(first, position.Revision, size.Rows);

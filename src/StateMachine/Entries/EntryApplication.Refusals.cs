@@ -6,18 +6,22 @@ namespace RaftCluster.StateMachine;
 /// <content>The checks that can reject a transaction once all of its changes are known.</content>
 internal sealed partial class EntryApplication
 {
-    // Returns a failure if the changes break the rules of a shared table or exceed a quota; otherwise null.
+    // Returns a failure if the changes break the rules of a shared table or exceed a quota; otherwise null. Such a
+    // failure is not that of any single operation, so it has -1 as the operation's index.
     private Outcome.Failed? FindRejection(in AppliedPosition position, Overlay overlay)
     {
         if (_shared.Any && LocalWrites.Reject(overlay, _shared) is var (kind, reason))
         {
-            return new Outcome.Failed(position.Revision, kind, -1, reason);
+            return new Outcome.Failed(position.Revision, kind, Operation: -1, reason);
         }
 
         return CheckQuotas(position, overlay);
     }
 
-    /// <summary>Returns a failure if the transaction's changes would exceed a table's quota; otherwise null.</summary>
+    /// <summary>
+    /// Returns a failure if the transaction's changes would exceed a table's quota; otherwise null. A table without a
+    /// leader has a quota too, which rejects every insert through the log.
+    /// </summary>
     private Outcome.Failed? CheckQuotas(in AppliedPosition position, Overlay overlay)
     {
         if (!_quotas.Any)
@@ -34,11 +38,12 @@ internal sealed partial class EntryApplication
                 continue;
             }
 
-            var before = _rows.Find(row.Id.Table, row.Id.Key).Exists
+            // The table loses the row as it is stored, if any, and gains the row as it was written, unless deleted.
+            var removed = _rows.Find(row.Id.Table, row.Id.Key).Exists
                 ? new TableSize(-1, -row.Id.Key.Length - _rows.FoundValue.Length)
                 : default;
-            var after = row.Metadata.Exists ? new TableSize(1, row.Id.Key.Length + row.Value.Length) : default;
-            changes[table] = changes.GetValueOrDefault(table) + before + after;
+            var added = row.Metadata.Exists ? new TableSize(1, row.Id.Key.Length + row.Value.Length) : default;
+            changes[table] = changes.GetValueOrDefault(table) + removed + added;
         }
 
         foreach (var (table, change) in changes)
@@ -46,8 +51,9 @@ internal sealed partial class EntryApplication
             var quota = _quotas.Find(table)!.Value;
             if (quota.FindViolation(table, _rows.SizeOf(Encoding.UTF8.GetBytes(table)), change) is { } reason)
             {
+                // For the table kv, remember the change: etcd's API reports NOSPACE for as long as it would not fit.
                 Notes.RecordRejection(_rows, table, change);
-                return new Outcome.Failed(position.Revision, quota.Failure, -1, reason);
+                return new Outcome.Failed(position.Revision, quota.Failure, Operation: -1, reason);
             }
         }
 

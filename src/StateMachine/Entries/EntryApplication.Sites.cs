@@ -22,7 +22,7 @@ internal sealed partial class EntryApplication
             },
             overlay,
             _guards,
-            [],
+            fences: [],
             _shared
         );
         if (conditionsOutcome is not Outcome.Transacted { Succeeded: true })
@@ -30,8 +30,9 @@ internal sealed partial class EntryApplication
             return conditionsOutcome;
         }
 
-        // 2. Merge the changes. A Commit marker ends one of the sender's transactions. It is written when the next one
-        // begins, so that the last one can share its revision with step 3.
+        // 2. Merge the changes. A Commit marker ends one of the sender's transactions. That transaction is written only
+        // when the next one begins, so that the last one can share its revision with step 3. "Stamped" means that the
+        // changes already have the sender's version stamps, and get no local ones.
         _rows.Begin(isLast: false);
         var before = position.Revision;
         var hasTransactionEnded = false;
@@ -65,20 +66,20 @@ internal sealed partial class EntryApplication
             overlay = new Overlay(_rows, position);
         }
 
-        // 3. Run the remaining operations, which store the link's position.
+        // 3. Run the operations after the first (which is the merge). They store the link's position.
         var remaining =
             TransactionEvaluation.Run(Transaction.Of(transaction.Then.AsSpan()[1..]), overlay, _guards, [], _shared)
             as Outcome.Transacted;
         Commit(ref position, overlay, isStamped: true);
         return new Outcome.Transacted(
             position.Revision,
-            true,
-            [new OperationResult.Merged(position.Revision > before), .. remaining?.Results ?? []]
+            Succeeded: true,
+            [new OperationResult.Merged(Changed: position.Revision > before), .. remaining?.Results ?? []]
         );
     }
 
     // Applies one change of another site: a row, or news about a lost version (one that lost a conflict and is kept for
-    // inspection).
+    // inspection) or about tombstones. Such news is ignored for a table that is not shared here.
     private void Merge(Overlay overlay, in SiteChange change, ulong sender)
     {
         var record = SharedRecord.Read(change.Record);
@@ -88,6 +89,7 @@ internal sealed partial class EntryApplication
                 _ = RowMerge.Run(overlay, change.Table, record, _shared, sender);
                 break;
             case (SiteChangeKind.Lost, { } table):
+                // A lost version in the sender's copy of a table.
                 new RowLosses(overlay, _shared, table, record.Key).Store(
                     record.Versions.Newest!,
                     ConflictRecord.WinnersOf(record),
@@ -95,22 +97,27 @@ internal sealed partial class EntryApplication
                 );
                 break;
             case (SiteChangeKind.CopiedLost, { } table):
-                // No source is recorded. Otherwise the sites could pass a dropped version around forever.
+                // One that the sender itself got in a copy from a third site. No source is recorded. Otherwise the
+                // sites could pass a dropped version around forever.
                 new RowLosses(overlay, _shared, table, record.Key).Store(
                     record.Versions.Newest!,
                     ConflictRecord.WinnersOf(record)
                 );
                 break;
             case (SiteChangeKind.JustLost, { } table):
+                // One that has just lost at the sender. It is skipped if the local row has replaced it already.
                 new RowLosses(overlay, _shared, table, record.Key).StoreFromRemote(record, sender);
                 break;
             case (SiteChangeKind.Replaced, { } table):
+                // A version that was stored as lost, but that a later write had replaced anyway.
                 new RowLosses(overlay, _shared, table, record.Key).Drop(record.Versions.Newest!.Stamp);
                 break;
             case (SiteChangeKind.Forgotten, { } table):
+                // The version vector that covers the tombstones which the sender has forgotten.
                 table.Forget(overlay, record.Versions.Seen);
                 break;
             case (SiteChangeKind.Forget, { } table):
+                // This cluster's own leader removes a tombstone that all sites have.
                 new RowMerge(overlay, _shared, table, record.Key).ForgetTombstone(record.Versions);
                 break;
         }
@@ -187,7 +194,7 @@ internal sealed partial class EntryApplication
             }
         }
 
-        var size = _rows.SizeOf(SystemTables.Versions, keys, default, position.Revision);
+        var size = _rows.SizeOf(SystemTables.Versions, keys, known: default, position.Revision);
         return size.Rows > 0 ? new RangeRemoval(Encoding.UTF8.GetBytes(SystemTables.Versions), keys, size) : null;
     }
 

@@ -39,7 +39,7 @@ internal sealed partial class EntryApplication
         _rows = rows;
         _storedOutcomes = new StoredOutcomes(stored);
         _direct = new DirectWrites(rows, _changes, _quotas, _shared);
-        // Load the in-memory state that is derived from system tables.
+        // Load the in-memory state that is derived from system tables. Empty bounds scan a whole table.
         using var locks = rows.Scan(Encoding.UTF8.GetBytes(SystemTables.Locks), [], [], descending: false);
         while (locks.Next())
         {
@@ -62,20 +62,26 @@ internal sealed partial class EntryApplication
         using var conflicts = rows.Scan(Encoding.UTF8.GetBytes(SystemTables.Conflicts), [], [], descending: false);
         while (conflicts.Next())
         {
-            _shared.Conflicts.OnConflictRowChanged(conflicts.Key, 1);
+            _shared.Conflicts.OnConflictRowChanged(conflicts.Key, change: 1);
         }
     }
 
-    /// <inheritdoc cref="Quotas.LeaderlessChanges"/>
+    /// <summary>
+    /// Counts the changes to the definitions and layouts of tables without a leader. The store watches it to tell when
+    /// cached definitions are outdated.
+    /// </summary>
     public long LeaderlessChanges => _quotas.LeaderlessChanges + _placementChanges;
 
-    /// <summary>Counts the writes and deletes of tokens and roles.</summary>
+    /// <summary>
+    /// Counts the writes and deletes of tokens, roles and issuers. The store watches it to tell when cached tokens are
+    /// outdated.
+    /// </summary>
     public long TokenChanges { get; private set; }
 
     /// <summary>Whether any table is written at one site alone.</summary>
     public bool HasHomes => _shared.HasHomes;
 
-    /// <inheritdoc cref="IStateMachine.MemoryOfGuards"/>
+    /// <summary>The memory that the guards of all locks take, in bytes.</summary>
     public long MemoryOfGuards => _guards.Memory;
 
     /// <summary>How many conflicts the rows of shared tables have.</summary>
@@ -133,13 +139,15 @@ internal sealed partial class EntryApplication
         for (var i = 0; reader.Next(out var transaction); i++)
         {
             _rows.Begin(isLast: i == outcomes.Length - 1);
+            // Retain keeps the rows in an outcome until the response is sent: in memory, or in a file if they are many.
             outcomes[i] = _rows.Retain(
                 transaction.Frame is { } frame
                     ? RunFramed(ref position, transaction, frame)
-                    : Run(ref position, transaction, [])
+                    : Run(ref position, transaction, fences: [])
             );
         }
 
+        // Evict the oldest outcomes that are stored under idempotency keys, if they exceed their limits.
         _storedOutcomes.Complete(position.Time);
         return position;
     }
@@ -167,6 +175,9 @@ internal sealed partial class EntryApplication
         return outcome;
     }
 
+    /// <summary>
+    /// Returns the rejection for the first fence that is not its lock's current one; null if all are current.
+    /// </summary>
     private Outcome.Fenced? FindStaleFence(in AppliedPosition position, TransactionFrame frame)
     {
 #if CHAOS
@@ -209,8 +220,8 @@ internal sealed partial class EntryApplication
         };
 
     /// <summary>
-    /// Applies a single put, delete or range delete. A missing fence is reported in preference to a failed
-    /// precondition.
+    /// Applies a single put, delete or range delete. It is rejected if a guard covers its rows and it lacks the fence
+    /// of that guard's lock. That is reported in preference to a failed precondition.
     /// </summary>
     private Outcome RunCommand(ref AppliedPosition position, in TransactionView command, ReadOnlySpan<Fence> fences)
     {
@@ -261,7 +272,10 @@ internal sealed partial class EntryApplication
 
     private Outcome Transact(ref AppliedPosition position, Transaction transaction, ReadOnlySpan<Fence> fences)
     {
+        // Prefetch the rows that the transaction will use.
         _rows.Expect(transaction);
+
+        // A few special transactions set a note: a small replicated value that is stored outside the rows.
         Notes.ApplyIfNote(_rows, transaction);
         var overlay = new Overlay(_rows, position);
         var outcome = TransactionEvaluation.Run(transaction, overlay, _guards, fences, _shared);
@@ -276,6 +290,7 @@ internal sealed partial class EntryApplication
         }
 
         Commit(ref position, overlay);
+        // The progress of subscriptions is stored outside the rows too, so Commit does not write it.
         overlay.Progress?.ForEach(saved => _rows.SaveProgress(saved.Name, saved.Part, saved.Record));
         return transacted with { Revision = position.Revision };
     }
@@ -374,17 +389,21 @@ internal sealed partial class EntryApplication
         }
 
         TransactionEvaluation.EndUnusedLeases(overlay);
+
+        // Give local writes of shared rows their stamps. Changes from another site have them already.
         if (_shared.Any && !isStamped)
         {
             LocalWrites.StampAll(overlay, _shared);
             cleared ??= EndSharing(position, overlay);
         }
 
+        // Copy the deadlines of renewed leases into their rows' records, so that the other sites get them.
         RowExpiry.RenewRecords(overlay, _shared);
     }
 
     private void Write(OverlayRow row, long revision)
     {
+        // Find also selects the row that _rows.Write and _rows.Remove act on.
         var found = _rows.Find(row.Id.Table, row.Id.Key);
         Invariant.Holds(found == row.Before, "nothing is written while a transaction is decided");
         if (row.Metadata.Exists)

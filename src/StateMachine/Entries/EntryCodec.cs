@@ -21,9 +21,9 @@ namespace RaftCluster.StateMachine;
 ///   delete range (3) = start length:u16, start, end (to the end)
 /// precondition = kind:u8, count:u8, revision:i64 × count
 /// </code>
-/// Below state version 4 an entry is written in the oldest format that has all of it: without the kinds 4 to 6 that is
-/// 1. Format 3 has conditions on amounts; format 4 has transactions within transactions, rows that are rewritten in
-/// part, conditions on leases and ranges, clearings, and definitions of tables without a leader.
+/// The numbers in parentheses are kinds (<see cref="CommandKind"/>). An entry's format is a separate number, which says
+/// how new a node must be to apply it. Format 1 has only commands, and <see cref="EntryFormats"/> lists what each later
+/// one adds. A transaction that needs more than format 2 states so itself, with the two bytes of "later" in front.
 /// </summary>
 public static class EntryCodec
 {
@@ -38,7 +38,10 @@ public static class EntryCodec
 
     internal const int LengthPrefix = 4;
 
+    /// <summary>The oldest entry format, which has only single commands.</summary>
     private const byte PlainFormat = 1;
+
+    /// <summary>The bytes of a "later" prefix: its kind, and the format that the transaction needs.</summary>
     private const int LengthOfLater = 2;
 
     // Invalid UTF-16 must throw instead of being replaced: otherwise two different names could get the same bytes.
@@ -88,8 +91,7 @@ public static class EntryCodec
     /// </exception>
     public static byte[] EncodeTransactionWithFormat(byte minFormat, Transaction transaction)
     {
-        var writer = new ByteWriter();
-        writer.U32(0);
+        var writer = StartWithLengthPlaceholder();
         minFormat = Math.Max(minFormat, TransactionCodec.FormatOf(transaction));
         if (minFormat > EntryFormats.OfTransactions)
         {
@@ -110,8 +112,7 @@ public static class EntryCodec
     /// </exception>
     public static byte[] EncodeTransaction(Clearing clearing)
     {
-        var writer = new ByteWriter();
-        writer.U32(0);
+        var writer = StartWithLengthPlaceholder();
         writer.U8((byte)CommandKind.Later);
         writer.U8(EntryFormats.OfClearings);
         writer.U8((byte)CommandKind.Clear);
@@ -136,11 +137,11 @@ public static class EntryCodec
     )
     {
         Invariant.Holds(HasValidLength(encodedTransaction), "a transaction is as long as it says");
-        var writer = new ByteWriter();
-        writer.U32(0);
+        var writer = StartWithLengthPlaceholder();
         var inner = encodedTransaction[LengthPrefix..];
         if (KindOf(encodedTransaction) == CommandKind.Later)
         {
+            // The "later" prefix moves in front of the frame, because FormatOf looks only at the first kind.
             writer.Bytes(inner[..LengthOfLater]);
             inner = inner[LengthOfLater..];
         }
@@ -202,8 +203,9 @@ public static class EntryCodec
     ) => ComposeEntryForVersion(stateVersion: 0, id, time, transactions);
 
     /// <summary>
-    /// Builds an entry for a cluster with a given state version. From <see cref="EntryFormats.OfNewestStore"/> on, the
-    /// entry's format is that version, which tells each store that it may use the storage formats of that version.
+    /// Builds an entry for a cluster with a given state version. Below <see cref="EntryFormats.OfNewestStore"/>, the
+    /// entry gets the oldest format that has all its transactions. From there on, its format is at least the state
+    /// version, which tells each store that it may use the storage formats of that version.
     /// </summary>
     /// <inheritdoc cref="ComposeEntry"/>
     public static byte[] ComposeEntryForVersion(
@@ -338,6 +340,10 @@ public static class EntryCodec
         return transaction;
     }
 
+    /// <summary>
+    /// Allocates a command at its exact size, and writes it up to the table's name. The caller writes the remaining
+    /// <paramref name="tailLength"/> bytes.
+    /// </summary>
     private static byte[] StartCommand(
         CommandKind kind,
         string table,
@@ -351,7 +357,9 @@ public static class EntryCodec
             tableLength is >= 1 and <= FieldLimits.MaximumTableLength,
             "a table's name is within its limits"
         );
+        // Older formats have no long keys, so such a command gets a "later" prefix.
         var isLong = maxKeyLength > FieldLimits.MaximumKeyLength;
+        // The two single bytes are the kind and the length of the table's name.
         var length = checked((isLong ? LengthOfLater : 0) + 1 + 1 + tableLength + tailLength);
         var transaction = GC.AllocateUninitializedArray<byte>(checked(LengthPrefix + length));
         writer = new SpanWriter(transaction);
@@ -368,6 +376,7 @@ public static class EntryCodec
         return transaction;
     }
 
+    /// <summary>The encoded length of a precondition: a byte each for its kind and count, and its revisions.</summary>
     private static int Length(in Precondition when) => 2 + (8 * Revisions(when).Length);
 
     private static void Write(ref SpanWriter writer, in Precondition when)
@@ -396,6 +405,14 @@ public static class EntryCodec
 
     private static void CheckKey(ReadOnlySpan<byte> key) =>
         Invariant.Holds(key.Length is >= 1 and <= FieldLimits.MaximumLongKeyLength, "a key is within its limits");
+
+    /// <summary>Starts a transaction with space for its length, which <see cref="WithLength"/> fills in.</summary>
+    private static ByteWriter StartWithLengthPlaceholder()
+    {
+        var writer = new ByteWriter();
+        writer.U32(0);
+        return writer;
+    }
 
     private static byte[] WithLength(ByteWriter writer)
     {

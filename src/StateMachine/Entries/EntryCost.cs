@@ -47,8 +47,12 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
 
     // The bytes written to each row so far, by the hash of its name. A hash collision only raises the estimate.
     private readonly Dictionary<ulong, long> _writtenBytesByRow = [];
+
+    // For each table that was looked at, whether its complete size has been added to the estimate.
     private readonly Dictionary<string, bool> _isCountedInFull = new(StringComparer.Ordinal);
     private readonly bool _hasVersionRecords = rows.SizeOf(SystemTables.Versions).Rows > 0;
+
+    // The longest value so far of a put whose key is generated. Its key is not known here, so no hash can track it.
     private long _maxValueWithGeneratedKey;
     private long _slack = slack;
 
@@ -81,14 +85,16 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
         }
         else if (transaction.Clearing is { } clearing)
         {
-            // The cleared rows stay in place until there is free space, unless other sites must receive each delete.
+            // A clearing removes a range at once. Its rows stay in place until there is free space, so they cost
+            // nothing now. But a shared table is cleared row by row, because other sites must receive each delete.
             if (IsShared(clearing.Table))
             {
                 CountRangeRemoval(clearing.Table, clearing.Range);
             }
             else if (clearing.First.Then.Any(static one => one is Operation.Delete { Table: SystemTables.Tables }))
             {
-                // The lost versions of a dropped table are removed one by one.
+                // The clearing also deletes the definition, so it drops the table. Its lost versions are then removed
+                // one by one.
                 CountRangeRemoval(SystemTables.Conflicts, SharedRows.KeysOf(clearing.Table));
             }
         }
@@ -181,9 +187,11 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
         operation switch
         {
             Operation.Append append => [(append.Table, append.Key, append.Value.Length)],
+            // Missing has the values of columns that the row may lack, which the patch writes too.
             Operation.Patch patch => [(patch.Table, patch.Key, patch.Value.Length + patch.Missing.Length)],
             Operation.Add add => [(add.Table, add.Key, (add.Column?.Length ?? 0) + add.Amount.Length)],
             Operation.Rewrite rewrite => [(rewrite.Table, rewrite.Key, rewrite.Value?.Length ?? 0)],
+            // MergeRow has its key only inside its record. Touches() extracts it.
             Operation.MergeRow merge => [(merge.Table, merge.Touches()[0].Start, merge.Record.Length)],
             Operation.AcquireLock acquire =>
             [
@@ -220,8 +228,8 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
             + (2 * (LengthOfRow(table, key) + LengthOfVersionRecord(table, key) + AddGrowth(table, key, writtenBytes)));
 
     /// <summary>
-    /// Counts a renewed expiry. A merged record always passes through the entry's temporary files, which doubles the
-    /// cost of a rewrite.
+    /// Counts a renewed expiry, which rewrites the row's version record. A rewrite counts the record twice (old and
+    /// new), and a merged record also passes through the entry's temporary files, which doubles that again.
     /// </summary>
     private void CountRenewal(RowName row) =>
         Bytes +=
@@ -286,7 +294,10 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
         return StoredLength(total + (mayBeGenerated ? _maxValueWithGeneratedKey : 0));
     }
 
-    /// <summary>The space that written bytes may take when stored, capped at that of the longest row.</summary>
+    /// <summary>
+    /// The space that written bytes may take when stored, capped at that of the longest row. That is half of <see
+    /// cref="MaxRewriteLength"/>, because a rewrite counts the old row and the new one.
+    /// </summary>
     private long StoredLength(long writtenBytes) => Math.Min(writtenBytes * _growthFactor, MaxRewriteLength / 2);
 
     /// <summary>

@@ -49,6 +49,7 @@ public ref struct EntryReader
         var reader = entry.Narrow(length, "transaction");
         var kind = EntryCodec.ReadKind(ref reader, format);
         TransactionFrame? frame = null;
+        // A frame wraps a transaction with its idempotency key and its fences.
         if (kind == CommandKind.Framed)
         {
             frame = TransactionFrame.Read(ref reader);
@@ -67,12 +68,14 @@ public ref struct EntryReader
     }
 
     /// <summary>
-    /// Reads the next unframed put or delete. Skips all other transactions, because decoding them allocates.
+    /// Reads the next put or delete that has no frame, so that its row can be prefetched; false if there is none. Skips
+    /// all other transactions, because decoding them allocates.
     /// </summary>
     internal bool NextSingleRowWrite(out TransactionView write)
     {
         for (; _remaining > 0; _remaining--)
         {
+            // Peek at the kind with a copy of the reader, which ends up after this transaction.
             var ahead = _reader;
             var next = ahead.Narrow(ahead.U32("transaction length"), "transaction");
             if (EntryCodec.ReadKind(ref next, Header.Format) is CommandKind.Put or CommandKind.Delete)
@@ -87,7 +90,10 @@ public ref struct EntryReader
         return false;
     }
 
-    /// <summary>Reads what follows the kind of a <see cref="Command"/>.</summary>
+    /// <summary>
+    /// Reads what follows the kind of a <see cref="Command"/>: a single put, delete or range delete in its short
+    /// encoding.
+    /// </summary>
     private static TransactionView ReadCommand(
         scoped ref SpanReader reader,
         CommandKind kind,
@@ -117,7 +123,7 @@ public ref struct EntryReader
         var when = ReadPrecondition(ref reader);
         var key = reader.Rest();
         RequireKey(ref reader, key);
-        return new TransactionView(CommandKind.Delete, table, when, key, default, default, frame);
+        return new TransactionView(CommandKind.Delete, table, when, key, contentType: default, tail: default, frame);
     }
 
     private static TransactionView ReadDeleteRange(scoped ref SpanReader reader, TransactionFrame? frame)
@@ -127,7 +133,15 @@ public ref struct EntryReader
         var end = reader.Rest();
         reader.Require(start.Length <= FieldLimits.MaximumBoundLength, "start is longer than a key");
         reader.Require(end.Length <= FieldLimits.MaximumBoundLength, "end is longer than a key");
-        return new TransactionView(CommandKind.DeleteRange, table, default, start, default, end, frame);
+        return new TransactionView(
+            CommandKind.DeleteRange,
+            table,
+            when: default,
+            key: start,
+            contentType: default,
+            tail: end,
+            frame
+        );
     }
 
     private static TransactionView Unknown(scoped ref SpanReader reader)
@@ -145,7 +159,7 @@ public ref struct EntryReader
         var count = reader.U8("revision count");
         reader.Require(kind <= PreconditionKind.RevisionNotIn, "precondition kind is unknown");
         reader.Require(count == 0 || kind >= PreconditionKind.RevisionIn, "this precondition names no revisions");
-        var when = new PreconditionView(kind, reader.Slice(8u * count, "revisions"));
+        var when = new PreconditionView(kind, reader.Slice((uint)sizeof(long) * count, "revisions"));
         reader.Require(when.IsValid, "a revision is below 1");
         return when;
     }

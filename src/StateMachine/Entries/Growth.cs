@@ -6,6 +6,11 @@ namespace RaftCluster.StateMachine;
 /// Inspects an encoded transaction before it is proposed: whether it can add data or only deletes and reads, and how
 /// much memory its keys need.
 /// </summary>
+/// <remarks>
+/// An encoded transaction is a single command (a put, a delete or a range delete), a general transaction with branches,
+/// or a clearing, which removes a whole range at once. Its frame, with the idempotency key and the fences, is added
+/// later.
+/// </remarks>
 public static class Growth
 {
     /// <summary>
@@ -21,7 +26,10 @@ public static class Growth
         return read.Kind == CommandKind.Put || OperationsOf(read).Any(Grows);
     }
 
-    /// <summary>Whether a transaction may create or rewrite rows in user tables.</summary>
+    /// <summary>
+    /// Whether a transaction may create or rewrite rows in user tables. The changes of another site and the upload of a
+    /// device do so, although their operations name a system table.
+    /// </summary>
     public static bool MayGrowUserTables(in TransactionView transaction) =>
         transaction.Kind == CommandKind.Put
             ? !SystemTables.IsSystem(transaction.Table)
@@ -87,22 +95,23 @@ public static class Growth
         var read = EntryReader.ReadStandalone(transaction);
         if (read.Kind is CommandKind.Put or CommandKind.Delete)
         {
-            return new KeyMemory(0, read.Kind == CommandKind.Put ? LengthIfLong(read.Key.Length) : 0);
+            var ofLongKey = read.Kind == CommandKind.Put ? LengthIfLong(read.Key.Length) : 0;
+            return new KeyMemory(ToRemove: 0, OfLongKeys: ofLongKey);
         }
 
         using var rows = store?.Read();
         if (read.Clearing is { } clearing)
         {
             return new KeyMemory(
-                rows?.MemoryToRemove(clearing.Table, clearing.Range, isClearing: true, maxBytes) ?? 0,
-                0
+                ToRemove: rows?.MemoryToRemove(clearing.Table, clearing.Range, isClearing: true, maxBytes) ?? 0,
+                OfLongKeys: 0
             );
         }
 
         var decoded = read.Transaction ?? Transaction.Of(read.ToCommand().ToOperation());
         return new KeyMemory(
-            rows is null ? 0 : MemoryToRemove(decoded, rows, leases, maxBytes),
-            mayHaveLongKeys ? BytesOfLongKeys(decoded) : 0
+            ToRemove: rows is null ? 0 : MemoryToRemove(decoded, rows, leases, maxBytes),
+            OfLongKeys: mayHaveLongKeys ? BytesOfLongKeys(decoded) : 0
         );
     }
 
@@ -195,7 +204,8 @@ public static class Growth
     }
 
     /// <summary>
-    /// A quick check before grouping the puts. A nested choice counts as yes without being inspected.
+    /// Whether a branch may put a row on a lease. This is a quick check before the costlier <see
+    /// cref="MemoryOfLeases"/>, so a nested choice counts as yes without being inspected.
     /// </summary>
     private static bool MayPutOnLease(ImmutableArray<Operation> branch) =>
         branch.Any(static operation => operation is Operation.Choose || LeaseAndRowOf(operation).Lease > 0);

@@ -55,14 +55,16 @@ public interface IStateMachine : IDisposable
 
     /// <summary>
     /// Called on the applying thread for an entry that drops history, before the entry becomes visible. It receives a
-    /// view from before the entry, and must dispose it. May be null.
+    /// view from before the entry, from which readers of changes can still finish, and must dispose it. May be null.
     /// </summary>
     Action<IRetainedView>? DroppingHistory
     {
         set { }
     }
 
-    /// <summary>Whether any shared table has rows that one cluster alone writes. Safe from any thread.</summary>
+    /// <summary>
+    /// Whether any shared table has rows with a home: one site that alone writes them. Safe from any thread.
+    /// </summary>
     bool HasHomes => false;
 
     /// <summary>How many conflicts the rows of shared tables have. Safe from any thread.</summary>
@@ -81,9 +83,9 @@ public interface IStateMachine : IDisposable
     bool IsSettled => true;
 
     /// <summary>
-    /// Moves some of the rows that a <see cref="Clearing"/> removed into the history. This does not change what readers
-    /// see. One thread at a time may call it, concurrently with all other methods; it delays entries by a few
-    /// milliseconds at most.
+    /// Moves some of the rows that a <see cref="Clearing"/> removed into the history. A clearing deletes a whole key
+    /// range at once, and leaves that work for later. This does not change what readers see. One thread at a time may
+    /// call it, concurrently with all other methods; it delays entries by a few milliseconds at most.
     /// </summary>
     /// <param name="max">The approximate maximum number of rows.</param>
     /// <param name="freeSpace">
@@ -96,8 +98,9 @@ public interface IStateMachine : IDisposable
     long Settle(long max, long freeSpace, CancellationToken stop) => 0;
 
     /// <summary>
-    /// Rewrites files with many deleted rows, so that scans need not skip them, and closes the files of responses that
-    /// were sent. One thread at a time may call it, concurrently with all other methods.
+    /// Rewrites files with many deleted rows, so that scans need not skip them. It also frees the temporary files that
+    /// held large responses, once those were sent. One thread at a time may call it, concurrently with all other
+    /// methods.
     /// </summary>
     /// <param name="freeSpace">Returns the disk space that it may use temporarily.</param>
     /// <returns>Whether it rewrote files.</returns>

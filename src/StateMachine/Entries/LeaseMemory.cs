@@ -19,8 +19,8 @@ public sealed class LeaseMemory
     /// <param name="rows">The rows.</param>
     /// <param name="lease">The lease's id.</param>
     /// <param name="puts">The rows that are put on it.</param>
-    /// <param name="budget">The budget. A result above it always comes from a fresh scan.</param>
-    /// <returns>The sum; it may be 0 when the lease has all these rows already.</returns>
+    /// <param name="budget">The limit in bytes. A result above it always comes from a fresh scan.</param>
+    /// <returns>The estimate in bytes; it may be 0 when the lease has all these rows already.</returns>
     public long EstimateWith(
         IRowReader rows,
         long lease,
@@ -42,7 +42,8 @@ public sealed class LeaseMemory
             }
         }
 
-        // A lease that is at its limit must still accept new values for its existing rows.
+        // Count only the rows that are new to the lease, because a lease at its limit must still accept new values for
+        // its existing rows. An empty key is yet to be generated, so its row is new.
         added = puts.Where(put =>
                 put.Key.IsEmpty || rows.Get(put.Table, put.Key.Span, rows.Position.Revision)?.Lease != lease
             )

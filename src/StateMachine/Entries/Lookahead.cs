@@ -8,9 +8,13 @@ namespace RaftCluster.StateMachine;
 /// </summary>
 internal static class Lookahead
 {
-    /// <summary>Announces the rows of an entry's single puts and deletes.</summary>
+    /// <summary>
+    /// Announces the rows of an entry's single puts and deletes. The reader is passed as a copy, so the caller's reader
+    /// does not advance.
+    /// </summary>
     public static void Expect(this IRowChanges rows, EntryReader entry)
     {
+        // An entry with only one transaction has nothing to batch.
         while (entry.Header.Count > 1 && entry.NextSingleRowWrite(out var write))
         {
             rows.Expect(write.Table, write.Key);

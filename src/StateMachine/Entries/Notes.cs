@@ -5,12 +5,13 @@ namespace RaftCluster.StateMachine;
 /// <summary>
 /// Notes are small replicated metadata values that are stored outside the rows: they create no revision and are not in
 /// the state hash. There are three: that etcd clients were seen, the last write that the quota of <c>kv</c> rejected,
-/// and the id offset. A note is set by a transaction that reads a key of the empty table <c>$notes</c>, so older nodes
-/// can apply it too. Only the id offset affects later entries, and therefore needs a later entry format.
+/// and the id offset. A note is set by a transaction that only reads a key of the empty table <c>$notes</c>: to an
+/// older node that knows no notes, that is a harmless read. Only the id offset affects later entries, and therefore
+/// needs a later entry format.
 /// </summary>
 public static class Notes
 {
-    /// <summary>The oldest format whose readers add the offset of ids.</summary>
+    /// <summary>The first entry format in which nodes apply the id offset (see <see cref="IdOffsetOf"/>).</summary>
     public const byte FirstWithIdOffset = 6;
 
     private const string Table = "$notes";
@@ -49,7 +50,10 @@ public static class Notes
         return EntryCodec.EncodeTransactionWithFormat(FirstWithIdOffset, Transaction.Of(new Operation.Get(Table, key)));
     }
 
-    /// <summary>Whether the last write that the quota of <c>kv</c> rejected would still be rejected.</summary>
+    /// <summary>
+    /// Whether the last write that the quota of <c>kv</c> rejected would still be rejected. As long as it would, etcd's
+    /// API reports the alarm <c>NOSPACE</c>.
+    /// </summary>
     public static bool IsOverQuota(IRowReader rows)
     {
         if (
@@ -94,7 +98,9 @@ public static class Notes
     internal static long ReadIdOffset(ReadOnlySpan<byte> note) =>
         note.Length == sizeof(long) ? BinaryPrimitives.ReadInt64LittleEndian(note) : 0;
 
-    /// <summary>Records a change that the quota of <c>kv</c> rejected.</summary>
+    /// <summary>
+    /// Records a change that the quota of <c>kv</c> rejected, as the rows and the bytes that it would add.
+    /// </summary>
     internal static void RecordRejection(IRowChanges rows, string table, TableSize change)
     {
         if (table == KvTable)

@@ -5,6 +5,7 @@ namespace RaftCluster.StateMachine;
 /// <summary>A <see cref="Precondition"/> read in place: valid as long as the entry's bytes.</summary>
 public readonly ref struct PreconditionView
 {
+    // The revisions that the precondition lists, each as 8 bytes, little-endian.
     private readonly ReadOnlySpan<byte> _revisions;
 
     internal PreconditionView(PreconditionKind kind, ReadOnlySpan<byte> revisions)
@@ -16,6 +17,7 @@ public readonly ref struct PreconditionView
     /// <summary>The kind of precondition.</summary>
     public PreconditionKind Kind { get; }
 
+    /// <summary>Whether all listed revisions are at least 1.</summary>
     internal bool IsValid
     {
         get
@@ -32,7 +34,8 @@ public readonly ref struct PreconditionView
         }
     }
 
-    /// <inheritdoc cref="Precondition.Accepts"/>
+    /// <summary>Whether a row may be changed.</summary>
+    /// <param name="revision">The revision of the row's last change; 0 when there is no row.</param>
     public bool Accepts(long revision) =>
         Kind switch
         {

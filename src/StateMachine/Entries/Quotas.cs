@@ -64,7 +64,10 @@ internal sealed class Quotas
     /// <summary>Whether any table has a quota, or has no leader.</summary>
     public bool Any => _byTable.Count > 0;
 
-    /// <summary>Counts the writes and deletes of definitions of tables without a leader.</summary>
+    /// <summary>
+    /// Rises whenever the definition of a table without a leader is written or deleted. The store watches it to tell
+    /// when cached definitions are outdated.
+    /// </summary>
     public long LeaderlessChanges { get; private set; }
 
     /// <summary>Returns a table's quota; null if it has none.</summary>
@@ -84,8 +87,8 @@ internal sealed class Quotas
 
         var size = rows.SizeOf(put.Table);
         var change = current.Exists
-            ? new TableSize(0, put.Value.Length - rows.FoundValue.Length)
-            : new TableSize(1, put.Key.Length + put.Value.Length);
+            ? new TableSize(Rows: 0, Bytes: put.Value.Length - rows.FoundValue.Length)
+            : new TableSize(Rows: 1, Bytes: put.Key.Length + put.Value.Length);
         return quota.FindViolation(table, size, change) is null;
     }
 
@@ -115,6 +118,7 @@ internal sealed class Quotas
         {
             IsLeaderless = json.RootElement.TryGetProperty("leaderless", out _),
         };
+        // A table with a leader and without limits gets no entry, so that writes to it need no check.
         if (quota != default)
         {
             _byTable.Add(table, quota);

@@ -4,12 +4,12 @@ namespace RaftCluster.StateMachine;
 
 /// <summary>
 /// Counts the rows in an outcome against the memory of its entry. Each transaction's response has a size limit, but one
-/// entry can have thousands of transactions.
+/// entry can have thousands of transactions. Keys and values that exceed the entry's budget are moved to a file.
 /// </summary>
 internal static class RetainedResponses
 {
     /// <summary>Retains the rows of an outcome until the response is sent.</summary>
-    /// <returns>An equal outcome.</returns>
+    /// <returns>An outcome with the same content, whose bytes may now be in that file.</returns>
     public static Outcome Retain(this IRowChanges rows, Outcome outcome) =>
         outcome switch
         {
@@ -18,6 +18,9 @@ internal static class RetainedResponses
             _ => outcome,
         };
 
+    /// <summary>
+    /// Whether results may have rows. A nested transaction (<c>Chosen</c>) counts without being inspected.
+    /// </summary>
     private static bool HasRows(ImmutableArray<OperationResult> results) =>
         results.Any(static result =>
             result
@@ -45,6 +48,7 @@ internal static class RetainedResponses
     {
         var key = rows.RetainForResponse(row.Key);
         var value = rows.RetainForResponse(row.Value);
+        // Equals compares the location of the bytes, not their content. Copy the row only if they were moved.
         return key.Equals(row.Key) && value.Equals(row.Value) ? row : row with { Key = key, Value = value };
     }
 }

@@ -9,6 +9,8 @@ namespace RaftCluster.StateMachine;
 ///         [key length:u16, key, request hash:16 bytes (big-endian), kept for in ms:i64, kept at most:u32],
 ///         count:u8, (lock name length:u16, lock name, fence:i64) × count
 /// </code>
+/// "Kept for" and "kept at most" limit the age and the number of stored outcomes. They travel in the entry, so that
+/// every replica evicts the same ones.
 /// The wrapped transaction follows, starting with its kind and without a length prefix.
 /// </summary>
 /// <param name="Key">The idempotency key under which the outcome is stored; null for none.</param>

@@ -2,9 +2,14 @@ using System.Text;
 
 namespace RaftCluster.StateMachine;
 
-/// <summary>One transaction of an entry, read in place: valid as long as the entry's bytes.</summary>
+/// <summary>
+/// One transaction of a log entry, read in place: valid as long as the entry's bytes. <see cref="Kind"/> says which
+/// properties are set. A single command (put, delete or range delete) has the spans. A general transaction has
+/// <see cref="Transaction"/>, and the removal of a large range has <see cref="Clearing"/>.
+/// </summary>
 public readonly ref struct TransactionView
 {
+    // These are the key and the value of a put, or the start and the end of a range.
     private readonly ReadOnlySpan<byte> _key;
     private readonly ReadOnlySpan<byte> _tail;
 
@@ -41,16 +46,16 @@ public readonly ref struct TransactionView
         Frame = frame;
     }
 
-    /// <summary>The kind of transaction, ignoring any frame.</summary>
+    /// <summary>The kind of transaction. For one that is wrapped in a <see cref="Frame"/>, the inner kind.</summary>
     public CommandKind Kind { get; }
 
-    /// <summary>The idempotency key and fences; null if there are none.</summary>
+    /// <summary>The idempotency key and the fences that wrap the transaction; null if there are none.</summary>
     public TransactionFrame? Frame { get; }
 
     /// <summary>The decoded transaction, which outlives the entry; null for other kinds.</summary>
     public Transaction? Transaction { get; }
 
-    /// <summary>The decoded clearing; null for other kinds.</summary>
+    /// <summary>The decoded removal of a large range; null for other kinds.</summary>
     public Clearing? Clearing { get; }
 
     /// <summary>The table's name of a command: 1 to 128 bytes of UTF-8.</summary>
@@ -59,7 +64,7 @@ public readonly ref struct TransactionView
     /// <summary>What must be true of the row; nothing for a range.</summary>
     public PreconditionView When { get; }
 
-    /// <summary>The key of a put or delete: 1 to 1,024 bytes.</summary>
+    /// <summary>The key of a put or delete: 1 to 1,572,864 bytes.</summary>
     public ReadOnlySpan<byte> Key => _key;
 
     /// <summary>The content type of a put in UTF-8; empty when none was given.</summary>

@@ -92,6 +92,7 @@ public sealed class TransactionWork(IRowReader rows)
     private static bool IsParsed(Condition condition) =>
         condition.Subject is ConditionSubject.Column or ConditionSubject.ColumnOr;
 
+    // A key as a string, for the dictionaries. Latin-1 maps each byte to one character, so no two keys collide.
     private static string TextOf(ReadOnlyMemory<byte> key) => Encoding.Latin1.GetString(key.Span);
 
     private static bool IsBefore(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> end) =>
@@ -138,6 +139,9 @@ public sealed class TransactionWork(IRowReader rows)
         return [];
     }
 
+    /// <summary>
+    /// Counts an operation that reads a row and stores it again, up to <paramref name="growth"/> bytes longer.
+    /// </summary>
     private IEnumerable<bool> Change(string table, ReadOnlyMemory<byte> key, bool isParsed, int growth)
     {
         Find(table, key).IsChanged = true;
@@ -174,7 +178,8 @@ public sealed class TransactionWork(IRowReader rows)
 
     private IEnumerable<bool> Read(Operation.Range range)
     {
-        // A read must skip the rows that its transaction has removed, whatever its limit is.
+        // A read must skip the rows that its transaction has removed, whatever its limit is. So after such a removal,
+        // the complete range counts.
         var keys = new KeyRange(range.Start, range.End);
         var hasLimit = !OverlapsEarlierDelete(range.Table, keys);
         yield return true;
@@ -213,6 +218,9 @@ public sealed class TransactionWork(IRowReader rows)
         return isRepeated ? ScanAll(delete.Table, keys) : ScanToRemove(delete.Table, keys);
     }
 
+    /// <summary>
+    /// Counts the work of a count that the index serves without a scan; false if there is no usable index.
+    /// </summary>
     private bool TryCountFromIndex(string table, KeyRange keys)
     {
         var before = rows.SkippedTombstones;
@@ -228,6 +236,7 @@ public sealed class TransactionWork(IRowReader rows)
         while (hasMoreRows && Total < MaxRemovalWork)
         {
             var before = rows.SkippedTombstones;
+            // This advances keys past the rows that it has counted.
             var count = rows.Count(table, ref keys, rows.Position.Revision, RowsPerStep);
             hasMoreRows = count == RowsPerStep;
             AddWork(count + rows.SkippedTombstones - before, isLimited: false);
@@ -263,6 +272,7 @@ public sealed class TransactionWork(IRowReader rows)
         yield return true;
     }
 
+    /// <summary>Yields the rows of a range, and adds the work for them and for the tombstones between them.</summary>
     private IEnumerable<Row> Scan(string table, KeyRange keys, bool descending)
     {
         if (!IsBefore(keys.Start, keys.End))
@@ -328,8 +338,10 @@ public sealed class TransactionWork(IRowReader rows)
         /// </summary>
         public long? Length { get; set; }
 
+        /// <summary>Whether any operation or condition reads it.</summary>
         public bool IsRead { get; set; }
 
+        /// <summary>Whether a reading of its value was counted as work, which that of a get is not.</summary>
         public bool IsVisited { get; set; }
 
         public bool IsChanged { get; set; }

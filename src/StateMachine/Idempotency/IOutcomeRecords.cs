@@ -1,8 +1,8 @@
 namespace RaftCluster.StateMachine.Idempotency;
 
 /// <summary>
-/// The storage of outcome records by idempotency key, including those of the entry that is being applied. Not
-/// thread-safe.
+/// Stores the outcomes of writes by their idempotency keys, so that a retry gets the same outcome instead of being
+/// applied again. It includes those of the entry that is being applied. Not thread-safe.
 /// </summary>
 internal interface IOutcomeRecords
 {

@@ -45,6 +45,7 @@ internal sealed class StoredOutcomes(IOutcomeRecords records)
     /// </summary>
     public void Store(IdempotencyOptions options, long now, Outcome outcome)
     {
+        // If Find has just missed this key, its bytes are known, and there is no expired record to remove.
         var key = _missing.Key;
         if (!ReferenceEquals(_missing.Name, options.Key))
         {
@@ -91,7 +92,8 @@ internal sealed class StoredOutcomes(IOutcomeRecords records)
         }
     }
 
-    // Divide the age instead of multiplying the limit, which could overflow in microseconds.
+    // The times are in microseconds, and the limit in milliseconds. Divide the age, because multiplying the limit could
+    // overflow.
 #if CHAOS
     private static bool IsExpired(long since, IdempotencyOptions options, long now) =>
         (now - since) / 1000 > (Mutant.Is(Mutant.ForgetKeys) ? 2_000 : options.KeepForMs);

@@ -17,6 +17,9 @@ internal readonly struct DecimalText
     private const long MaxExponent = 1_000_000_000_000_000_000;
 
     private readonly bool _negative;
+
+    // The ASCII digits without the point and without leading zeros, so zero has none; how many digits followed the
+    // point; and the exponent. For example, 0.0250e3 has the digits "250", the fraction 4 and the exponent 3.
     private readonly byte[] _digits;
     private readonly int _fraction;
     private readonly long _exponent;
@@ -29,7 +32,7 @@ internal readonly struct DecimalText
         _exponent = digits.Length > 0 ? exponent : 0;
     }
 
-    public static DecimalText Zero => new(false, [], 0, 0);
+    public static DecimalText Zero => new(negative: false, digits: [], fraction: 0, exponent: 0);
 
     // The value is the digits, read as an integer, divided by 10^Scale.
     private long Scale => _fraction - _exponent;
@@ -45,6 +48,7 @@ internal readonly struct DecimalText
         var rest = text;
         var negative = Take(ref rest, "-"u8);
         var integer = TakeDigits(ref rest);
+        // JSON requires an integer part, and forbids leading zeros.
         if (integer.IsEmpty || (integer.Length > 1 && integer[0] == '0'))
         {
             return false;
@@ -82,6 +86,7 @@ internal readonly struct DecimalText
         }
 
         var order = Magnitude.CompareTo(other.Magnitude);
+        // With equal magnitudes the first digits have the same weight, so the digits compare like text.
         if (order == 0)
         {
             order = _digits.AsSpan().TrimEnd((byte)'0').SequenceCompareTo(other._digits.AsSpan().TrimEnd((byte)'0'));
@@ -99,7 +104,7 @@ internal readonly struct DecimalText
                 $"{(_negative ? "-" : "")}{Encoding.ASCII.GetString(_digits.AsSpan().TrimEnd((byte)'0'))}e{Magnitude}"
             );
 
-    /// <summary>Adds, keeping the longer fraction.</summary>
+    /// <summary>Adds exactly. The sum has as many decimals as the operand with more: 1.50 + 1 is 2.50.</summary>
     /// <param name="other">What is added.</param>
     /// <param name="sum">The sum, without an exponent.</param>
     /// <param name="maxIntegerDigits">The maximum number of digits before the point.</param>

@@ -13,8 +13,12 @@ public static class MergePatch
     /// <summary>Applies a patch and returns the merged JSON.</summary>
     /// <param name="target">What is patched; anything but an object counts as an empty one.</param>
     /// <param name="patch">The patch, an object.</param>
-    /// <param name="keepNulls">Whether a null among the patch's own members is written instead of removing.</param>
-    /// <param name="missing">An object with the values of members that the target lacks; empty for none.</param>
+    /// <param name="keepNulls">
+    /// Whether a top-level null in the patch is stored instead of removing the member. Nested nulls always remove.
+    /// </param>
+    /// <param name="missing">
+    /// A JSON object with the values to assume for members that the target lacks, before it is patched; empty for none.
+    /// </param>
     public static byte[] Apply(
         JsonElement target,
         JsonElement patch,
@@ -46,6 +50,7 @@ public static class MergePatch
             switch (member.Patch.ValueKind)
             {
                 case JsonValueKind.Undefined:
+                    // The patch does not name this member, so it keeps its value.
                     json.Write(JsonMarshal.GetRawUtf8Value(member.Property.Value));
                     break;
                 case JsonValueKind.Object:
@@ -60,6 +65,10 @@ public static class MergePatch
         json.Write("}"u8);
     }
 
+    /// <summary>
+    /// Lists each member once, with its values in the target and in the patch. The target's members come first, then
+    /// the assumed ones, and then those that the patch adds.
+    /// </summary>
     private static List<Member> Members(JsonElement target, JsonElement patch, JsonElement missing)
     {
         var members = new List<Member>();
@@ -68,7 +77,7 @@ public static class MergePatch
         {
             foreach (var property in target.EnumerateObject())
             {
-                SlotFor(property) = new Member(property, property.Value, default);
+                SlotFor(property) = new Member(property, property.Value, Patch: default);
             }
         }
 
@@ -78,12 +87,13 @@ public static class MergePatch
                 var property in missing.EnumerateObject().Where(property => !indexByName.ContainsKey(property.Name))
             )
             {
-                SlotFor(property) = new Member(property, property.Value, default);
+                SlotFor(property) = new Member(property, property.Value, Patch: default);
             }
         }
 
         foreach (var property in patch.EnumerateObject())
         {
+            // A member that the target has keeps the spelling of its name from there.
             ref var member = ref SlotFor(property);
             member = new Member(
                 member.Target.ValueKind == JsonValueKind.Undefined ? property : member.Property,
@@ -94,6 +104,7 @@ public static class MergePatch
 
         return members;
 
+        // The list's item for a name. It is appended if the name is new.
         ref Member SlotFor(in JsonProperty property)
         {
             if (!indexByName.TryGetValue(property.Name, out var index))

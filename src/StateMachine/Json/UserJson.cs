@@ -23,6 +23,7 @@ internal static class UserJson
 
         try
         {
+            // JsonDocument accepts an unpaired surrogate and throws only when that string is read, so check all first.
             var reader = new Utf8JsonReader(json.Span, new JsonReaderOptions { MaxDepth = MaximumDepth });
             while (reader.Read())
             {
@@ -73,6 +74,7 @@ internal static class UserJson
         {
             var isUnit = escaped.StartsWith("\\u"u8);
             var half = isUnit ? HalfOf(escaped.Slice(2, 4)) : Half.None;
+            // A second half must come exactly when a first half precedes it.
             if (awaitsSecond != (half == Half.Second))
             {
                 return false;

@@ -8,8 +8,8 @@ namespace RaftCluster.StateMachine.Leases;
 /// <summary>
 /// A lease, as stored in its row of <see cref="SystemTables.Leases"/>. The same lease always gives the same bytes:
 /// <code>{"ttl":10000,"implicit":false,"created":1700000000000000,"owner":"…","on":["kv/app/"]}</code>
-/// The owner and the limits are left out when there are none, and <c>large</c> when it is not true. The row's key is
-/// the id in decimal.
+/// The members <c>owner</c>, <c>on</c>, <c>large</c> and <c>shared</c> are left out when they are not set. The row's
+/// key is the id in decimal.
 /// </summary>
 /// <param name="TtlMs">How long it lasts without a keep-alive, in milliseconds.</param>
 /// <param name="Implicit">Whether a put created it. Such a lease ends with its last row.</param>
@@ -44,7 +44,10 @@ public sealed record LeaseRecord(long TtlMs, bool Implicit, long Created, string
     /// <summary>How many rows it may have.</summary>
     public int MaxRows => IsLarge ? MaximumRowsOfLarge : MaximumRows;
 
-    /// <summary>The scopes that its creator's token is limited to; empty for no limit.</summary>
+    /// <summary>
+    /// Its creator, for access checks: the scopes that the creator's token is limited to, or <c>$tokens/NAME</c> for a
+    /// user with roles. It is empty if no creator is recorded, as for a token without limits.
+    /// </summary>
     public ImmutableArray<string> On { get; init; } = [];
 
     /// <summary>The key of a lease's row.</summary>

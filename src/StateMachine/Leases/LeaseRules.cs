@@ -18,8 +18,8 @@ internal static class LeaseRules
     }
 
     /// <summary>
-    /// Finds an unused lease id. It starts at the transaction's new id, and probes in a fixed order if a client has
-    /// already chosen that one.
+    /// Finds an unused lease id. It starts at the transaction's new id, which derives from its revision, and probes in
+    /// a fixed order if a client has already chosen that one. It skips 0, which means no lease.
     /// </summary>
     public static long FindUnusedId(ITransactionRows rows)
     {
@@ -40,6 +40,9 @@ internal static class LeaseRules
     /// Ends leases and deletes their rows. Locks pass to their next waiters only afterwards, so that none goes to a
     /// lease that also ends here.
     /// </summary>
+    /// <returns>
+    /// How many leases were ended, and how many rows were deleted. Unknown and repeated ids are skipped.
+    /// </returns>
     public static (long Leases, long Rows) End(ITransactionRows rows, ReadOnlySpan<long> ids)
     {
         var ended = new HashSet<long>();
@@ -55,6 +58,8 @@ internal static class LeaseRules
 
             foreach (var (table, key) in rows.RowsOfLease(id))
             {
+                // A lock's row is listed with the leases of its holder and of all its waiters. So it is only detached
+                // from this lease here, and updated below.
                 if (table == SystemTables.Locks)
                 {
                     var name = key.ToArray();
@@ -71,7 +76,7 @@ internal static class LeaseRules
                 }
             }
 
-            // An implicit lease was already deleted with its last row.
+            // This does nothing for an implicit lease, which was already deleted with its last row.
             rows.Delete(SystemTables.Leases, LeaseRecord.KeyOf(id));
         }
 

@@ -15,12 +15,12 @@ internal sealed class Guards
     /// <summary>The memory overhead of one guard.</summary>
     private const int BytesOfGuard = 320;
 
-    private readonly Dictionary<string, ImmutableArray<Guard>> _locks = [];
+    private readonly Dictionary<string, ImmutableArray<Guard>> _guardsByLock = [];
     private readonly Dictionary<byte[], Guarded> _tables = new(Bytes.Comparer);
-    private readonly Dictionary<byte[], Guarded>.AlternateLookup<ReadOnlySpan<byte>> _tableOf;
+    private readonly Dictionary<byte[], Guarded>.AlternateLookup<ReadOnlySpan<byte>> _tablesBySpan;
     private long _memory;
 
-    public Guards() => _tableOf = _tables.GetAlternateLookup<ReadOnlySpan<byte>>();
+    public Guards() => _tablesBySpan = _tables.GetAlternateLookup<ReadOnlySpan<byte>>();
 
     /// <summary>Whether any lock has a guard.</summary>
     public bool Any => _tables.Count > 0;
@@ -36,7 +36,7 @@ internal sealed class Guards
     /// <param name="value">The row's value; empty when it was removed.</param>
     public void Update(string name, ReadOnlySpan<byte> value)
     {
-        if (_locks.Remove(name, out var before))
+        if (_guardsByLock.Remove(name, out var before))
         {
             foreach (var guard in before)
             {
@@ -47,7 +47,7 @@ internal sealed class Guards
 
         if (!value.IsEmpty && LockRow.Read(value) is { Guards.IsEmpty: false } now)
         {
-            _locks.Add(name, now.Guards);
+            _guardsByLock.Add(name, now.Guards);
             foreach (var guard in now.Guards)
             {
                 Add(name, guard);
@@ -65,7 +65,7 @@ internal sealed class Guards
     /// <param name="fences">The writer's fences, already validated.</param>
     public string? FindMissingFence(ReadOnlySpan<byte> table, ReadOnlySpan<byte> key, ReadOnlySpan<Fence> fences)
     {
-        if (!_tableOf.TryGetValue(table, out var guarded))
+        if (!_tablesBySpan.TryGetValue(table, out var guarded))
         {
             return null;
         }
@@ -103,7 +103,7 @@ internal sealed class Guards
     )
     {
         var isEmpty = !end.IsEmpty && start.SequenceCompareTo(end) >= 0;
-        if (isEmpty || !_tableOf.TryGetValue(table, out var guarded))
+        if (isEmpty || !_tablesBySpan.TryGetValue(table, out var guarded))
         {
             return null;
         }
@@ -131,10 +131,18 @@ internal sealed class Guards
         + (2 * (name.Length + guard.Table.Length + guard.Prefix.Length))
         + Encoding.UTF8.GetByteCount(guard.Prefix);
 
+    /// <summary>
+    /// Whether some key with the prefix is in the range: the prefix is before its end, and its start is before the
+    /// prefix or among those keys.
+    /// </summary>
     private static bool Overlaps(ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, ReadOnlySpan<byte> prefix) =>
         (end.IsEmpty || prefix.SequenceCompareTo(end) < 0)
         && (start.SequenceCompareTo(prefix) <= 0 || start.StartsWith(prefix));
 
+    /// <summary>
+    /// Returns the smaller of <paramref name="first"/>, the result so far, and the first of the locks without a fence.
+    /// Choosing by name makes all replicas report the same lock.
+    /// </summary>
     private static string? FirstWithoutFence(string? first, SortedSet<string> locks, ReadOnlySpan<Fence> fences)
     {
         foreach (var name in locks)

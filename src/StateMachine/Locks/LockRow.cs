@@ -38,11 +38,12 @@ public sealed record LockRow(
     /// </summary>
     private const int MinCachedLength = 4096;
 
-    // Shared by all threads, because other threads read the row that one has just written.
+    // The last long row that was read or written. All threads share it, because other threads read the row that one has
+    // just written.
     private static volatile CachedRow? _last;
 
     /// <summary>A lock without holder, waiters or guards.</summary>
-    public static LockRow Free { get; } = new([], 0, null, []);
+    public static LockRow Free { get; } = new(Guards: [], Fence: 0, Holder: null, Waiters: []);
 
     /// <summary>Reads a row's value.</summary>
     /// <exception cref="InvariantException">The state machine did not write it.</exception>

@@ -29,6 +29,7 @@ internal static class LockRules
                 ? after with
                 {
                     Guards = Union(after.Guards, first.Guards),
+                    // The revision plus the offset.
                     Fence = rows.NewId,
                     Holder = new LockHolder(first.Owner, first.Lease, rows.Time),
                     Waiters = after.Waiters.RemoveAt(0),
@@ -48,12 +49,14 @@ internal static class LockRules
     public static long CurrentFence(ReadOnlySpan<byte> value) =>
         LockRow.Read(value) is { Holder: not null } row ? row.Fence : 0;
 
+    /// <summary>Reads a lock. One that has no row is free.</summary>
     public static LockRow Read(ITransactionRows rows, string name) =>
         rows.Find(SystemTables.Locks, Encoding.UTF8.GetBytes(name)) is { } row
             ? LockRow.Read(row.Value.Span)
             : LockRow.Free;
 
-    /// <returns>The length of the row in bytes.</returns>
+    /// <summary>Stores a lock's row. That of a free lock without guards is deleted instead.</summary>
+    /// <returns>The length of the row in bytes; 0 if it is deleted.</returns>
     public static int Save(ITransactionRows rows, ReadOnlySpan<byte> key, LockRow row)
     {
         Invariant.Holds(row.Holder is not null || row.Waiters.IsEmpty, "nobody waits for a lock that nobody holds");
@@ -68,6 +71,7 @@ internal static class LockRules
         return json.Length;
     }
 
+    /// <summary>An owner's position among the waiters, from 0; null if it does not wait.</summary>
     public static int? QueuePositionOf(LockRow row, string owner)
     {
         for (var position = 0; position < row.Waiters.Length; position++)

@@ -34,7 +34,9 @@ public abstract partial record Operation
 
         internal override bool Grows => true;
 
-        /// <inheritdoc/>
+        /// <summary>
+        /// None: these keys serve the checks of token scopes and guards, and locks have their own access rules.
+        /// </summary>
         public override TouchedKeys[] Touches() => [];
 
         internal static AcquireLock Read(scoped ref SpanReader reader)
@@ -102,6 +104,8 @@ public abstract partial record Operation
 
             var waiter = new LockWaiter(Owner, CreateLease(rows, key), rows.Time, guards);
             row = row with { Waiters = row.Waiters.Add(waiter) };
+            // Save returns the length of the row. A failure discards the whole transaction, and the result below with
+            // it.
             if (LockRules.Save(rows, key, row) > LockRow.MaximumLength)
             {
                 rows.Fail(FailureKind.OutOfRange, "those who wait for the lock ask for too many guards");
@@ -136,6 +140,10 @@ public abstract partial record Operation
             json.WriteEndArray();
         }
 
+        /// <summary>
+        /// Gives a free lock to the owner. The fence is <c>NewId</c>, which derives from the revision of this
+        /// transaction, and so is higher than all earlier fences.
+        /// </summary>
         private OperationResult.LockHeld Grant(Overlay rows, byte[] key, LockRow free, ImmutableArray<Guard> guards)
         {
             var holder = new LockHolder(Owner, CreateLease(rows, key), rows.Time);
@@ -144,6 +152,10 @@ public abstract partial record Operation
             return new OperationResult.LockHeld(rows.NewId, holder.Lease, holder.Since);
         }
 
+        /// <summary>
+        /// Creates the lease of a holder or a waiter. It lists the lock's row, so that its end releases the lock or
+        /// leaves the queue.
+        /// </summary>
         private long CreateLease(Overlay rows, ReadOnlySpan<byte> key)
         {
             var lease = LeaseRules.Create(rows, TtlMs, Owner);
@@ -159,8 +171,8 @@ public abstract partial record Operation
             }
         }
 
-        private static OperationResult.LockQueued Queued(LockRow row, LockHolder holder, int position) =>
-            new(position + 1, row.Waiters[position].Lease, holder.Owner, row.Fence, holder.Since);
+        private static OperationResult.LockQueued Queued(LockRow row, LockHolder holder, int index) =>
+            new(Position: index + 1, row.Waiters[index].Lease, holder.Owner, row.Fence, holder.Since);
 
         private static void WriteGuards(ByteWriter writer, ImmutableArray<Guard> guards)
         {

@@ -51,7 +51,7 @@ public abstract partial record Operation
 
         private static readonly byte[] EmptyObject = "{}"u8.ToArray();
 
-        /// <summary>The values of the member that count as missing.</summary>
+        /// <summary>The stored values of the member that count as missing, because reads hide them too.</summary>
         public HiddenValues Hides { get; init; }
 
         internal override OperationKind Kind => OperationKind.Add;
@@ -179,7 +179,7 @@ public abstract partial record Operation
             patch.Write(":"u8);
             patch.Write(sum);
             patch.Write("}"u8);
-            row ??= new Row(Key, EmptyObject, SystemTables.ContentType, 0, 0, 0);
+            row ??= new Row(Key, EmptyObject, SystemTables.ContentType, Revision: 0, Created: 0, Version: 0);
             return Patch.Merge(rows, Table, row, patch.WrittenMemory, keepNulls: false) is { } version
                 ? new OperationResult.Added(sum, version)
                 : null;
@@ -193,6 +193,9 @@ public abstract partial record Operation
                 _ => Hides != HiddenValues.None,
             };
 
+        /// <summary>
+        /// Returns the number plus the amount. On a failure it records the reason in the overlay, and returns null.
+        /// </summary>
         private byte[]? Sum(Overlay rows, ReadOnlySpan<byte> number, string notANumberDetail)
         {
             if (!DecimalText.TryParse(Amount.Span, out var added))

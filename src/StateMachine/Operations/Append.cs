@@ -29,8 +29,10 @@ public abstract partial record Operation
 
         internal override string Label => "append";
 
+        /// <summary>The oldest format of log entries that has this operation.</summary>
         internal override byte Format => 4;
 
+        /// <summary>It needs disk space, so it is rejected when the disk is full.</summary>
         internal override bool Grows => true;
 
         /// <inheritdoc/>
@@ -81,11 +83,8 @@ public abstract partial record Operation
             byte[] value = [.. before.Span, .. Value.Span];
             var contentType = row is null ? ContentType : row.ContentType;
             var lease = row?.Lease ?? 0;
-            return new OperationResult.Written(
-                Key,
-                context.Rows.Put(Table, Key.Span, contentType, value, lease),
-                lease
-            );
+            var version = context.Rows.Put(Table, Key.Span, contentType, value, lease);
+            return new OperationResult.Written(Key, version, lease);
         }
 
         private protected override string Details() => $"{FormatRow(Key)} ({Value.Length} bytes)";

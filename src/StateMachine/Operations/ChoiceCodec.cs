@@ -112,6 +112,7 @@ internal static class ChoiceCodec
         writer.WriteKey(condition.Key.Span);
         if (condition.End is { } end)
         {
+            // An empty end means that the range has no upper bound.
             writer.WriteKey(end.Span, minLength: 0);
         }
 
@@ -140,6 +141,7 @@ internal static class ChoiceCodec
                 Invariant.Holds(condition.Column is not null, "a condition on a column names it");
                 writer.WriteColumn(condition.Column);
                 writer.LongBytes(condition.Operand.Span);
+                // ColumnOr also has the value that a missing column counts as.
                 if (condition.Subject == ConditionSubject.ColumnOr)
                 {
                     Invariant.Holds(!condition.Missing.IsEmpty, "what a missing column counts as is stated");
@@ -154,6 +156,7 @@ internal static class ChoiceCodec
                         && revisions.Length / sizeof(long) <= FieldLimits.MaximumRevisions,
                     "a condition names no more revisions than its limit"
                 );
+                // A list of revisions allows only Equal and NotEqual, which are the first two comparisons.
                 Invariant.Holds(condition.Comparison <= Comparison.NotEqual, "several revisions have no order");
                 writer.U8((byte)(revisions.Length / sizeof(long)));
                 writer.Bytes(revisions);
@@ -216,8 +219,9 @@ internal static class ChoiceCodec
             case ConditionSubject.RevisionIn:
                 reader.Require(comparison <= Comparison.NotEqual, "several revisions have no order");
                 var revisions = reader.Slice(8u * reader.U8("revision count"), "revisions").ToArray();
-                return new Condition(table, key, subject, comparison, revisions, 0, null);
+                return new Condition(table, key, subject, comparison, revisions, Number: 0, Column: null);
             default:
+                // This throws, so the return is never reached.
                 reader.Require(false, "subject is unknown");
                 return null!;
         }

@@ -12,6 +12,7 @@ public abstract partial record Operation
     /// <param name="If">What must all be true for <paramref name="Then"/>; an empty list is true.</param>
     /// <param name="Then">The operations to run if all conditions hold.</param>
     /// <param name="Else">The operations to run otherwise.</param>
+    /// <remarks>Every operation must name a table. This one has none of its own, so it passes a placeholder.</remarks>
     public sealed record Choose(
         ImmutableArray<Condition> If,
         ImmutableArray<Operation> Then,
@@ -36,6 +37,7 @@ public abstract partial record Operation
 
         internal override OperationResult? Evaluate(in OperationContext context)
         {
+            // The conditions of all nested transactions were evaluated in advance, in the order in which they run.
             var succeeded = context.NextDecision();
             var branch = succeeded ? Then : Else;
             var results = new OperationResult[branch.Length];
@@ -43,6 +45,7 @@ public abstract partial record Operation
             {
                 if (context.TryRun(branch[at]) is not { } result)
                 {
+                    // The operation has failed, which fails the whole transaction.
                     return null;
                 }
 
@@ -52,7 +55,7 @@ public abstract partial record Operation
             return new OperationResult.Chosen(succeeded, [.. results]);
         }
 
-        // Only the chosen branch matters, and each of its operations is checked when it runs.
+        // No lock's guard can reject the choice itself. Each operation of the chosen branch is checked when it runs.
         internal override string? FindGuard(in OperationContext context) => null;
 
         private protected override string Details() =>

@@ -34,9 +34,10 @@ public abstract partial record Operation
 
         internal override byte Format => Raises ? EntryFormats.OfRaisedRevisions : EntryFormats.OfTransactions;
 
+        // It frees space, so it is accepted on a full disk too.
         internal override bool Grows => false;
 
-        /// <inheritdoc/>
+        /// <summary>It changes no current row, so it touches no keys.</summary>
         public override TouchedKeys[] Touches() => [];
 
         internal static Compact Read(scoped ref SpanReader reader, bool raises)

@@ -17,6 +17,7 @@ public abstract partial record Operation
 
         internal override byte Format => Math.Max(FormatOf(Start), FormatOf(End));
 
+        // It only removes rows, so it is accepted on a full disk too.
         internal override bool Grows => false;
 
         /// <inheritdoc/>
@@ -40,14 +41,16 @@ public abstract partial record Operation
             );
 
         /// <summary>
-        /// Removes the rows one by one, and counts them. It removes none when the allowance runs out.
+        /// Removes the rows one by one, and returns their number. Each row counts against <paramref name="allowance"/>,
+        /// the transaction's limit on scanned rows; null means no limit. If that runs out, it removes none, and
+        /// <see cref="Evaluate"/> fails the transaction.
         /// </summary>
         internal static int Remove(Overlay rows, string table, KeyRange range, ReadAllowance? allowance = null)
         {
             var keys = new List<ReadOnlyMemory<byte>>();
             foreach (var row in rows.Scan(table, range, withValues: false))
             {
-                if (allowance?.TryScan(null) == false)
+                if (allowance?.TryScan(returned: null) == false)
                 {
                     return 0;
                 }

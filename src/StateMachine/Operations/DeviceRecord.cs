@@ -23,10 +23,11 @@ internal sealed record DeviceRecord(
     /// </summary>
     private const int MaxTextBytes = 128 << 10;
 
+    /// <summary>A rejection that names more columns than this is stored without its detail and columns too.</summary>
     private const int MaxColumns = 1000;
 
     /// <summary>Represents a device that has uploaded nothing.</summary>
-    public static DeviceRecord None { get; } = new(0, default, []);
+    public static DeviceRecord None { get; } = new(Number: 0, Hash: default, Rejected: []);
 
     /// <summary>Sorts rejections by write, and trims them to a size that can be stored permanently.</summary>
     public static ImmutableArray<UploadRejection> Trim(IEnumerable<UploadRejection> rejections)

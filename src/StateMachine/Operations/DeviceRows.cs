@@ -3,7 +3,10 @@ using System.Text.Json;
 
 namespace RaftCluster.StateMachine;
 
-/// <summary>Writes the rows of <see cref="SystemTables.Devices"/>, and counts what each token stores.</summary>
+/// <summary>
+/// Writes the rows of <see cref="SystemTables.Devices"/>. Each device has one with the outcome of its last upload,
+/// including the writes that were rejected. Each token with a quota has one that counts its devices and their bytes.
+/// </summary>
 internal static class DeviceRows
 {
     /// <summary>
@@ -27,11 +30,11 @@ internal static class DeviceRows
         }
         else if (oldToken is not null)
         {
-            _ = AddUsage(rows, oldToken, default(Usage) - Usage.Of(old!.Value.Length));
+            _ = AddUsage(rows, oldToken, Usage.None - Usage.Of(old!.Value.Length));
         }
 
         rows.Put(SystemTables.Devices, sender.Key.Span, SystemTables.ContentType, value);
-        if (sender.Limit is not { } quota || change == default)
+        if (sender.Limit is not { } quota || change == Usage.None)
         {
             return null;
         }
@@ -51,6 +54,7 @@ internal static class DeviceRows
             : null;
     }
 
+    /// <summary>Deletes a device's row, and returns its usage to its token's quota.</summary>
     /// <returns>Whether the device had a row.</returns>
     public static bool Forget(Overlay rows, ReadOnlySpan<byte> key)
     {
@@ -61,7 +65,7 @@ internal static class DeviceRows
 
         if (DeviceRecord.Read(row.Value).Token is { } token)
         {
-            _ = AddUsage(rows, token, default(Usage) - Usage.Of(row.Value.Length));
+            _ = AddUsage(rows, token, Usage.None - Usage.Of(row.Value.Length));
         }
 
         return rows.Delete(SystemTables.Devices, key);
@@ -97,9 +101,12 @@ internal static class DeviceRows
 
     private readonly record struct Usage(long Devices, long Bytes)
     {
+        public static Usage None => default;
+
         public static Usage operator -(Usage one, Usage other) =>
             new(one.Devices - other.Devices, one.Bytes - other.Bytes);
 
+        /// <summary>What one device uses whose outcome has this length.</summary>
         public static Usage Of(int length) => new(1, Math.Max(0, length - FreeBytes));
     }
 }

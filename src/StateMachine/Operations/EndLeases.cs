@@ -18,7 +18,7 @@ public abstract partial record Operation
     {
         /// <summary>
         /// The creation revision of each expired lease, so that a newer lease with the same id is not ended. Empty if
-        /// each equals the id; otherwise the operation needs a later entry format.
+        /// each equals the id, as is usual; otherwise the operation needs a later entry format.
         /// </summary>
         public ImmutableArray<long> Created { get; init; } = [];
 
@@ -31,7 +31,10 @@ public abstract partial record Operation
 
         internal override bool Grows => false;
 
-        /// <inheritdoc/>
+        /// <summary>
+        /// Names no keys for the checks of token scopes and guards, because requests for leases have their own access
+        /// rules.
+        /// </summary>
         public override TouchedKeys[] Touches() => [];
 
         internal static EndLeases Read(scoped ref SpanReader reader, bool hasCreatedRevisions)
@@ -63,7 +66,7 @@ public abstract partial record Operation
             var rows = context.Rows;
             if (Term != 0 && Term != rows.Term)
             {
-                return new OperationResult.LeasesEnded(0, 0);
+                return new OperationResult.LeasesEnded(Leases: 0, Rows: 0);
             }
 
             // A revocation ends the named leases. An expiry skips each whose id now belongs to a newer lease.

@@ -4,7 +4,10 @@ namespace RaftCluster.StateMachine;
 
 public abstract partial record Operation
 {
-    /// <summary>Removes a device's last outcome, and releases it from its token's quota.</summary>
+    /// <summary>
+    /// Removes a device's row, which has the outcome of its last upload. The device then no longer counts against its
+    /// token's quota.
+    /// </summary>
     /// <param name="Key">Its key in <see cref="SystemTables.Devices"/>.</param>
     public sealed record ForgetDevice(ReadOnlyMemory<byte> Key) : Operation(SystemTables.Devices)
     {
@@ -16,7 +19,9 @@ public abstract partial record Operation
 
         internal override bool Grows => false;
 
-        /// <inheritdoc/>
+        /// <summary>
+        /// No keys are checked against token scopes or lock guards, because only administrators may request this.
+        /// </summary>
         public override TouchedKeys[] Touches() => [];
 
         internal static ForgetDevice Read(scoped ref SpanReader reader) => new(reader.ReadKey());
@@ -24,7 +29,7 @@ public abstract partial record Operation
         internal override void Write(ByteWriter writer) => writer.WriteKey(Key.Span);
 
         internal override OperationResult? Evaluate(in OperationContext context) =>
-            new OperationResult.Deleted(DeviceRows.Forget(context.Rows, Key.Span));
+            new OperationResult.Deleted(Existed: DeviceRows.Forget(context.Rows, Key.Span));
 
         private protected override string Details() => FormatRow(Key);
 

@@ -13,8 +13,10 @@ public abstract partial record Operation
 
         internal override string Label => "get";
 
+        /// <summary>The oldest entry format that can encode it. A long key needs a later one.</summary>
         internal override byte Format => FormatOf(Key);
 
+        /// <summary>It writes nothing, so it is allowed on a full disk.</summary>
         internal override bool Grows => false;
 
         /// <inheritdoc/>
@@ -31,6 +33,8 @@ public abstract partial record Operation
         internal override OperationResult? Evaluate(in OperationContext context)
         {
             var row = context.Rows.Find(Table, Key.Span);
+
+            // A transaction may return only so many bytes in total, and fails if this row exceeds that.
             context.Allowance.Spend(row);
             return context.FailIfOverspent(new OperationResult.Got(row));
         }

@@ -8,18 +8,21 @@ namespace RaftCluster.StateMachine;
 public abstract partial record Operation
 {
     /// <summary>
-    /// Creates a lease. Its id is this transaction's revision, unless a client has already chosen that number for
-    /// another lease.
+    /// Creates a lease. Unless the client chooses an id, it derives from this transaction's revision, and differs from
+    /// those of all existing leases.
     /// </summary>
     /// <param name="TtlMs">How long it lasts without a keep-alive, in milliseconds; at least 1.</param>
     /// <param name="Owner">A label for people that names the requester.</param>
     public sealed record GrantLease(long TtlMs, string? Owner) : Operation(SystemTables.Leases)
     {
         private const int MaxScopes = byte.MaxValue;
+
+        // A scope is a table's name, a slash and a key prefix.
         private const int MaxScopeLength = FieldLimits.MaximumTableLength + 1 + FieldLimits.MaximumKeyLength;
 
         /// <summary>
-        /// The scopes that its creator's token is limited to; empty for no limit. Needs a later entry format.
+        /// The scopes (tables or key prefixes) that its creator's token is limited to; empty for no limit. Needs a
+        /// later entry format.
         /// </summary>
         public ImmutableArray<string> On { get; init; } = [];
 
@@ -43,7 +46,7 @@ public abstract partial record Operation
 
         internal override bool Grows => true;
 
-        /// <inheritdoc/>
+        /// <summary>No keys are checked against scopes and guards: leases have their own access rules.</summary>
         public override TouchedKeys[] Touches() => [];
 
         internal static GrantLease Read(scoped ref SpanReader reader, bool isExtended)

@@ -34,6 +34,7 @@ public abstract partial record Operation
 
         internal override byte Format => EntryFormats.OfImports;
 
+        // A delete needs no disk space, so it is accepted on a full disk too.
         internal override bool Grows => Version > 0;
 
         /// <inheritdoc/>
@@ -69,8 +70,10 @@ public abstract partial record Operation
                 return new OperationResult.Deleted(existed);
             }
 
-            if (new Put(Table, Key, Value, ContentType: null, new LeaseChoice(Lease, 0)).Evaluate(context) is null)
+            var put = new Put(Table, Key, Value, ContentType: null, new LeaseChoice(Lease, TtlMs: 0));
+            if (put.Evaluate(context) is null)
             {
+                // Null means that the put has failed the transaction, as when the lease does not exist.
                 return null;
             }
 

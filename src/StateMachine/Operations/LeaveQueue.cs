@@ -6,7 +6,10 @@ namespace RaftCluster.StateMachine;
 
 public abstract partial record Operation
 {
-    /// <summary>Leaves a lock's queue. An owner that has meanwhile been granted the lock keeps it.</summary>
+    /// <summary>
+    /// Leaves a lock's queue. An owner that has meanwhile been granted the lock keeps it. The node proposes this as a
+    /// fallback, when it has failed to remove several departing waiters together.
+    /// </summary>
     /// <param name="Name">The lock's name.</param>
     /// <param name="Owner">The waiting owner.</param>
     public sealed record LeaveQueue(string Name, string Owner) : Operation(SystemTables.Locks)
@@ -17,9 +20,12 @@ public abstract partial record Operation
 
         internal override byte Format => EntryFormats.OfTransactions;
 
+        // It needs no disk space, so it is accepted on a full disk too.
         internal override bool Grows => false;
 
-        /// <inheritdoc/>
+        /// <summary>
+        /// Returns no keys to check against scopes and guards, because requests for locks have their own access rules.
+        /// </summary>
         public override TouchedKeys[] Touches() => [];
 
         internal static LeaveQueue Read(scoped ref SpanReader reader) => new(reader.ReadLockName(), reader.ReadOwner());
@@ -41,11 +47,12 @@ public abstract partial record Operation
 
             if (LockRules.QueuePositionOf(row, Owner) is not { } position)
             {
-                return new OperationResult.LockReleased(false);
+                return new OperationResult.LockReleased(Released: false);
             }
 
+            // Each waiter has a lease of its own, and ending that removes it from the queue.
             LeaseRules.End(rows, [row.Waiters[position].Lease]);
-            return new OperationResult.LockReleased(true);
+            return new OperationResult.LockReleased(Released: true);
         }
 
         private protected override string Details() => $"{BytesText.Format(Name)} by {BytesText.Format(Owner)}";

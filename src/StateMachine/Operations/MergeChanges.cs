@@ -25,6 +25,7 @@ public abstract partial record Operation
 
         internal override byte Format => EntryFormats.OfSharedTables;
 
+        // Housekeeping only forgets tombstones, so it is accepted on a full disk too.
         internal override bool Grows => Sender != 0;
 
         /// <summary>Returns no keys: clients can't request this operation, and guards do not apply to it.</summary>

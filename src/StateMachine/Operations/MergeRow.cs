@@ -41,9 +41,10 @@ public abstract partial record Operation
         internal override string? FindGuard(in OperationContext context) =>
             SharedRecord.Read(Record) is { IsResolution: true } write ? context.FindGuard(Table, write.Key.Span) : null;
 
-        private protected override string Details() => FormatRow(default);
+        // Log dumps show only the table, because the key is inside the encoded record.
+        private protected override string Details() => FormatRow(key: default);
 
-        private protected override void WriteDetails(Utf8JsonWriter json) => WriteRow(json, default);
+        private protected override void WriteDetails(Utf8JsonWriter json) => WriteRow(json, key: default);
     }
 }
 

@@ -53,10 +53,13 @@ public abstract partial record Operation(string Table)
     /// </summary>
     internal virtual string? FindGuard(in OperationContext context) => context.FindGuard(Touches());
 
+    /// <summary>What follows the label in <see cref="Describe()"/>.</summary>
     private protected abstract string Details();
 
+    /// <summary>Writes the members that follow <c>op</c> in the JSON description.</summary>
     private protected abstract void WriteDetails(Utf8JsonWriter json);
 
+    /// <summary>The oldest entry format that can encode an operation on this key.</summary>
     private static byte FormatOf(ReadOnlyMemory<byte> key) =>
         key.Length > FieldLimits.MaximumKeyLength ? EntryFormats.OfLongKeys : EntryFormats.OfTransactions;
 

@@ -1,6 +1,10 @@
 namespace RaftCluster.StateMachine;
 
-/// <summary>The kinds of <see cref="Operation"/>, as they are numbered in a log entry.</summary>
+/// <summary>
+/// The kinds of <see cref="Operation"/>, as they are numbered in a log entry. An operation with two encodings has two
+/// kinds, so that old entries stay readable: a <c>LongRange</c> is a <c>Range</c> with a wider limit, and a
+/// <c>Raise</c> is a <c>Compact</c> that may jump to a future revision.
+/// </summary>
 internal enum OperationKind : byte
 {
     Put = 1,
@@ -83,6 +87,7 @@ internal static class OperationCodec
 
     private static Operation Unknown(scoped ref SpanReader reader)
     {
+        // Throws, because the condition is false. The return is never reached.
         reader.Require(false, "operation kind is unknown");
         return null!;
     }

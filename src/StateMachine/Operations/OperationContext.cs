@@ -10,7 +10,8 @@ namespace RaftCluster.StateMachine;
 /// <param name="fences">The locks that the writer holds.</param>
 /// <param name="shared">Which tables are shared with other clusters.</param>
 /// <param name="decisions">
-/// The results of the nested transactions' conditions, in execution order; null if there are none.
+/// For each nested transaction, in execution order, whether its conditions hold. They are all evaluated before any
+/// operation runs. Null if there are no nested transactions.
 /// </param>
 internal readonly ref struct OperationContext(
     Overlay rows,
@@ -35,9 +36,9 @@ internal readonly ref struct OperationContext(
     /// <returns>Its result; null when it failed, and <see cref="Overlay.Failure"/> says why.</returns>
     public OperationResult? TryRun(Operation operation)
     {
-        if (guards.Any && operation.FindGuard(this) is { } missing)
+        if (guards.Any && operation.FindGuard(this) is { } guardingLock)
         {
-            rows.Fail(new OperationFailure.Guarded(missing));
+            rows.Fail(new OperationFailure.Guarded(guardingLock));
             return null;
         }
 
@@ -60,11 +61,13 @@ internal readonly ref struct OperationContext(
     /// <summary>Whether the conditions of the next nested transaction were true.</summary>
     public bool NextDecision() => decisions!.Dequeue();
 
-    /// <summary>Finds a lock that guards a row and whose fence the writer lacks.</summary>
+    /// <summary>The name of a lock that guards a row and whose fence the writer lacks; null for none.</summary>
     public string? FindGuard(string table, ReadOnlySpan<byte> key) =>
         guards.FindMissingFence(Encoding.UTF8.GetBytes(table), key, _fences);
 
-    /// <summary>Finds a lock that guards one of the written rows and whose fence the writer lacks.</summary>
+    /// <summary>
+    /// The name of a lock that guards one of the written rows and whose fence the writer lacks; null for none.
+    /// </summary>
     public string? FindGuard(TouchedKeys[] touched)
     {
         foreach (var keys in touched)
@@ -74,6 +77,7 @@ internal readonly ref struct OperationContext(
                 continue;
             }
 
+            // A range has an end, and a single row has none.
             var missing = keys.End is { } end
                 ? guards.FindMissingFence(Encoding.UTF8.GetBytes(keys.Table), keys.Start.Span, end.Span, _fences)
                 : FindGuard(keys.Table, keys.Start.Span);

@@ -39,9 +39,9 @@ public abstract partial record Operation
         public ReadOnlyMemory<byte> Missing { get; init; }
 
         /// <summary>
-        /// The limit on the <see cref="MergedItems"/> of a merged row of a shared table; 0 for no limit. It is checked
-        /// when the entry is applied, because the leader can't see the patches in flight, and every replica must decide
-        /// alike.
+        /// The limit on the items (<see cref="MergedItems"/>) of a merged row of a shared table, each of which needs
+        /// memory in a merge; 0 for no limit. It is checked when the entry is applied, because the leader can't see the
+        /// patches in flight, and every replica must decide alike.
         /// </summary>
         public long MaxItems { get; init; }
 
@@ -49,6 +49,9 @@ public abstract partial record Operation
 
         internal override string Label => "patch";
 
+        /// <summary>
+        /// The oldest format of log entries that can encode this patch. A very long key needs a later one too.
+        /// </summary>
         internal override byte Format =>
             this switch
             {
@@ -57,6 +60,7 @@ public abstract partial record Operation
                 _ => FormatOf(Key),
             };
 
+        /// <summary>It needs disk space, so it is rejected when the disk is full.</summary>
         internal override bool Grows => true;
 
         /// <inheritdoc/>
@@ -99,11 +103,12 @@ public abstract partial record Operation
         {
             if (context.Rows.Find(Table, Key.Span) is not { } row)
             {
-                return new OperationResult.Patched(Found: false, 0);
+                return new OperationResult.Patched(Found: false, Version: 0);
             }
 
             if (Merge(context.Rows, Table, row, Value, KeepNulls, Missing) is not { } version)
             {
+                // Merge has failed the transaction.
                 return null;
             }
 

@@ -51,6 +51,7 @@ public abstract partial record Operation
             reader.Require((key.Length == 0) == keyIsRevision, "a key is given or the revision");
             var contentType = reader.Utf8Slice(reader.U8("content type length"), "content type");
             var lease = new LeaseChoice(reader.I64("lease id"), reader.I64("lease time"));
+            // A put names an existing lease (Id), a new one (TtlMs), or none, but never both.
             reader.Require(
                 lease is { Id: >= 0, TtlMs: >= 0 } and not { Id: > 0, TtlMs: > 0 },
                 "the lease is neither there nor new"
@@ -101,7 +102,8 @@ public abstract partial record Operation
 
             if (Lease.TtlMs > 0)
             {
-                // All puts of this transaction that request a new lease share one.
+                // All puts of this transaction that request a new lease share one. It is created if there is none yet
+                // (the id is 0), or if it has ended with its last row.
                 if (!rows.GetMetadata(SystemTables.Leases, LeaseRecord.KeyOf(rows.ImplicitLease)).Exists)
                 {
                     rows.ImplicitLease = LeaseRules.Create(rows, Lease.TtlMs, owner: null, isImplicit: true);
@@ -114,7 +116,8 @@ public abstract partial record Operation
             return new OperationResult.Written(KeyIsRevision ? key.ToArray() : Key, version, lease);
         }
 
-        // A generated key is known only when the operation runs.
+        // Finds a lock that guards the key, and whose fence the writer lacks. A generated key is known only when the
+        // operation runs, so this can't use Touches.
         internal override string? FindGuard(in OperationContext context) =>
             context.FindGuard(Table, ResolveKey(context.Rows));
 
@@ -162,7 +165,8 @@ public abstract partial record Operation
                 return false;
             }
 
-            // A large lease has a higher limit. The lease is read only when that matters.
+            // The usual limit is reached, but a lease may have been granted with a higher one. Its row is read only
+            // now.
             maxRows = LeaseRecord.Read(rows.Find(SystemTables.Leases, LeaseRecord.KeyOf(lease))!.Value.Span).MaxRows;
             return count >= maxRows;
         }

@@ -29,7 +29,8 @@ public abstract partial record Operation
     ) : Operation(Table)
     {
         /// <summary>
-        /// The highest <see cref="Limit"/> that clients may specify. <see cref="int.MaxValue"/> means no limit.
+        /// The highest <see cref="Limit"/> that clients of the HTTP API may specify. etcd's API may exceed it, and
+        /// passes <see cref="int.MaxValue"/> for no limit.
         /// </summary>
         public const int MaximumLimit = 1000;
 
@@ -39,6 +40,7 @@ public abstract partial record Operation
         private const int DescendingFlag = 4;
         private const int FlagCount = 3;
 
+        // A range with a higher limit is stored as a long range, whose limit has 32 bits instead of 16.
         internal override OperationKind Kind => Limit > MaximumLimit ? OperationKind.LongRange : OperationKind.Range;
 
         internal override string Label => "range";
@@ -99,13 +101,16 @@ public abstract partial record Operation
             var keys = new KeyRange(Start, End);
             if (CountOnly && rows.CountFromIndex(Table, keys) is { } all)
             {
-                // Charge it like a scan, so that the outcome is the same on replicas with and without the index.
+                // The allowance limits how much one transaction may read. Charge it as for a scan, so that the outcome
+                // is the same on replicas with and without the index.
                 _ = context.Allowance.TryScan(all);
                 return context.FailIfOverspent(new OperationResult.Ranged([], all, More: false));
             }
 
             foreach (var row in rows.Scan(Table, keys, Descending, withValues: !KeysOnly && !CountOnly))
             {
+                // A row beyond the limit only shows that there are more. A count returns no rows, so it is charged for
+                // none of their bytes. If the allowance runs out, the transaction fails below.
                 more = !CountOnly && count == Limit;
                 if (more || !context.Allowance.TryScan(CountOnly ? null : row))
                 {

@@ -30,7 +30,9 @@ public abstract partial record Operation
 
         internal override bool Grows => false;
 
-        /// <inheritdoc/>
+        /// <summary>
+        /// No keys are checked against scopes and guards, because requests for locks have their own access rules.
+        /// </summary>
         public override TouchedKeys[] Touches() => [];
 
         internal static ReleaseLock Read(scoped ref SpanReader reader)
@@ -64,6 +66,7 @@ public abstract partial record Operation
             var dropsGuards = DropGuard && !row.Guards.IsEmpty;
             if (row.Holder is { } holder && !MayRelease(row, holder))
             {
+                // Another owner holds the lock. Nothing changes, and the result names that holder.
                 return new OperationResult.LockTaken(holder.Owner, row.Fence, holder.Since);
             }
 

@@ -14,17 +14,24 @@ public abstract partial record Operation
 
         internal override string Label => "renew-expiry";
 
+        /// <summary>
+        /// The oldest entry format that can encode it: the one that introduced the expiry of shared rows.
+        /// </summary>
         internal override byte Format => EntryFormats.OfSharedExpiry;
 
+        /// <summary>False, so that a keep-alive is accepted even when the disk is full.</summary>
         internal override bool Grows => false;
 
-        /// <inheritdoc/>
+        /// <summary>
+        /// None: these keys are for access checks, and requests on leases have their own access rules.
+        /// </summary>
         public override TouchedKeys[] Touches() => [];
 
         internal static RenewExpiry Read(scoped ref SpanReader reader) => new(reader.I64("lease id"));
 
         internal override void Write(ByteWriter writer) => writer.I64(Lease);
 
+        /// <summary>Extends the rows. The result says whether the lease exists and was created by a put.</summary>
         internal override OperationResult? Evaluate(in OperationContext context) =>
             new OperationResult.Merged(RowExpiry.Renew(context.Rows, context.Shared, Lease));
 

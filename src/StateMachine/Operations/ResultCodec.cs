@@ -12,6 +12,8 @@ internal enum ResultKind : byte
     Added = 7,
     LeaseGranted = 8,
     LeasesEnded = 9,
+
+    // LockHeld means that the requester holds the lock, and LockTaken that another owner does.
     LockHeld = 10,
     LockQueued = 11,
     LockTaken = 12,
@@ -19,6 +21,8 @@ internal enum ResultKind : byte
     Compacted = 20,
     Merged = 21,
     Chosen = 41,
+
+    // Like Ranged, with a row count of 32 bits instead of 16.
     LongRanged = 42,
     Uploaded = 105,
 }
@@ -56,6 +60,6 @@ internal static class ResultCodec
     private static OperationResult Unknown(scoped ref SpanReader reader)
     {
         reader.Require(false, "result kind is unknown");
-        return null!;
+        return null!; // Not reached: Require has thrown.
     }
 }

@@ -34,7 +34,10 @@ public abstract partial record Operation
             return new Rewrite(
                 reader.ReadTable(),
                 reader.ReadKey(),
-                (flags & HasValueFlag) == 0 ? (ReadOnlyMemory<byte>?)null : reader.LongBytes("value"),
+                // Without the cast, null would convert to an empty value instead of "keep the value".
+                (flags & HasValueFlag) == 0
+                    ? (ReadOnlyMemory<byte>?)null
+                    : reader.LongBytes("value"),
                 (flags & HasLeaseFlag) == 0 ? null : reader.I64("lease id")
             );
         }
@@ -63,7 +66,7 @@ public abstract partial record Operation
                     Key,
                     Value ?? row.Value,
                     row.ContentType,
-                    new LeaseChoice(Lease ?? row.Lease, 0)
+                    new LeaseChoice(Lease ?? row.Lease, TtlMs: 0)
                 ).Evaluate(context)
                 : context.Fail(FailureKind.RowAbsent, "there is no row of which a part could be kept");
 

@@ -5,7 +5,10 @@ namespace RaftCluster.StateMachine;
 
 public abstract partial record Operation
 {
-    /// <summary>Replaces one of a subscription's records. This creates no revision.</summary>
+    /// <summary>
+    /// Replaces one of the records that a subscription stores outside the rows, such as its position or its webhook's
+    /// secrets. This creates no revision.
+    /// </summary>
     /// <param name="Name">The subscription.</param>
     /// <param name="Part">Which record; none to only check the term and the definition.</param>
     /// <param name="Content">The record's content; empty to remove the record. Log dumps never show it.</param>
@@ -32,13 +35,14 @@ public abstract partial record Operation
 
         internal override bool Grows => false;
 
-        /// <inheritdoc/>
+        /// <summary>It touches no rows, so there are no keys to check against token scopes or lock guards.</summary>
         public override TouchedKeys[] Touches() => [];
 
         internal static SaveProgress Read(scoped ref SpanReader reader)
         {
             var name = reader.Text(FieldLimits.MaximumKeyLength, "name");
             var part = (ProgressPart)reader.U8("part");
+            // Secrets is the highest part.
             reader.Require(name.Length > 0 && part <= ProgressPart.Secrets, "name or part is unknown");
             var term = reader.I64("term");
             var definition = reader.I64("definition");
@@ -62,11 +66,13 @@ public abstract partial record Operation
             var hasDefinitionChanged = Definition != AnyDefinition && Definition != row.Revision;
             if (isOfOtherTerm || hasDefinitionChanged)
             {
+                // TableChanged serves for both cases: the proposer's view of the subscription is outdated.
                 return context.Fail(FailureKind.TableChanged, Table);
             }
 
             if (Part != ProgressPart.None)
             {
+                // The record names the subscription's row as it is now. A null record removes the stored one.
                 var record = Content.IsEmpty ? null : new ProgressRecord(row.Created, row.Revision, Content);
                 (context.Rows.Progress ??= []).Add((Name, Part, record));
             }

@@ -14,7 +14,10 @@ public abstract partial record Operation
     /// <param name="Created">
     /// The revision that created the lease, so that a newer lease with the same id keeps its rows.
     /// </param>
-    /// <param name="Term">The same as in <see cref="EndLeases"/>.</param>
+    /// <param name="Term">
+    /// The Raft term in which the leader found the lease expired; 0 if it is revoked. In an entry of another term the
+    /// operation does nothing, because the leader may have missed keep-alives while it was not leading.
+    /// </param>
     /// <param name="Rows">The rows to remove. Those that are no longer on the lease are skipped.</param>
     public sealed record TrimLease(long Lease, long Created, long Term, ImmutableArray<RowName> Rows)
         : Operation(SystemTables.Leases)
@@ -27,7 +30,9 @@ public abstract partial record Operation
 
         internal override bool Grows => false;
 
-        /// <inheritdoc/>
+        /// <summary>
+        /// No keys are checked against scopes and guards: requests for leases have their own access rules.
+        /// </summary>
         public override TouchedKeys[] Touches() => [];
 
         internal static TrimLease Read(scoped ref SpanReader reader)
@@ -62,7 +67,7 @@ public abstract partial record Operation
             var isOfOtherTerm = Term != 0 && Term != rows.Term;
             if (isOfOtherTerm || rows.Find(SystemTables.Leases, LeaseRecord.KeyOf(Lease))?.Created != Created)
             {
-                return new OperationResult.LeasesEnded(0, 0);
+                return new OperationResult.LeasesEnded(Leases: 0, Rows: 0);
             }
 
             // This tells shared tables that the rows expire, although their lease still exists.
@@ -76,7 +81,7 @@ public abstract partial record Operation
                 }
             }
 
-            return new OperationResult.LeasesEnded(0, deletedRows);
+            return new OperationResult.LeasesEnded(Leases: 0, Rows: deletedRows);
         }
 
         private protected override string Details() =>

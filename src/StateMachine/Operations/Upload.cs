@@ -31,6 +31,7 @@ public abstract partial record Operation
         /// </summary>
         public const int MaxBytesPerWrite = 16 << 20;
 
+        // Limit is the quota of the token that the device uses. An upload with one needs a newer encoding.
         internal override OperationKind Kind =>
             Sender?.Limit is null ? OperationKind.Upload : OperationKind.UploadWithQuota;
 
@@ -69,6 +70,7 @@ public abstract partial record Operation
                 }
             }
 
+            // The outcome that is stored for retries. Trim sorts the rejections, and limits their size.
             var record = new DeviceRecord(
                 Sender?.Number ?? 0,
                 Sender?.Hash ?? default,
@@ -80,7 +82,13 @@ public abstract partial record Operation
                 return context.Fail(FailureKind.QuotaExceeded, quotaError);
             }
 
-            return new OperationResult.Uploaded(UploadState.Applied, record.Number, record.Hash, 0, record.Rejected);
+            return new OperationResult.Uploaded(
+                UploadState.Applied,
+                record.Number,
+                record.Hash,
+                FirstRevision: 0,
+                record.Rejected
+            );
         }
 
         private protected override string Details() =>
@@ -118,9 +126,13 @@ public abstract partial record Operation
 
             return isRetry
                 ? new(UploadState.Replayed, last.Number, last.Hash, row!.Revision, last.Rejected)
-                : new(UploadState.OutOfStep, last.Number, last.Hash, 0, []);
+                : new(UploadState.OutOfStep, last.Number, last.Hash, FirstRevision: 0, Rejected: []);
         }
 
+        /// <summary>
+        /// Why a row may not be written here at all; null if it may. A lock may guard it. In a shared table, another
+        /// site may be its home, or it may have an unresolved conflict.
+        /// </summary>
         private static (RejectionKind Kind, string Detail)? FindKeyRejection(
             in OperationContext context,
             string table,
@@ -156,28 +168,37 @@ public abstract partial record Operation
                 var table = Tables[row.Table];
                 if (FindKeyRejection(context, table.Name, row.Key.Span) is var (kind, reason))
                 {
-                    return new UploadRejection(writeIndex, at, kind, reason, []);
+                    return new UploadRejection(writeIndex, at, kind, reason, Columns: []);
                 }
 
                 var stored = context.Rows.Find(table.Name, row.Key.Span);
                 var merge = new ThreeWayMerge(table.Columns, row.Base, row.Value, row.Generated);
+                // An empty value represents an absent row. With Wins, the write also overwrites changes that the device
+                // has not seen. A row that the merge leaves unchanged needs no case.
                 switch (merge.MergeInto(stored?.Value ?? default, write.Wins))
                 {
                     case MergeResult.Conflict conflict:
 #if CHAOS
                         Store(context.Rows, Mutant.Is(UploadMutants.HalfWrite) ? changes : []);
 #endif
-                        return new UploadRejection(writeIndex, at, RejectionKind.Conflict, "", conflict.Columns);
+                        return new UploadRejection(
+                            writeIndex,
+                            at,
+                            RejectionKind.Conflict,
+                            Detail: "",
+                            conflict.Columns
+                        );
                     case MergeResult.Unfit unfit:
-                        return new UploadRejection(writeIndex, at, RejectionKind.Malformed, unfit.Detail, []);
+                        return new UploadRejection(writeIndex, at, RejectionKind.Malformed, unfit.Detail, Columns: []);
                     case MergeResult.Changed changed:
                         var isInsert = stored is null;
                         if (FindChangeRejection(table, isInsert, changed.Value.Length, remainingBytes) is { } found)
                         {
-                            return new UploadRejection(writeIndex, at, found.Kind, found.Detail, []);
+                            return new UploadRejection(writeIndex, at, found.Kind, found.Detail, Columns: []);
                         }
 
                         remainingBytes -= changed.Value.Length;
+                        // The row stays on its lease; 0 is none.
                         changes.Add((row, changed.Value, stored?.Lease ?? 0));
                         break;
                 }
@@ -195,6 +216,7 @@ public abstract partial record Operation
             int remainingBytes
         )
         {
+            // Such a table generates its keys from revisions, so a device can't choose the key of a new row.
             if (isInsert && table.MakesKeys)
             {
                 return (RejectionKind.Malformed, "the table makes its keys");
@@ -208,6 +230,7 @@ public abstract partial record Operation
             return length > remainingBytes ? (RejectionKind.TooLarge, "the write's rows have more than 16 MiB") : null;
         }
 
+        /// <summary>Writes the merged rows. An empty value deletes its row.</summary>
         private void Store(Overlay rows, List<(UploadRow Row, ReadOnlyMemory<byte> Value, long Lease)> changes)
         {
             foreach (var (row, value, lease) in changes)

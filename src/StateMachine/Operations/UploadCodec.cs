@@ -10,7 +10,7 @@ namespace RaftCluster.StateMachine;
 /// </summary>
 internal static class UploadCodec
 {
-    // The flags of a table.
+    // The flags of a table. A table without a schema has any JSON objects as rows, and its Columns are default.
     private const int SchemalessFlag = 1;
     private const int MakesKeysFlag = 2;
 
@@ -46,6 +46,10 @@ internal static class UploadCodec
         WriteRejections(writer, upload.Rejected);
     }
 
+    /// <summary>
+    /// Reads an upload. No byte in it says whether its sender has a quota: the kind of the operation does, and the
+    /// caller passes that as <paramref name="hasQuota"/>.
+    /// </summary>
     public static Operation.Upload Read(scoped ref SpanReader reader, bool hasQuota)
     {
         var sender = reader.Flag("sender")
@@ -97,6 +101,7 @@ internal static class UploadCodec
     private static void WriteTable(ByteWriter writer, UploadTable table)
     {
         writer.WriteTable(table.Name);
+        // The first flag is the lowest bit: SchemalessFlag, then MakesKeysFlag.
         writer.WriteFlags(table.Columns.IsDefault, table.MakesKeys);
         WriteList(
             writer,
@@ -116,7 +121,7 @@ internal static class UploadCodec
     private static UploadTable ReadTable(scoped ref SpanReader reader)
     {
         var name = reader.ReadTable();
-        var flags = reader.ReadFlags(2);
+        var flags = reader.ReadFlags(knownBits: 2);
         var columns = ReadList(ref reader, ReadColumn);
         return new UploadTable(
             name,

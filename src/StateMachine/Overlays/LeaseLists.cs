@@ -6,6 +6,8 @@ namespace RaftCluster.StateMachine;
 /// </summary>
 internal sealed class LeaseLists(IRowChanges rows)
 {
+    // By lease and row: true if the row is added, false if it is removed. Sorted, so that all nodes apply them in one
+    // order.
     private readonly SortedDictionary<long, SortedDictionary<RowId, bool>> _lists = [];
 
     // The change in each lease's row count, relative to the store.
@@ -19,7 +21,10 @@ internal sealed class LeaseLists(IRowChanges rows)
     public long[] LeasesWithRemovals =>
         _lists.Count == 0 ? [] : [.. _lists.Where(list => list.Value.ContainsValue(false)).Select(list => list.Key)];
 
-    /// <summary>Adds a row to a lease's list, or removes it.</summary>
+    /// <summary>
+    /// Adds a row to a lease's list, or removes it, without updating <see cref="CountOf"/>. The rows of locks are
+    /// attached to their leases this way.
+    /// </summary>
     public void Set(long lease, in RowId row, bool listed)
     {
         if (!_lists.TryGetValue(lease, out var list))
@@ -30,7 +35,7 @@ internal sealed class LeaseLists(IRowChanges rows)
         list[row] = listed;
     }
 
-    /// <summary>Moves a row from one lease to another; 0 means none.</summary>
+    /// <summary>Moves a row from one lease to another, and updates their counts. The lease 0 means none.</summary>
     public void Move(in RowId row, long from, long to)
     {
         if (from > 0)
@@ -46,7 +51,10 @@ internal sealed class LeaseLists(IRowChanges rows)
         }
     }
 
-    /// <summary>The number of rows of a lease. Attached locks count only if they are already stored.</summary>
+    /// <summary>
+    /// The number of rows of a lease, with this transaction's moves. It omits what the transaction has changed with
+    /// <see cref="Set"/> alone.
+    /// </summary>
     public long CountOf(long lease) => rows.CountOfLease(lease) + _countDeltas.GetValueOrDefault(lease);
 
     /// <summary>The rows of a lease, in order.</summary>

@@ -6,19 +6,30 @@ namespace RaftCluster.StateMachine;
 /// The write buffer of one transaction. Reads see the buffered changes on top of the stored rows, which include the
 /// entry's earlier transactions. Nothing is written to the store until the whole transaction has succeeded.
 /// </summary>
+/// <param name="rows">
+/// The stored rows. Its <c>Find</c> selects a row, whose content is then in <c>FoundValue</c> and
+/// <c>FoundContentType</c>. Its <c>Retain</c> keeps bytes until the entry is written, in memory or in a file.
+/// </param>
+/// <param name="position">The entry's index, term and time, and the revision before this transaction.</param>
 internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITransactionRows, IRowLookup
 {
     private readonly Dictionary<string, OverlayTable> _tables = new(StringComparer.Ordinal);
     private readonly List<OverlayRow> _touched = [];
 
+    /// <summary>The revision that this transaction gets if it changes something.</summary>
     public long Revision => position.Revision + 1;
 
+    /// <summary>
+    /// The id of a lease, or the fence, that this transaction creates. The offset keeps such numbers rising after a
+    /// restore or a recovery, when revisions are used again.
+    /// </summary>
     public long NewId => Revision + rows.IdOffset;
 
     public long Index => position.Index;
 
     public long Term => position.Term;
 
+    /// <summary>The entry's time, in microseconds since 1970.</summary>
     public long Time => position.Time;
 
     /// <summary>The changed rows, in the order in which they were first touched.</summary>
@@ -38,10 +49,15 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
     /// </summary>
     public long TrimmedLease { get; set; }
 
-    /// <summary>The leases that may last longer than the records of their shared rows say; null for none.</summary>
+    /// <summary>
+    /// The leases whose deadline may now be later than the one in the records of their shared rows; null for none.
+    /// Those records are updated at the end of the transaction.
+    /// </summary>
     public SortedSet<long>? RenewedLeases { get; set; }
 
-    /// <summary>Whether <see cref="Revision"/> is created even if no row changes.</summary>
+    /// <summary>
+    /// Whether <see cref="Raise"/> has jumped ahead, so that <see cref="Revision"/> is created even if no row changes.
+    /// </summary>
     public bool Raises { get; private set; }
 
     /// <summary>The records of subscriptions that are replaced, in order; null for none.</summary>
@@ -84,11 +100,12 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
     /// <summary>Counts the rows of a range without scanning them; null if that is not possible.</summary>
     public long? CountFromIndex(string table, KeyRange range)
     {
-        if (!range.End.IsEmpty && range.Start.Span.SequenceCompareTo(range.End.Span) >= 0)
+        if (HasNoKeys(range))
         {
             return 0;
         }
 
+        // The index counts the stored rows. Add those that this transaction has inserted, and subtract its deletes.
         var touched = TableOf(table).Between(range.Start.Span, range.End.Span, descending: false);
         return rows.CountFromIndex(table, range)
             + touched.Sum(static row => (row.Metadata.Exists ? 1 : 0) - (row.Before.Exists ? 1 : 0));
@@ -99,7 +116,7 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
     /// </summary>
     public IEnumerable<Row> Scan(string table, KeyRange range, bool descending = false, bool withValues = true)
     {
-        if (!range.End.IsEmpty && range.Start.Span.SequenceCompareTo(range.End.Span) >= 0)
+        if (HasNoKeys(range))
         {
             yield break;
         }
@@ -147,6 +164,8 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
         }
     }
 
+    /// <summary>Writes a row. A <paramref name="lease"/> of 0 means none.</summary>
+    /// <returns>The row's version.</returns>
     public long Put(
         string table,
         ReadOnlySpan<byte> key,
@@ -175,6 +194,7 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
     /// <summary>Overrides the value of a row that this transaction has changed.</summary>
     public void SetValue(OverlayRow row, ReadOnlyMemory<byte> value) => row.Value = rows.Retain(value);
 
+    /// <summary>Removes a row; false when there was none.</summary>
     public bool Delete(string table, ReadOnlySpan<byte> key)
     {
         // One lookup for each row, because ending a lease deletes many. An absent row must not be marked as touched,
@@ -198,6 +218,10 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
         return true;
     }
 
+    /// <summary>
+    /// Lists a row with a lease that it is not on, so that <see cref="RowsOfLease"/> finds it. A lock's row is listed
+    /// this way with the leases of its holder and its waiters.
+    /// </summary>
     public void Attach(long lease, string table, ReadOnlySpan<byte> key) =>
         Lists.Set(lease, new RowId(Utf8(table), key.ToArray()), listed: true);
 
@@ -229,7 +253,11 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
         }
 
         Invariant.Holds(_touched.Count == 0, "a transaction that raises the revision does nothing else");
-        position = position with { Revision = revision - 1 };
+        // This transaction's revision is the one after the position's.
+        position = position with
+        {
+            Revision = revision - 1,
+        };
         Floor = revision;
         Raises = true;
         return Floor;
@@ -237,7 +265,12 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
 
     public void Fail(FailureKind kind, string detail) => Fail(new OperationFailure.Impossible(kind, detail));
 
+    /// <summary>Fails the transaction, so that its changes are discarded. Only the first failure is reported.</summary>
     public void Fail(OperationFailure failure) => Failure ??= failure;
+
+    /// <summary>Whether a range ends at or before its start. An empty end means that it has no upper bound.</summary>
+    private static bool HasNoKeys(KeyRange range) =>
+        !range.End.IsEmpty && range.Start.Span.SequenceCompareTo(range.End.Span) >= 0;
 
     private static Row ToRow(IRowIterator stored, bool withValue) =>
         new(
@@ -250,6 +283,7 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
             stored.Metadata.Lease
         );
 
+    /// <summary>Sets a row's metadata, and moves the row to the list of its new lease.</summary>
     private void Change(OverlayRow row, in RowMetadata after)
     {
         var lease = row.Metadata.Lease;
@@ -260,6 +294,7 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
         }
     }
 
+    /// <summary>Returns a row's entry in the buffer, and adds one from the stored metadata if there is none.</summary>
     private OverlayRow Touch(string table, ReadOnlySpan<byte> key)
     {
         var touched = TableOf(table);

@@ -40,6 +40,7 @@ internal sealed class OverlayTable(byte[] name)
         var first = Probe(start.ToArray());
         if (end.IsEmpty)
         {
+            // GetViewBetween throws if its upper bound is below its lower one, as when all rows are before the start.
             return OverlayRow.Order.Compare(_inOrder.Max, first) < 0
                 ? []
                 : InDirection(_inOrder.GetViewBetween(first, _inOrder.Max!), descending);
@@ -54,5 +55,6 @@ internal sealed class OverlayTable(byte[] name)
     private static IEnumerable<OverlayRow> InDirection(SortedSet<OverlayRow> rows, bool descending) =>
         descending ? rows.Reverse() : rows;
 
+    /// <summary>A dummy row with a key, as a bound for searching the sorted set.</summary>
     private OverlayRow Probe(byte[] key) => new(new RowId(name, key), default);
 }

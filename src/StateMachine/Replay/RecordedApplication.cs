@@ -33,6 +33,7 @@ internal sealed class RecordedApplication(IRowChanges rows)
         }
 
         _transaction = transaction;
+        // "Last" means that no later transaction of the same batch needs to see these writes.
         rows.Begin(isLast: true);
         _changes.Begin(before.StateHash, transaction.Revision, transaction.Term, transaction.Index, transaction.Time);
     }
@@ -51,21 +52,23 @@ internal sealed class RecordedApplication(IRowChanges rows)
     {
         var found = Find(operation, row);
         var after = new RowMetadata(_transaction.Revision, version.Created, version.Version, version.Lease);
-        var listed = ListedWith(row, value);
-        var before = ListedWith(row, found.Exists ? rows.FoundValue : default);
+        // Each lease has a list of its rows. That list is not recorded, so it is derived from the row's leases before
+        // and after the write. The lease 0 means none.
+        var leasesAfter = LeasesOfLock(row, value);
+        var leasesBefore = LeasesOfLock(row, found.Exists ? rows.FoundValue : default);
         rows.Write(after, contentType, value);
         _changes.AddWrite(found, row.Table, row.Key, contentType, value, version.Lease);
         if (version.Lease > 0)
         {
-            listed.Add(version.Lease);
+            leasesAfter.Add(version.Lease);
         }
 
         if (found.Lease > 0)
         {
-            before.Add(found.Lease);
+            leasesBefore.Add(found.Lease);
         }
 
-        UpdateLeaseLists(row, before, listed);
+        UpdateLeaseLists(row, leasesBefore, leasesAfter);
     }
 
     /// <summary>Replays a delete.</summary>
@@ -73,15 +76,15 @@ internal sealed class RecordedApplication(IRowChanges rows)
     public void Remove(in RowId row)
     {
         var found = Find(ChangeOperation.Delete, row);
-        var before = ListedWith(row, rows.FoundValue);
+        var leasesBefore = LeasesOfLock(row, rows.FoundValue);
         rows.Remove(_transaction.Revision);
         _changes.AddDelete(found, row.Table, row.Key);
         if (found.Lease > 0)
         {
-            before.Add(found.Lease);
+            leasesBefore.Add(found.Lease);
         }
 
-        UpdateLeaseLists(row, before, []);
+        UpdateLeaseLists(row, leasesBefore, after: []);
     }
 
     /// <summary>Replays the clearing of a range.</summary>
@@ -111,6 +114,7 @@ internal sealed class RecordedApplication(IRowChanges rows)
         );
     }
 
+    // Finds the row, which must be absent for an insert and present otherwise. Its value is then rows.FoundValue.
     private RowMetadata Find(ChangeOperation operation, in RowId row)
     {
         var found = rows.Find(row.Table, row.Key);
@@ -122,8 +126,10 @@ internal sealed class RecordedApplication(IRowChanges rows)
             );
     }
 
-    /// <summary>The additional leases that a lock's row is listed with: those of its holder and its waiters.</summary>
-    private static HashSet<long> ListedWith(in RowId row, ReadOnlySpan<byte> value)
+    /// <summary>
+    /// For a lock's row, the leases of its holder and its waiters, each of which lists the row; otherwise none.
+    /// </summary>
+    private static HashSet<long> LeasesOfLock(in RowId row, ReadOnlySpan<byte> value)
     {
         if (value.IsEmpty || Encoding.UTF8.GetString(row.Table) != SystemTables.Locks)
         {

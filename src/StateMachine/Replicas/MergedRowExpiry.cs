@@ -10,16 +10,19 @@ namespace RaftCluster.StateMachine.Replicas;
 /// </summary>
 public static class MergedRowExpiry
 {
-    /// <summary>The row at a time, without the branches that have expired.</summary>
+    /// <summary>The row at a time (in microseconds since 1970), without the branches that have expired.</summary>
     public static MergedRow At(MergedRow row, long now)
     {
         if (!row.IsBranched)
         {
+            // A row in the older form expires as a whole. Without any live writes it no longer exists. A row that never
+            // expires has the expiry null, for which the comparison is false.
             return row.Exists && HeadOf(row.Head).ExpiryOf(row.Last.Time) <= now
-                ? new MergedRow(row.Seen, [], row.Last, row.Head, row.Columns)
+                ? new MergedRow(row.Seen, writes: [], row.Last, row.Head, row.Columns)
                 : row;
         }
 
+        // WithHeads removes a branch whose head is mapped to null.
         return row.Branches.Any(branch => ExpiryOf(branch.Stamp, branch.Head) <= now)
             ? row.WithHeads((stamp, head) => ExpiryOf(stamp, head) <= now ? (ReadOnlyMemory<byte>?)null : head)
             : row;
@@ -33,6 +36,7 @@ public static class MergedRowExpiry
             return row.Version;
         }
 
+        // long.MaxValue stands for never, so that a branch without an expiry wins.
         var expiry = row.Branches.Max(static branch => ExpiryOf(branch.Stamp, branch.Head) ?? long.MaxValue);
         var content = HeadOf(row.Head).WithExpiry(expiry == long.MaxValue ? null : expiry, row.Last.Time) with
         {
@@ -48,7 +52,12 @@ public static class MergedRowExpiry
     /// <summary>When the expiry of a row was last set, by a write or by a change of the expiry.</summary>
     public static long ExpirySetAt(MergedRow row) =>
         row.Branches.Max(static branch =>
-            HeadOf(branch.Head).ExpiryChangedAt is > 0 and var changed ? changed : branch.Stamp.Time
+            // ExpiryChangedAt is 0 if the branch's own write has set the expiry.
+            HeadOf(branch.Head).ExpiryChangedAt
+                is > 0
+                    and var changed
+                ? changed
+                : branch.Stamp.Time
         );
 
     /// <summary>
@@ -105,5 +114,5 @@ public static class MergedRowExpiry
 
     // An empty head counts as an unknown creation time, one write, and no expiry.
     private static ReplicaValue HeadOf(ReadOnlyMemory<byte> head) =>
-        head.IsEmpty ? new ReplicaValue(0, 1, 0, default) : ReplicaValue.Read(head);
+        head.IsEmpty ? new ReplicaValue(Created: 0, Writes: 1, TtlMs: 0, Value: default) : ReplicaValue.Read(head);
 }

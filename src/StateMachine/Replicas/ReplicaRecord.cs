@@ -181,6 +181,7 @@ public static class ReplicaRecord
     {
         try
         {
+            // Outside this scope, an InvariantException ends the process before it can be caught.
             using var tolerance = Invariant.Tolerate();
             var row = Read(record);
             // Each branch has its own expiry. Give the row's single version the latest of them. That also decodes the
@@ -261,6 +262,7 @@ public static class ReplicaRecord
     /// <summary>How many versions a record has.</summary>
     public static int CountOf(ReadOnlySpan<byte> record)
     {
+        // Only kind 2 can have several. The two bytes after the kind are its count of origins.
         if (record is not [Format, Several, _, _, ..])
         {
             return record.IsEmpty ? 0 : 1;
@@ -268,6 +270,7 @@ public static class ReplicaRecord
 
         // The count of versions follows the version vector, which has 16 bytes for each origin.
         var at = HeadLength + 2 + (16 * BinaryPrimitives.ReadUInt16LittleEndian(record[HeadLength..]));
+        // A truncated record counts as one version.
         return record.Length < at + 2 ? 1 : BinaryPrimitives.ReadUInt16LittleEndian(record[at..]);
     }
 

@@ -6,17 +6,15 @@ namespace RaftCluster.StateMachine.Replicas;
 /// The content of a <see cref="Versions.RowVersion"/> in a table without a leader: the row's JSON, after a head with
 /// its creation time, write count and expiry.
 /// <code>
-/// content = kind:u8 (0 it stays, 1 it expires, 2 its expiry was moved), [moved:i64 (big-endian)], created:i64,
-/// writes:u32,
-///           [time to live:i64 (ms)], value (to the end); of a delete nothing
+/// content = kind:u8 (0 it stays, 1 it expires, 2 its expiry was moved), [kind 2: moved:i64 (big-endian)],
+///           created:i64, writes:u32, [kinds 1 and 2: time to live:i64 (ms)], value (to the end)
 /// </code>
-/// Of two contents with one stamp the greater bytes win. So the latest move of an expiry wins, and it changes no other
-/// version.
+/// A delete has an empty content.
 /// </summary>
 /// <remarks>
 /// "Moved" is the time at which the expiry was last changed. Such a change keeps the version's stamp, so two replicas
-/// can have different contents for one stamp. The kind and the big-endian time come first, which makes the later change
-/// the greater bytes.
+/// can have different contents for one stamp. The one with the greater bytes wins. The kind and the big-endian time
+/// come first, so that is the later change.
 /// </remarks>
 /// <param name="Created">The time of the write that created the row; 0 when it is unknown.</param>
 /// <param name="Writes">How often the row was written since, as far as its last writer knew.</param>
@@ -26,6 +24,7 @@ namespace RaftCluster.StateMachine.Replicas;
 /// <param name="Value">The row as JSON.</param>
 public readonly record struct ReplicaValue(long Created, uint Writes, long TtlMs, ReadOnlyMemory<byte> Value)
 {
+    private const byte Stays = 0;
     private const byte Expires = 1;
     private const byte HasChangedExpiry = 2;
     private const int HeadLength = 1 + 8 + 4;
@@ -57,7 +56,7 @@ public readonly record struct ReplicaValue(long Created, uint Writes, long TtlMs
             return this with { TtlMs = 0 };
         }
 
-        // A TTL of 0 would mean never.
+        // The times are in microseconds. A TTL of 0 ms would mean never, so it becomes 1.
         var ttl = (end - time) / 1000;
         return this with { TtlMs = ttl == 0 ? 1 : ttl };
     }
@@ -65,10 +64,12 @@ public readonly record struct ReplicaValue(long Created, uint Writes, long TtlMs
     /// <summary>Writes the content.</summary>
     public byte[] Encode()
     {
-        var kind =
-            ExpiryChangedAt != 0 ? HasChangedExpiry
-            : TtlMs != 0 ? Expires
-            : (byte)0;
+        var kind = this switch
+        {
+            { ExpiryChangedAt: not 0 } => HasChangedExpiry,
+            { TtlMs: not 0 } => Expires,
+            _ => Stays,
+        };
         // The kind is also the number of optional 8-byte fields.
         var content = GC.AllocateUninitializedArray<byte>(HeadLength + (8 * kind) + Value.Length);
         var writer = new SpanWriter(content);
@@ -81,7 +82,7 @@ public readonly record struct ReplicaValue(long Created, uint Writes, long TtlMs
 
         writer.I64(Created);
         writer.U32(Writes);
-        if (kind != 0)
+        if (kind != Stays)
         {
             writer.I64(TtlMs);
         }
@@ -108,7 +109,7 @@ public readonly record struct ReplicaValue(long Created, uint Writes, long TtlMs
         Invariant.Holds(IsReadable(span), "a version of a leaderless row has a head");
         if (span[0] == Headless)
         {
-            return new ReplicaValue(0, 1, 0, content);
+            return new ReplicaValue(Created: 0, Writes: 1, TtlMs: 0, content);
         }
 
         var reader = new SpanReader(span, "content of a leaderless row");
@@ -117,7 +118,7 @@ public readonly record struct ReplicaValue(long Created, uint Writes, long TtlMs
         return new ReplicaValue(
             reader.I64("created"),
             reader.U32("writes"),
-            kind == 0 ? 0 : reader.I64("time to live"),
+            kind == Stays ? 0 : reader.I64("time to live"),
             content[reader.Offset..]
         )
         {

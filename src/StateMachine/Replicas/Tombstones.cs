@@ -69,12 +69,14 @@ public static class Tombstones
     public static byte[]? WithoutColumns(ReadOnlyMemory<byte> record) =>
         ReplicaRecord.Read(record).Merged switch
         {
-            // All its branches (one for each concurrent write) have expired: remove them.
+            // The row has expired, but still has its branches (one for each concurrent write) with their columns.
+            // WithHeads removes each branch for which the callback returns null.
             { IsBranched: true, Exists: true } row => ReplicaRecord.Encode(
                 RowVersions.Of(row.WithHeads(static (_, _) => null))
             ),
+            // Any other row that still has columns: keep only its version vector and the stamp of its last write.
             { Columns.IsEmpty: false } row => ReplicaRecord.Encode(
-                RowVersions.Of(new MergedRow(row.Seen, [], row.Last, default, MergedRow.None.Columns))
+                RowVersions.Of(new MergedRow(row.Seen, writes: [], row.Last, head: default, MergedRow.None.Columns))
             ),
             _ => null,
         };

@@ -23,6 +23,7 @@ internal static class ColumnConflicts
         if (!side.Exists)
         {
             // This side has deleted the row. An update beats a concurrent delete.
+            // The delete loses to the other side's latest write that it had not seen, unless that side knew of it.
             var delete = side.Last;
             if (!otherSide.Seen.Has(delete) && otherSide.Writes.Any(write => !side.Seen.Has(write)))
             {
@@ -36,17 +37,20 @@ internal static class ColumnConflicts
         {
             switch (column, otherSide.Columns.GetValueOrDefault(name))
             {
-                // Both have a plain value: the later one wins.
+                // Both have a plain value: the later one wins. A removed column has no JSON, and counts as empty.
                 case (MergedColumn.Latest value, MergedColumn.Latest rival)
                     when Loses(new(value.Stamp, value.Json ?? default), new(rival.Stamp, rival.Json ?? default)):
                     yield return (value.Stamp, rival.Stamp);
                     break;
                 // The column was dropped and added again with another merge rule, so the two sides store it in
-                // different forms (Rank identifies the form). With branches, the later concurrent write's form wins.
+                // different forms (Rank identifies the form). The form with the later concurrent write wins, but only
+                // in rows of the newer encoding, which keeps a branch for each concurrent write.
                 case (_, { } rival) when rival.Rank != column.Rank && (side.IsBranched || otherSide.IsBranched):
+                    // For each side: its latest write of the column that the other side has not seen.
                     var lost = column.LatestUnseen(side.Seen, otherSide.Seen);
                     var winner = rival.LatestUnseen(otherSide.Seen, side.Seen);
-                    // A lower time is that of a default, which no client wrote, or means that no write is concurrent.
+                    // A time up to BeforeWrites is that of a default, which no client wrote, or means that there is no
+                    // such write. Nothing is lost then.
                     if (lost.Time > MergedEdit.BeforeWrites && lost < winner)
                     {
                         yield return (lost, winner);

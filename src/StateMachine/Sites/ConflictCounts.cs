@@ -51,6 +51,7 @@ public sealed class ConflictCounts
         }
         else
         {
+            // Any other key is that of an open conflict: a row that has concurrent versions.
             Interlocked.Add(ref _open, change);
         }
     }

@@ -49,16 +49,20 @@ public static class ConflictRecord
     }
 
     /// <summary>
-    /// Returns the winners of a stored lost version together with further ones, keeping the earliest write of each
-    /// origin: a writer who has not seen that one has seen no later one either. Null if that changes nothing.
+    /// Returns the winners of a stored lost version together with further ones; null if that changes nothing. Only the
+    /// earliest winner of each origin is kept. Winners serve to ask whether a writer had seen any of them, and a writer
+    /// that has not seen an origin's earliest one has seen no later one either.
     /// </summary>
     public static VersionVector? AddWinners(SharedRecord stored, VersionVector further)
     {
         var known = WinnersOf(stored);
+
+        // In the vector of a shared row, the number of a write is its time.
         var all = VersionVector.Of(
             known.Origins.Concat(further.Origins).OrderBy(static one => one.Number).DistinctBy(static one => one.Origin)
         );
-        // A version that was stored without winners stays so.
+        // A version that was stored without winners lost to unknown writes. A partial list would pass for the complete
+        // one, so it gets none.
         return known.Origins.IsEmpty || all.Equals(known) ? null : all;
     }
 
@@ -68,6 +72,7 @@ public static class ConflictRecord
     /// <remarks>Its <see cref="SharedRecord.Sender"/> is the site from whose table copy it came.</remarks>
     public static SharedRecord Read(ReadOnlyMemory<byte> stored)
     {
+        // The value is nested one level deeper than in its row, so the default depth limit could reject it.
         using var json = JsonDocument.Parse(stored, new JsonDocumentOptions { MaxDepth = int.MaxValue });
         var root = json.RootElement;
         var key = root.GetProperty("key64").GetBytesFromBase64();

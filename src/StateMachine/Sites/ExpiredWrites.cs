@@ -121,7 +121,9 @@ internal static class ExpiredWrites
     private static bool IsInRow(RowVersions row, Stamp write) =>
         row.Merged?.Writes.Contains(write) ?? row.Versions.Any(version => version.Stamp == write);
 
-    /// <summary>The listed writes, plus an expired version that remains as the row's tombstone.</summary>
+    /// <summary>
+    /// The listed writes, plus an expired version that remains as the row's tombstone, which is one with a deadline.
+    /// </summary>
     private static IEnumerable<Stamp> ExpiredWithTombstone(SharedRecord record) =>
         record.Versions is { Merged: null, Versions: [{ IsDelete: true } last] }
         && record.Expiries.Of(last.Stamp).IsTimed

@@ -5,7 +5,8 @@ namespace RaftCluster.StateMachine.Sites;
 
 /// <summary>
 /// An immutable map from the stamps of a shared row's versions to their <see cref="Expiry"/>. It is part of the row's
-/// record, and is merged between sites.
+/// record, and is merged between sites. The default <see cref="Expiry"/> means never. Two expiries with the same
+/// <see cref="Expiry.SharedId"/> are on the same lease.
 /// </summary>
 /// <remarks>
 /// A row's last version does not vanish when it expires. It becomes a delete with the same stamp, and its expiry stays
@@ -44,6 +45,7 @@ public sealed class Expiries
     /// <remarks>It lasts as long as the version whose value it takes, or else as the longest-lived one.</remarks>
     public Expiry OfResolution(RowVersions row, ReadOnlyMemory<byte> value)
     {
+        // A row that is merged by columns has no single version whose value the write could take.
         if (row.Merged is not null)
         {
             return OfRow(row);
@@ -74,6 +76,7 @@ public sealed class Expiries
         {
             var expiry = Of(version.Stamp);
             var isOnSameLease = expiry.SharedId == liveExpiry.SharedId;
+            // A delete that is on the lease is an expired version.
             return isOnSameLease && (!version.IsDelete || expiry.Deadline < liveExpiry.Deadline);
         });
         return isKeptAlive ? live : null;
@@ -143,6 +146,7 @@ public sealed class Expiries
 
         if (row.Merged is { Exists: true } merged)
         {
+            // The live writes of a row that is merged by columns take the place of its versions.
             return merged.Writes.Aggregate(None, (all, stamp) => all.With(stamp, Of(stamp)));
         }
 
@@ -183,6 +187,7 @@ public sealed class Expiries
 
     internal void Write(ByteWriter writer)
     {
+        // The text is the message of the invariant that fails if the count does not fit.
         writer.U16(_all.Count, "a row has no more versions than its limit");
         foreach (var (stamp, expiry) in _all)
         {

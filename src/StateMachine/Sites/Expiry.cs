@@ -35,7 +35,7 @@ public readonly record struct Expiry(long Deadline, long TtlMs, long SharedId)
 
     /// <summary>
     /// The expiry of a version that was removed by the end of a lease without a replicated deadline. It has the maximum
-    /// deadline, so no keep-alive brings the version back.
+    /// deadline, so no keep-alive brings the version back. Its TTL and id only need to be valid, which 0 is not.
     /// </summary>
     internal static Expiry Final { get; } = new(MaxDeadline, MaxDeadline / MicrosPerMs, SharedId: 1);
 

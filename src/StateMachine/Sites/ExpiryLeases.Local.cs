@@ -4,6 +4,7 @@ namespace RaftCluster.StateMachine.Sites;
 
 // Finds, creates and renews the local leases that enforce replicated expiries. Their ids are far above those that
 // derive from revisions, and below 2^53, so that JavaScript clients can still represent them exactly.
+// A timed lease ends at a replicated deadline. A proxy lease represents a client's lease at another site.
 public static partial class ExpiryLeases
 {
     /// <summary>The lowest local id of a lease that enforces a replicated deadline.</summary>
@@ -79,6 +80,7 @@ public static partial class ExpiryLeases
     /// <returns>False if the expiry belongs to another lease.</returns>
     internal static bool TryRenew(Overlay rows, long id, Expiry expiry)
     {
+        // A missing lease gives the default expiry, whose shared id is 0.
         var current = Find(rows, id) is { } lease ? ExpiryOf(id, lease) : default;
         if (current.SharedId != expiry.SharedId)
         {
@@ -87,8 +89,8 @@ public static partial class ExpiryLeases
 
         if (current.Deadline != expiry.Deadline)
         {
-            // One side is behind: the lease, or the record with this expiry. At the end of the transaction,
-            // RowExpiry.RenewRecords gives the records of all the lease's rows its deadline.
+            // Either the lease or the row's record has an older deadline than the other. Listing the lease here makes
+            // the end of the transaction (RowExpiry.RenewRecords) write its deadline to the records of all its rows.
             (rows.RenewedLeases ??= []).Add(id);
         }
 

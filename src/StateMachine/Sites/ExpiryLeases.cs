@@ -16,7 +16,8 @@ namespace RaftCluster.StateMachine.Sites;
 /// the row tied to A's lease when B writes it, and lets B find the row if A leaves.
 /// <para>
 /// This file goes from a lease to its expiry. <c>ExpiryLeases.Local.cs</c> goes the other way: it finds, creates and
-/// renews the local lease for an expiry.
+/// renews the local lease for an expiry. The default <see cref="Expiry"/> means never. Deadlines and other times are in
+/// microseconds since 1970.
 /// </para>
 /// </remarks>
 public static partial class ExpiryLeases
@@ -25,8 +26,8 @@ public static partial class ExpiryLeases
     public const long Unlimited = long.MaxValue;
 
     /// <summary>
-    /// The deadline of an implicit lease, as the log has it; never for a lease that a client created, for which there
-    /// is <see cref="OfClientLease"/>.
+    /// The expiry of an implicit lease, as the log has it. A lease that a client of this site created has no deadline
+    /// in the log, so the result is "never"; see <see cref="OfClientLease"/>.
     /// </summary>
     public static Expiry ExpiryOf(long id, LeaseRecord lease) =>
         lease.Implicit
@@ -66,6 +67,7 @@ public static partial class ExpiryLeases
         var expiry = ExpiryOf(id, lease);
         if (expiry.IsOnClientLease)
         {
+            // This is a proxy lease. Only the site of the client's lease knows when it ends.
             return Unlimited;
         }
 
@@ -131,6 +133,7 @@ public static partial class ExpiryLeases
             shared.OnTableChanged(table.Key.Span, table.Value.Span);
         }
 
+        // Without shared tables, no lease needs to be read.
         foreach (var (id, created, lease) in shared.Any ? LeaseRecord.All(view) : [])
         {
             var expiry = ExpiryOf(id, lease);
@@ -183,8 +186,8 @@ public static partial class ExpiryLeases
     }
 
     /// <summary>
-    /// Whether a row's record has this deadline. A row from before the sharing may have been kept alive outside the
-    /// log.
+    /// Whether a row's record has this deadline, which shows that the lease's keep-alives are in the log. A row from
+    /// before the sharing has no record, and its lease may have been kept alive outside the log.
     /// </summary>
     private static bool HasDeadlineInRecord(IRowReader view, SharedTables shared, RowName row, long deadline)
     {

@@ -26,7 +26,8 @@ internal static class LocalWrites
     {
         foreach (var row in rows.Changes)
         {
-            // Only two conflict rules can reject a write, and the expiry of a row is never rejected.
+            // Only two conflict rules can reject a write: Prompt, under which a writer must resolve a row's conflict,
+            // and Home, under which one site writes the row. The expiry of a row is never rejected.
             if (
                 shared.Find(row.Id.Table) is { Rule: ConflictRule.Prompt or ConflictRule.Home } table
                 && !ExpiryLeases.WasRemovedByLease(rows, row)
@@ -85,6 +86,7 @@ internal static class LocalWrites
     public static void StampAll(Overlay rows, SharedTables shared)
     {
         // First pass: collect the shared rows, and find a time that is later than all that any of them has seen.
+        // The list stays null if there are none, so that other transactions allocate nothing.
         List<(SharedTable Table, OverlayRow Row, byte[] RecordKey, RowVersions? Before)>? written = null;
         var time = rows.Time;
         foreach (var row in rows.Changes)
@@ -139,13 +141,15 @@ internal static class LocalWrites
         stamp = Mutant.Is(SiteMutants.TimeWithoutStep) ? Stamp.At(rows.Time, stamp.Origin) : stamp;
 #endif
         var versions = NewVersions(rows, shared, table, row, before, stamp);
+
+        // Before version 2 of the merge rules, records have no expiry, which the default value stands for.
         var expiry = shared.UsesRulesV2
             ? ExpiryLeases.ExpiryOfWrite(rows, shared, row.Metadata.Lease, recordKey)
             : default;
         var expiries = Expiries.None.With(MergedWrites.ExpiryStampOf(versions), expiry);
 
-        // If the row expires, its record goes on listing the earlier writes that have expired, so that they can be
-        // revived.
+        // If the new version has an expiry, its record continues to list the earlier writes that have expired here.
+        // Another site may have kept one of them alive, which then revives it.
         var keepsExpiredWrites = shared.UsesRulesV3 && before.Newest is not null && !expiry.IsNever;
         if (keepsExpiredWrites && rows.Find(SystemTables.Versions, recordKey) is { } stored)
         {
@@ -168,7 +172,7 @@ internal static class LocalWrites
         // replaced.
         return row.Before.Exists
             ? SharedRows.Of(row.Id.Key, record: null, rows.ValueBefore(row), table.BaseOrigin).Versions
-            : RowVersions.Of(table.Forgotten(rows), []);
+            : RowVersions.Of(table.Forgotten(rows), versions: []);
     }
 
     /// <summary>The versions after the write: only its own, with a vector that covers all earlier ones.</summary>
@@ -181,7 +185,7 @@ internal static class LocalWrites
         Stamp stamp
     )
     {
-        // The table does not merge by columns. The version's content stays empty, because the row itself holds it.
+        // Unless the table merges by columns, the version's content stays empty, because the row itself holds it.
         if (!table.MergesByColumns)
         {
             var seen = before.Seen;
@@ -190,9 +194,10 @@ internal static class LocalWrites
                 ? VersionVector.Of(seen.Origins.Select(one => (one.Origin, stamp.Time - 1)))
                 : seen;
 #endif
-            return RowVersions.Of(seen, [new RowVersion(stamp, IsDelete: !row.Metadata.Exists, default)]);
+            return RowVersions.Of(seen, [new RowVersion(stamp, IsDelete: !row.Metadata.Exists, Content: default)]);
         }
 
+        // The value is null for a delete.
         var merged = MergedWrites.Write(
             rows,
             shared,

@@ -15,8 +15,8 @@ internal static class MergedWrites
     /// <summary>The first page format in which a site can read rows with branches.</summary>
     private const int PagesWithBranches = 2;
 
-    /// <summary>Writes a row.</summary>
-    /// <param name="rows">The rows.</param>
+    /// <summary>Returns a row's record after a local put or delete.</summary>
+    /// <param name="rows">The transaction's rows, in which the other sites' page formats are looked up.</param>
     /// <param name="shared">The shared tables.</param>
     /// <param name="table">The row's table.</param>
     /// <param name="before">The row before the write.</param>
@@ -32,10 +32,11 @@ internal static class MergedWrites
     )
     {
         var row = SharedRows.ToMergedRow(before, table.Columns!);
-        // Version 1 of the merge rules uses the original code path, so that old log entries keep their exact effect.
+        // Under version 1 of the merge rules, MergedRow.Write writes the older form, so that old log entries keep their
+        // exact effect. The head (metadata) is empty in this file, because only tables without a leader store one.
         if (!shared.UsesRulesV2 && !row.IsBranched)
         {
-            return RowVersions.Of(row.Write(stamp, value, default, table.Columns));
+            return RowVersions.Of(row.Write(stamp, value, head: default, table.Columns));
         }
 
         // A row that has branches keeps them. Otherwise every other site of the table must be able to read them.
@@ -43,6 +44,7 @@ internal static class MergedWrites
             row.IsBranched || table.Sites.All(site => site == shared.LocalSiteName || ReadsBranches(rows, site));
         if (value is not { } json)
         {
+            // With seen: null, the delete removes all current writes of the row.
             return RowVersions.Of(row.Remove(stamp, seen: null, head: default, mayBranch));
         }
 

@@ -29,7 +29,8 @@ internal static partial class RowExpiry
         var deadline = Math.Max(earliest, rows.Time + (Expiry.MicrosPerMs * lease.TtlMs));
         expiry = expiry with { Deadline = Math.Min(deadline, Expiry.MaxDeadline) };
 
-        // RenewRecords updates the records when the transaction ends. Only merged rows need more than that.
+        // Store the deadline in the lease. RenewRecords copies it into the rows' records when the transaction ends.
+        // Rows that merge by columns must also be written again.
         _ = ExpiryLeases.TryRenew(rows, id, expiry);
         foreach (var (name, key) in rows.RowsOfLease(id))
         {
@@ -85,14 +86,20 @@ internal static partial class RowExpiry
     {
         var recordKey = SharedRows.RecordKeyOf(table.Name, key.Span);
         var before = SharedRows.Of(key, rows.Find(SystemTables.Versions, recordKey)?.Value, value, table.BaseOrigin);
+
+        // The new write is stamped later than every write that the row has seen, so that it replaces them.
         var time = Math.Max(rows.Time, SharedRows.LatestTimeIn(before.Versions.Seen) + 1);
         var stamp = Stamp.At(time, shared.OriginIn(table));
         var versions = MergedWrites.Write(rows, shared, table, before.Versions, stamp, value);
         var expiries = Expiries.None.With(MergedWrites.ExpiryStampOf(versions), expiry);
+
+        // From version 3 of the merge rules on, the record also keeps listing its expired writes, so that they can be
+        // revived.
         expiries = shared.UsesRulesV3 ? ExpiredWrites.AfterWrite(expiries, versions, before) : expiries;
         SharedRows.Store(rows, recordKey, new SharedRecord(key, versions) { Expiries = expiries }, before.Versions);
     }
 
+    /// <summary>Gives a row's record the lease's new deadline, even if it had no expiry so far.</summary>
     private static void RenewOrAddExpiry(
         Overlay rows,
         SharedTables shared,
@@ -133,15 +140,17 @@ internal static partial class RowExpiry
             return true;
         }
 
-        // A write that has expired here keeps the deadline at which it did, or it could not be revived.
+        // From version 3 of the merge rules on, the writes that have expired here are exempt. They keep their old
+        // deadline, because only a later one from another site revives them.
         var record = SharedRecord.Read(stored.Value);
         var renewed = known.RenewedTo(expiry, shared.UsesRulesV3 ? ExpiredWrites.ListedIn(record) : null);
         if (!renewed.IsSame(known))
         {
             record = record with { Expiries = renewed };
 
-            // Agreed is sent to the other sites with each revision that writes the record. Keep it only if this same
-            // revision has set it, or it would be sent again.
+            // Agreed lists the versions that a merge dropped as duplicates, and is sent to the other sites with each
+            // revision that writes the record. Keep it only if this same revision has set it, or it would be sent
+            // again.
             SharedRows.Store(
                 rows,
                 recordKey,

@@ -44,6 +44,8 @@ internal static partial class RowExpiry
         var key = row.Id.Key;
         var recordKey = SharedRows.RecordKeyOf(table.Name, row.Id.Key);
         var stored = rows.Find(SystemTables.Versions, recordKey);
+
+        // A row from before the table was shared has no record. It counts as one write of the base origin.
         var before = stored is null
             ? SharedRows.Of(key, record: null, rows.ValueBefore(row), table.BaseOrigin)
             : SharedRecord.Read(stored.Value);
@@ -58,9 +60,13 @@ internal static partial class RowExpiry
             expiries = expiries.With(versions.Newest.Stamp, Expiry.Final);
         }
 
+        // From version 3 of the merge rules on, the record still lists the expired write and its deadline. The write
+        // can then return if another site has kept it alive.
         var remaining = expiries.RetainOnly(versions);
         remaining = shared.UsesRulesV3 ? ExpiredWrites.AfterExpiry(remaining, before) : remaining;
         SharedRows.Store(rows, recordKey, new SharedRecord(key, versions) { Expiries = remaining }, before.Versions);
+
+        // The next version becomes the row, on a lease for its expiry. The row has no current lease: that has ended.
         if (versions.Newest is { IsDelete: false } next)
         {
             rows.Put(
@@ -73,6 +79,7 @@ internal static partial class RowExpiry
         }
     }
 
+    /// <summary>The versions, newest first, that are left after the newest one has expired.</summary>
     private static RowVersions WithoutNewest(Overlay rows, SharedTables shared, SharedTable table, RowVersions versions)
     {
         if (table.MergesByColumns)
@@ -89,7 +96,7 @@ internal static partial class RowExpiry
             versions.Seen,
             versions.Versions.Length > 1
                 ? versions.Versions.Skip(1)
-                : [new RowVersion(versions.Newest!.Stamp, IsDelete: true, default)]
+                : [new RowVersion(versions.Newest!.Stamp, IsDelete: true, Content: default)]
         );
     }
 
@@ -116,6 +123,8 @@ internal static partial class RowExpiry
             before.Versions.Versions.Where((one, at) => at == 0 || before.Expiries.Of(one.Stamp) != due)
         );
         var expiries = before.Expiries.RetainOnly(remaining);
+
+        // As in ExpireNewest, keep the expired writes listed, so that they can return.
         expiries = shared.UsesRulesV3 ? ExpiredWrites.AfterExpiry(expiries, before) : expiries;
         SharedRows.Store(rows, recordKey, before with { Versions = remaining, Expiries = expiries }, before.Versions);
         if (rows.Find(table.Name, before.Key.Span) is { } row)

@@ -11,15 +11,18 @@ internal sealed class RowHomes
 
     private RowHomes((byte[], string)[] homes) => _homes = homes;
 
-    /// <summary>Reads the homes from a table's stored definition; null when it has none.</summary>
+    /// <summary>
+    /// Reads the homes from a table's stored definition, such as <c>"home":{"eu/":{"site":"berlin"}}</c>; null when it
+    /// has none.
+    /// </summary>
     public static RowHomes? Read(JsonElement definition) =>
         definition.TryGetProperty("home", out var home)
             ? new RowHomes([
                 .. home.EnumerateObject()
                     .Select(static one =>
-                        (Encoding.UTF8.GetBytes(one.Name), one.Value.GetProperty("site").GetString()!)
+                        (Prefix: Encoding.UTF8.GetBytes(one.Name), Site: one.Value.GetProperty("site").GetString()!)
                     )
-                    .OrderByDescending(static one => one.Item1.Length),
+                    .OrderByDescending(static one => one.Prefix.Length),
             ])
             : null;
 

@@ -20,6 +20,7 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
     /// <param name="copiedFrom">The id of the site from whose table copy it comes; 0 for none.</param>
     public void Store(RowVersion lost, VersionVector? winners = null, ulong copiedFrom = 0)
     {
+        // Version 1 of the merge rules stores neither, and its log entries must keep their effect.
         if (!shared.UsesRulesV2)
         {
             winners = null;
@@ -28,6 +29,7 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
 
         if (SharedRows.TryStoreLost(rows, table.Name, key, lost, winners, copiedFrom))
         {
+            // The version is newly stored, so count one conflict for the metrics.
             shared.Conflicts.Add(table.Rule, 1);
             return;
         }
@@ -39,6 +41,7 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
         }
 
         var stored = ConflictRecord.Read(row.Value);
+        // The result is null if all of these winners are recorded already.
         if (ConflictRecord.AddWinners(stored, winners) is { } allWinners)
         {
             var record = ConflictRecord.Lost(key, stored.Versions.Newest!, rows.Time, allWinners);
@@ -58,8 +61,9 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
         var stored = rows.Find(SystemTables.Versions, SharedRows.RecordKeyOf(table.Name, key.Span));
         var local = SharedRows.Of(key, stored?.Value, rows.Find(table.Name, key.Span)?.Value, table.BaseOrigin);
         var winners = ConflictRecord.WinnersOf(received);
-        // If the row is gone here and its tombstone is forgotten, the table's vector decides. It must cover the winners
-        // too, because a forgotten delete can still lose to a new write from a restored site.
+        // If the row is gone here and its tombstone is forgotten, the table's version vector of forgotten tombstones
+        // says whether the version was seen. It must cover the winners too, because a forgotten delete can still lose
+        // to a new write from a restored site.
         var forgotten = table.Forgotten(rows);
         var isSuperseded = local.Versions.Newest is null
             ? forgotten.Has(lost.Stamp) && forgotten.Covers(winners)
@@ -90,12 +94,14 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
     /// </param>
     public void DropReplaced(RowVersions local, SharedRecord remote, Func<Stamp, bool>? losesAgain = null)
     {
+        // In these version vectors, an origin's number is the time of its last write.
         var seen = remote.Versions.Seen;
         foreach (var lost in FindReplaceable(local, remote.Versions))
         {
             var stamp = lost.Versions.Newest!.Stamp;
             var winners = ConflictRecord.WinnersOf(lost).Origins;
-            // A version without recorded winners is never dropped, because nobody can tell what its writer knew.
+            // The writer was unaware if it had seen none of the winners. A version without recorded winners is never
+            // dropped, because it is unknown what its writer knew.
             var writerWasUnaware = !winners.IsEmpty && !winners.Any(one => seen.Has(Stamp.At(one.Number, one.Origin)));
             if (writerWasUnaware && (HasMovedPast(remote, stamp) || losesAgain?.Invoke(stamp) == true))
             {
@@ -148,7 +154,8 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
         if (table.MergesByColumns)
         {
             // With merged columns, the origin may have written other columns since, so that neither vector has the lost
-            // version's time any more. So also take the row's last lost version in key order, which is the latest.
+            // version's time any more. So also take the row's last lost version in key order, which is the latest. The
+            // keys of a row's lost versions start with its record key and a zero byte.
             var losses = KeyRange.Prefix((byte[])[.. SharedRows.RecordKeyOf(table.Name, key.Span), 0]);
             candidates.Add(rows.Scan(SystemTables.Conflicts, losses, descending: true).FirstOrDefault());
         }

@@ -12,6 +12,8 @@ internal readonly partial struct RowMerge
     /// </summary>
     private Expiries ExpiriesOf(SharedRecord stored, long lease)
     {
+        // Before version 2 of the merge rules, no expiry is replicated. A record without versions has nothing to
+        // expire.
         if (!shared.UsesRulesV2 || stored.Versions.Newest is not { } newest)
         {
             return stored.Expiries;
@@ -43,6 +45,7 @@ internal readonly partial struct RowMerge
         ref Expiries expiries
     )
     {
+        // This is "never" for an implicit lease, and for every lease before version 3 of the merge rules.
         var clientLease = ExpiryLeases.OfLocalClientLease(rows, shared, currentLease);
         if (currentLease == 0 || result.Newest is not { IsDelete: false })
         {
@@ -54,12 +57,14 @@ internal readonly partial struct RowMerge
         bool keepsLease;
         if (clientLease.IsNever)
         {
-            // This is no client's lease that other sites know. If a deadline applies, that chooses the lease.
+            // Other sites do not know this lease as a client's. If the row has or gets an expiry, ExpiryLeases chooses
+            // its lease by that. Otherwise it stays, unless another site has added to it.
             keepsLease = before.IsNever && after.IsNever && HasNothingFromOtherSites(local, result);
         }
         else
         {
-            // Another site's write can name this very lease too, as a patch does, which keeps the row's lease.
+            // The row stays if the merged row names this very lease, as after another site's patch, which keeps the
+            // row's lease. It also stays if it got no deadline and nothing from another site.
             keepsLease = after == clientLease || (!after.IsTimed && HasNothingFromOtherSites(local, result));
         }
 
@@ -79,6 +84,7 @@ internal readonly partial struct RowMerge
     private bool HasNothingFromOtherSites(RowVersions local, RowVersions result)
     {
         var isSameWrite = result.Newest!.Stamp == local.Newest?.Stamp;
+        // Copies are recognized only from version 2 of the merge rules on, and only if there is a local version.
         if (!shared.UsesRulesV2 || local.Newest is null)
         {
             return isSameWrite;
@@ -92,6 +98,7 @@ internal readonly partial struct RowMerge
             SharedRows.IsBeforeSharing(write)
             || (isFromBeforeSharing && SiteNames.AreOfOneSite(write.Origin, localOrigin));
 
+        // A row that is not merged by columns shows only its newest write.
         if (result.Merged is not { } merged)
         {
             return isSameWrite
@@ -108,12 +115,14 @@ internal readonly partial struct RowMerge
             return true;
         }
 
+        // Sums are not compared, because they add up when a row is merged with its copy.
         return merged.Writes.Except(before.Writes).All(MayBeCopy) && merged.IsSameExceptSums(before);
     }
 
     /// <summary>Adds the row's <see cref="ExpiredWrites"/>, so that a keep-alive can still revive them.</summary>
     private Expiries WithExpiredWrites(Expiries expiries, RowVersions result, SharedRecord stored, SharedRecord remote)
     {
+        // Records list expired writes only from version 3 of the merge rules on.
         if (!shared.UsesRulesV3)
         {
             return expiries;

@@ -15,6 +15,9 @@ internal readonly partial struct RowMerge
     private RowVersions MergeVersions(SharedRecord local, SharedRecord remote, ref Expiries expiries)
     {
         var result = local.MergeVersions(remote, revives: shared.UsesRulesV3);
+
+        // Usually a version is left. Version 1 of the merge rules does not handle the other case, and its log entries
+        // must keep their effect.
         if (result.Newest is not null || !shared.UsesRulesV2)
         {
             return result;
@@ -40,12 +43,14 @@ internal readonly partial struct RowMerge
             expiries = expiries.With(newest.Stamp, Expiry.Final);
         }
 
-        return RowVersions.Of(result.Seen, [new RowVersion(newest.Stamp, IsDelete: true, default)]);
+        return RowVersions.Of(result.Seen, [new RowVersion(newest.Stamp, IsDelete: true, Content: default)]);
     }
 
     // Stamps a client's write that resolves a conflict, and removes the versions that the client had read.
     private RowVersions Resolve(RowVersions local, RowVersions write)
     {
+        // A row without versions may have had a tombstone that was since forgotten, so the write must follow all of the
+        // table's forgotten tombstones.
         var seen = local.Newest is null ? table.Forgotten(rows) : local.Seen;
         var time = Math.Max(rows.Time, SharedRows.LatestTimeIn(seen) + 1);
         var written = write.Newest! with { Stamp = Stamp.At(time, shared.OriginIn(table)) };
@@ -77,7 +82,12 @@ internal readonly partial struct RowMerge
             var remoteLosses = LostBy(remoteRow, localRow, expiries);
             if (shared.UsesRulesV2)
             {
-                var revived = received with { Versions = remote };
+                // Drop the lost versions of earlier merges that the other site's writer has since replaced. That
+                // includes one whose origin now loses with a later write, which is stored below instead.
+                var revived = received with
+                {
+                    Versions = remote,
+                };
                 Losses.DropReplaced(
                     local,
                     revived,
@@ -102,7 +112,8 @@ internal readonly partial struct RowMerge
             return [];
         }
 
-        // A lost version holds the complete row, so the latest of each origin represents its earlier ones.
+        // A lost version holds the complete row, so the latest of each origin represents its earlier ones. Version 1 of
+        // the merge rules stores them all.
         var losses = ColumnConflicts.LostBy(side, otherSide);
         return shared.UsesRulesV2
             ? [.. losses.OrderByDescending(static loss => loss.Lost).DistinctBy(static loss => loss.Lost.Origin)]
@@ -114,13 +125,16 @@ internal readonly partial struct RowMerge
     {
         foreach (var (lost, winner) in losses)
         {
-            Losses.Store(side.Version with { Stamp = lost }, VersionVector.Empty.With(winner).Without(lost.Origin));
+            // Only a winner of another origin is recorded.
+            var winners = VersionVector.Empty.With(winner).Without(lost.Origin);
+            Losses.Store(side.Version with { Stamp = lost }, winners);
         }
     }
 
     /// <summary>Applies the table's rule to concurrent versions, and drops those that lose.</summary>
     /// <returns>
-    /// The row, and the stamps of the versions that were dropped because a newer one has the same value.
+    /// The row, and the stamps of the versions that were dropped because a newer one has the same value. Version 1 of
+    /// the merge rules does not report those.
     /// </returns>
     private (RowVersions Row, ImmutableArray<Stamp> Duplicates) ApplyConflictRule(
         RowVersions before,
@@ -134,7 +148,7 @@ internal readonly partial struct RowMerge
         {
             // All versions stay, except for the expired ones. If all have expired, the newest is the tombstone.
             var live = distinct.FindAll(version => !expiries.IsExpiredVersion(version));
-            // Count only the versions that this merge adds to the conflict. A row's first version is no conflict.
+            // For the metrics, count the versions that this merge adds. A row's first version is no conflict.
             shared.Conflicts.Add(table.Rule, Math.Max(0, live.Count - Math.Max(1, before.Versions.Length)));
             return (RowVersions.Of(result.Seen, live.Count > 0 ? live : [newest]), []);
         }
@@ -143,7 +157,7 @@ internal readonly partial struct RowMerge
         // connect.
         foreach (var lost in distinct.Skip(1).Where(version => !expiries.IsExpiredVersion(version)))
         {
-            Losses.Store(lost, VersionVector.Empty.With(newest.Stamp));
+            Losses.Store(lost, winners: VersionVector.Empty.With(newest.Stamp));
         }
 
         var duplicates = result

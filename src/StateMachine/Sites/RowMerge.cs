@@ -63,6 +63,7 @@ internal readonly partial struct RowMerge(
         var recordKey = SharedRows.RecordKeyOf(table.Name, key.Span);
         var row = rows.Find(table.Name, key.Span);
         var storedRecord = rows.Find(SystemTables.Versions, recordKey)?.Value;
+        // The row's value is stored in the table, and the rest of its record in $versions. Put them together.
         var stored = SharedRows.Of(key, storedRecord, row?.Value, table.BaseOrigin);
         // The row has expired here, and the sender would revive it without some writes that expired with it. Skip the
         // change. The sender sends the row again once it has those writes.
@@ -79,7 +80,8 @@ internal readonly partial struct RowMerge(
         // 1. Find the versions that neither side has replaced.
         DropReplacedLosses(local, remote);
         var result = CombineVersions(stored, remote, ref expiries);
-        // A resolution has no TTL of its own, and inherits one from the versions that it replaces.
+        // A resolution has no TTL of its own. It lasts as long as the version whose value it takes, or else as the
+        // longest-lived one.
         if (shared.UsesRulesV2 && remote.IsResolution && remote.Versions.Newest is { IsDelete: false } written)
         {
             expiries = expiries.With(
@@ -96,12 +98,14 @@ internal readonly partial struct RowMerge(
         ImmutableArray<Stamp> duplicates = [];
         if (result.Versions.Length > 1 && !result.IsSame(local))
         {
+            // The duplicates are the agreed versions: those dropped because a later one has the same value.
             (result, duplicates) = ApplyConflictRule(local, result, expiries);
         }
 
         // 3. Decide when the remaining versions expire.
         expiries = expiries.RetainOnly(result);
         var keepsLease = TryKeepLease(currentLease, local, localExpiries, result, ref expiries);
+        // The record also lists the writes that have expired here, so that a keep-alive can still revive them.
         expiries = WithExpiredWrites(expiries, result, stored, remote);
 
         // 4. Unless nothing has changed, store the record and the row.
@@ -110,7 +114,8 @@ internal readonly partial struct RowMerge(
             return false;
         }
 
-        // A record that is exactly what the sender has need not be sent back to it.
+        // A record that is exactly what the sender has need not be sent back to it, so it names that site as its
+        // Sender. With 0 it is sent to all sites.
         var equalsReceived = result.IsSame(remote.Versions) && expiries.IsSame(remote.Expiries);
         var record = new SharedRecord(key, result)
         {
@@ -136,6 +141,7 @@ internal readonly partial struct RowMerge(
         }
     }
 
+    /// <summary>Returns the versions that neither side has replaced.</summary>
     private RowVersions CombineVersions(SharedRecord stored, SharedRecord remote, ref Expiries expiries)
     {
         if (remote.IsResolution)
@@ -143,11 +149,13 @@ internal readonly partial struct RowMerge(
             return Resolve(stored.Versions, remote.Versions);
         }
 
+        // Only a table whose rows are merged column by column has Columns here.
         if (table.Columns is { } columns)
         {
             return MergeColumns(stored, remote, columns, expiries);
         }
 
+        // A row without a version here is new, or it was deleted and its tombstone has been forgotten.
         return stored.Versions.Newest is null
             ? MergeWithForgotten(remote.Versions)
             : MergeVersions(stored, remote, ref expiries);

@@ -151,7 +151,10 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
 
     /// <summary>Merges its versions with those of another record of the row.</summary>
     /// <param name="other">The other record.</param>
-    /// <param name="revives">Whether <see cref="ExpiredWrites"/> return.</param>
+    /// <param name="revives">
+    /// Whether a write that has expired in one record returns if the other has a later deadline for it (see
+    /// <see cref="ExpiredWrites"/>). The row's only version returns in that case even without this.
+    /// </param>
     public RowVersions MergeVersions(SharedRecord other, bool revives) =>
         RevivedBy(other, revives).Merge(other.RevivedBy(this, revives));
 
@@ -175,7 +178,8 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
             return false;
         }
 
-        // In a row that is merged by columns, the expiry is a delete with a stamp of its own, which does not count.
+        // Wait if the other site has not seen some write that has expired here. In a row that is merged by columns, the
+        // expiry is itself a delete with the latest stamp, which is not such a write.
         var expiryStamp = Versions.Merged?.Last;
         return Expiries.StampsWithDeadline().Any(write => write != expiryStamp && !other.Versions.Seen.Has(write));
     }
@@ -190,12 +194,13 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
             return true;
         }
 
-        // A merge would leave the versions as they are. Check whether it would change their expiries.
+        // A merge would leave the versions as they are. Check whether it would change the expiries: those of the live
+        // versions, to which AfterMerge adds those of the writes that stay expired.
         var ofLiveVersions = Expiries.With(other.Expiries).RetainOnly(Versions);
         return !ExpiredWrites.AfterMerge(ofLiveVersions, Versions, this, other).IsSame(Expiries);
     }
 
-    /// <summary>Fills the newest version with the row's value.</summary>
+    /// <summary>Undoes <see cref="ToStored"/>: fills the newest version with the row's value.</summary>
     /// <param name="value">The row's value; null when there is none.</param>
     public SharedRecord WithValue(ReadOnlyMemory<byte>? value) =>
         Versions.Merged is null && Versions.Newest is { IsDelete: false } && value is { } content
@@ -205,7 +210,9 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
             }
             : this;
 
-    /// <summary>The earliest expiry among the concurrent versions other than the newest.</summary>
+    /// <summary>
+    /// The earliest expiry among the concurrent versions other than the newest; the default (never) if there is none.
+    /// </summary>
     internal Expiry FirstExpiryOfOlderVersions() =>
         Expiries.IsEmpty
             ? default

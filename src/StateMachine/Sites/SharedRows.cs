@@ -44,6 +44,7 @@ public static class SharedRows
     public static KeyRange KeysOf(string table) =>
         KeyRange.Prefix(RecordKeyOf(table, [])) with
         {
+            // The smallest key that is not empty.
             Start = RecordKeyOf(table, [0]),
         };
 
@@ -67,7 +68,10 @@ public static class SharedRows
             baseOrigin
         );
 
-    /// <summary>Whether this site applies version 2 of the merge rules, according to a read view.</summary>
+    /// <summary>
+    /// Whether this site applies at least version 2 of the merge rules, which replicates deadlines, according to a read
+    /// view.
+    /// </summary>
     public static bool UsesRulesV2(IRowReader rows)
     {
         // A temporary cache, only to parse the local site's row.
@@ -93,6 +97,7 @@ public static class SharedRows
     {
         if (record is { } stored)
         {
+            // The record omits the value that the row itself stores, so add it.
             return SharedRecord.Read(stored).WithValue(value);
         }
 
@@ -157,7 +162,9 @@ public static class SharedRows
     internal static MergedRow ToMergedRow(RowVersions row, IReadOnlyDictionary<string, ColumnRule> columns) =>
         row.Merged
         ?? (
-            row.Newest is { } only ? MergedRow.None.Write(only.Stamp, ValueOf(only), default, columns) : MergedRow.None
+            row.Newest is { } only
+                ? MergedRow.None.Write(only.Stamp, ValueOf(only), head: default, columns)
+                : MergedRow.None
         );
 
     /// <summary>A version's content; null for a delete.</summary>
@@ -169,7 +176,7 @@ public static class SharedRows
     /// </summary>
     internal static void Store(Overlay rows, byte[] recordKey, SharedRecord record, RowVersions before)
     {
-        rows.Put(SystemTables.Versions, recordKey, null, record.ToStored());
+        rows.Put(SystemTables.Versions, recordKey, contentType: null, record.ToStored());
         if (record.Versions.Versions.Length > 1)
         {
             // The entry is on the lease of the first older version to expire, so that the end of that lease removes the
@@ -194,6 +201,12 @@ public static class SharedRows
     }
 
     /// <summary>Stores a version that lost.</summary>
+    /// <param name="rows">The transaction's rows.</param>
+    /// <param name="table">The table.</param>
+    /// <param name="key">The row's key.</param>
+    /// <param name="lost">The version.</param>
+    /// <param name="winners">The writes that it lost to; null to record none.</param>
+    /// <param name="copiedFrom">The id of the site from whose copy of the table it comes; 0 for none.</param>
     /// <returns>False if it was stored already.</returns>
     internal static bool TryStoreLost(
         Overlay rows,

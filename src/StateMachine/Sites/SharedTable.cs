@@ -18,6 +18,7 @@ internal sealed class SharedTable(string name)
 
     public string Name => name;
 
+    /// <summary>How concurrent versions of a row are resolved.</summary>
     public ConflictRule Rule { get; private init; }
 
     /// <summary>The merge rules of the columns that have one; null unless the table merges by columns.</summary>
@@ -42,7 +43,9 @@ internal sealed class SharedTable(string name)
     /// <summary>Whether this site must catch up with the others before it writes the rows whose home it is.</summary>
     public bool IsCatchingUp { get; private init; }
 
-    /// <summary>The origin of the rows from before the sharing.</summary>
+    /// <summary>
+    /// The id of the sharing, which is the origin of the rows from before it; 0 if the definition has none.
+    /// </summary>
     public ulong BaseOrigin { get; private init; }
 
     /// <summary>Reads a stored definition; null when it is empty, or of a table that is not shared.</summary>
@@ -75,6 +78,7 @@ internal sealed class SharedTable(string name)
             Forms = columns is null ? ImmutableDictionary<string, ColumnForm>.Empty : FormsIn(root, columns),
             Sites = [.. root.GetProperty("sites").EnumerateArray().Select(static site => site.GetString()!)],
             Homes = RowHomes.Read(root),
+            // The member "held" is present while the writes of this site are held back.
             IsCatchingUp = hasSharing && sharing.TryGetProperty("held", out _),
             BaseOrigin = hasSharing ? SiteNames.ParseOrigin(sharing.GetProperty("base").GetString()!) : 0,
         };
@@ -83,7 +87,7 @@ internal sealed class SharedTable(string name)
     /// <summary>
     /// The version vector of the table's forgotten tombstones. Once all sites have a tombstone, it is removed, and its
     /// vector is added to this one. If a version arrives for a row without a record and this vector covers it, that
-    /// version was deleted.
+    /// version was deleted. The vector is stored like a row's record, under the empty row key.
     /// </summary>
     public VersionVector Forgotten(Overlay rows) =>
         _forgotten ??= ReplicaRecord
@@ -98,8 +102,8 @@ internal sealed class SharedTable(string name)
         rows.Put(
             SystemTables.Versions,
             SharedRows.RecordKeyOf(name, []),
-            null,
-            ReplicaRecord.Encode(RowVersions.Of(_forgotten, []))
+            contentType: null,
+            ReplicaRecord.Encode(RowVersions.Of(_forgotten, versions: []))
         );
     }
 
@@ -111,6 +115,7 @@ internal sealed class SharedTable(string name)
         )
         {
             var name = column.GetProperty("name").GetString()!;
+            // What rows from before the column was added show in it; empty for null.
             var earlier = column.TryGetProperty("earlier", out var earlierValue)
                 ? Encoding.UTF8.GetBytes(earlierValue.GetRawText())
                 : [];

@@ -62,7 +62,8 @@ internal sealed class SharedTables
     /// A stamp replaces all earlier writes of the row with the same origin. But a site discards its records when it
     /// stops sharing a table, so after sharing it again, it no longer knows those writes. So each sharing writes under
     /// a different origin: the lower half of the site's origin is XORed with that of the sharing's base origin, which
-    /// is random. The upper half stays, because it identifies the site's name.
+    /// is random. The upper half stays, because it identifies the site's name. Version 1 of the merge rules uses the
+    /// plain origin, so that old log entries keep their effect.
     /// </remarks>
     public ulong OriginIn(SharedTable table) => UsesRulesV2 ? Origin ^ (uint)table.BaseOrigin : Origin;
 
@@ -73,6 +74,7 @@ internal sealed class SharedTables
             { } site when site != _name =>
                 $"row '{Encoding.UTF8.GetString(key)}' of {table.Name} is written at the site {site} alone; nothing "
                     + $"changed",
+            // This site is the home, but may still lack earlier writes of the row from other sites.
             not null when table.IsCatchingUp =>
                 $"this site writes the rows of {table.Name} once it has heard all other sites; nothing changed",
             _ => null,
@@ -96,6 +98,7 @@ internal sealed class SharedTables
     /// <summary>Updates the cache for a row of <see cref="SystemTables.Sites"/> that was written or removed.</summary>
     public void OnSiteChanged(ReadOnlySpan<byte> key, ReadOnlySpan<byte> row)
     {
+        // Only this site's own row is cached.
         if (!key.SequenceEqual(SharedRows.LocalSiteKey))
         {
             return;
@@ -110,8 +113,11 @@ internal sealed class SharedTables
             var reader = new Utf8JsonReader(row);
             using var json = JsonDocument.ParseValue(ref reader);
             _name = json.RootElement.GetProperty("name").GetString();
+
+            // "rules" is the version of the merge rules; without it, the version is 1.
             UsesRulesV2 = json.RootElement.TryGetProperty("rules", out var rules) && rules.GetInt32() >= 2;
             UsesRulesV3 = UsesRulesV2 && rules.GetInt32() >= 3;
+
             // The member "origin" is there only while the site writes under a spare origin.
             var origin = json.RootElement.TryGetProperty("origin", out var spare)
                 ? spare

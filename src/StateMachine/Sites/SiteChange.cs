@@ -6,8 +6,8 @@ namespace RaftCluster.StateMachine.Sites;
 
 /// <summary>The kinds of <see cref="SiteChange"/>, as they are numbered between sites and in entries.</summary>
 /// <remarks>
-/// The numbers are stored in logs and sent in pages, so they must not change. Kinds 75 to 78 came with version 2 of the
-/// merge rules.
+/// The numbers are stored in logs and sent in pages, so they must not change. A "record" below is the change's payload,
+/// <see cref="SiteChange.Record"/>. Kinds 75 to 78 need version 2 of the merge rules.
 /// </remarks>
 public enum SiteChangeKind : byte
 {
@@ -46,8 +46,9 @@ public enum SiteChangeKind : byte
     Replaced = 77,
 
     /// <summary>
-    /// A <c>Lost</c> that the other site got in a table copy from a third site. A copy has the lost versions after the
-    /// rows, so the local row has usually replaced it already. Unlike a <c>JustLost</c>, it is stored all the same.
+    /// A <c>Lost</c> that the other site got in a table copy from a third site. A copy sends the lost versions after
+    /// the rows, so the local row has usually replaced this version already. A <c>JustLost</c> would then be skipped,
+    /// but this kind is stored.
     /// </summary>
     CopiedLost = 78,
 }
@@ -97,7 +98,10 @@ public readonly record struct SiteChange(SiteChangeKind Kind, string Table, Read
         }
     }
 
-    /// <summary>The length of the complete changes at the start of a chunk of a list.</summary>
+    /// <summary>
+    /// How many bytes at the start of a chunk are complete changes. A list may be cut into chunks in the middle of a
+    /// change.
+    /// </summary>
     internal static int LengthOfComplete(ReadOnlySpan<byte> chunk)
     {
         var rest = chunk;
@@ -116,6 +120,7 @@ public readonly record struct SiteChange(SiteChangeKind Kind, string Table, Read
         return chunk.Length - rest.Length;
     }
 
+    // Reads the first change, and advances the list past it. "table" keeps the previous change's table name.
     private static SiteChange Read(ref ReadOnlyMemory<byte> list, ref string table)
     {
         var reader = new SpanReader(list.Span, "change of a site");

@@ -20,9 +20,12 @@ internal sealed class ChangeIterator : IChangeIterator
     // The current change's row key: the table's length (one byte), the table, and the key.
     private byte[] _rowKey = [];
 
+    // The offset of the next change in the current transaction's record; 0 for its start.
     private int _nextOffset;
     private int _tableLength;
     private int _rowKeyLength;
+
+    // The revision of the version that the current change replaced or removed.
     private long _previousRevision;
     private long _nextRevision;
     private bool _started;
@@ -34,6 +37,8 @@ internal sealed class ChangeIterator : IChangeIterator
     private ClearedRows? _cleared;
     private ReadOnlyMemory<byte> _resumeAfterKey;
     private int _offsetAfterRange;
+
+    // Only these rows of a cleared range are expanded. A null table means any.
     private byte[]? _wantedTable;
     private KeyRange _wantedKeys = KeyRange.All;
 
@@ -54,8 +59,10 @@ internal sealed class ChangeIterator : IChangeIterator
     /// <summary>The rows of the same view, for <see cref="ReadSite"/>.</summary>
     public IRowReader? Rows { get; init; }
 
+    /// <summary>Where a later iterator can resume. Within a cleared range, it includes the current key.</summary>
     public ChangePosition Position => new(Revision, _nextOffset, _cleared is null ? default : Key.ToArray());
 
+    /// <summary>Whether a cleared range appears as one change, with <see cref="End"/> and <see cref="Size"/>.</summary>
     public bool ShowsRanges { get; set; }
 
     public ReadOnlySpan<byte> End => _end;
@@ -70,8 +77,10 @@ internal sealed class ChangeIterator : IChangeIterator
 
     public long Time { get; private set; }
 
+    /// <summary>How many changes the transaction has.</summary>
     public long Count { get; private set; }
 
+    /// <summary>The bytes of the transaction's record, as a measure of the cost of iterating over it.</summary>
     public int Length { get; private set; }
 
     public ChangeOperation Kind { get; private set; }
@@ -109,7 +118,8 @@ internal sealed class ChangeIterator : IChangeIterator
             CountClearedRows(record);
         }
 
-        // Only the iterator's first transaction can be resumed in the middle.
+        // Start at the first change, which is where the reader is now. Only the iterator's first transaction can be
+        // resumed in the middle.
         _nextOffset = _started || _nextOffset == 0 ? record.Offset : _nextOffset;
         _started = true;
         _nextRevision++;
@@ -160,6 +170,7 @@ internal sealed class ChangeIterator : IChangeIterator
         _nextOffset = ChangeList.HeaderLength;
     }
 
+    /// <summary>Reads the version before the change; null for an insert, or if compaction has dropped it.</summary>
     public Row? ReadBefore()
     {
         if (Kind == ChangeOperation.Insert)
@@ -179,6 +190,7 @@ internal sealed class ChangeIterator : IChangeIterator
         return row;
     }
 
+    /// <summary>Reads the name of the site that wrote the change; null unless its table is shared.</summary>
     public string? ReadSite()
     {
         if (Rows is null)
@@ -190,6 +202,7 @@ internal sealed class ChangeIterator : IChangeIterator
         return _sites.Of(Table, Key, Revision);
     }
 
+    /// <summary>Reads the version that the change wrote; null for a delete.</summary>
     public Row? ReadAfter()
     {
         if (Kind == ChangeOperation.Delete)
@@ -232,6 +245,7 @@ internal sealed class ChangeIterator : IChangeIterator
         }
 
         _tableLength = record.Table.Length;
+        // Write only the table. NextOfRange appends each key.
         _rowKeyLength = RowKey.Write(ref _rowKey, record.Table, default);
         _cleared = new ClearedRows(_view, from, to, Revision);
     }
@@ -266,7 +280,7 @@ internal sealed class ChangeIterator : IChangeIterator
         var length = (long)Length;
         while (record.Next())
         {
-            var size = record.Kind == ChangeOperation.Clear ? record.Size : new TableSize(1, 0);
+            var size = record.Kind == ChangeOperation.Clear ? record.Size : new TableSize(Rows: 1, Bytes: 0);
             Count += size.Rows;
             length += size.Bytes + (BytesPerClearedRow * size.Rows);
         }

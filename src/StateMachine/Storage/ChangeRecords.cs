@@ -43,7 +43,7 @@ internal sealed class ChangeRecords(ReadView view) : IDisposable
         }
 
         var isOpen = _cursor is not null;
-        _cursor ??= view.OpenCursor(Family.Changes, key, []);
+        _cursor ??= view.OpenCursor(Family.Changes, from: key, to: []);
         return (isOpen ? _cursor.Next() : _cursor.First()) && _cursor.Key.SequenceEqual(key);
     }
 

@@ -63,13 +63,18 @@ internal sealed class ChangedRows : IPastRows
         return new ChangedRows(new HistoryLookup(view, HistoryKey.Bounds(from, to).To), rowKeys, revision, descending);
     }
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Moves to the next row that existed at the revision and comes before <paramref name="bound"/>. The caller merges
+    /// these rows with the current ones, and passes the next current row's key, or empty for none.
+    /// </summary>
+    /// <returns>False if there is none. There may still be one before a later bound.</returns>
     public bool NextBefore(ReadOnlySpan<byte> bound)
     {
         while (_at + 1 < _rowKeys.Count)
         {
             var rowKey = _rowKeys[_at + 1].Span;
-            // Stop at a key beyond the bound. Skip the bound's own key, because the caller handles that row.
+            // The order is negative for a key before the bound, in the scan's direction. Stop at a key beyond the
+            // bound. Skip the bound's own key, because the caller handles that row.
             var order = bound.IsEmpty ? -1 : rowKey.SequenceCompareTo(bound) * (_descending ? -1 : 1);
             if (order > 0)
             {
@@ -77,7 +82,7 @@ internal sealed class ChangedRows : IPastRows
             }
 
             _at++;
-            if (order < 0 && _history.FindAt(rowKey, RowMetadata.None, _revision))
+            if (order < 0 && _history.FindAt(rowKey, current: RowMetadata.None, _revision))
             {
                 return true;
             }
@@ -89,6 +94,10 @@ internal sealed class ChangedRows : IPastRows
     /// <inheritdoc/>
     public void Dispose() => _history.Dispose();
 
+    /// <summary>
+    /// Adds the keys of the rows in the range that existed at the revision and have changed since. Returns false if the
+    /// history must be scanned instead.
+    /// </summary>
     private static bool TryCollect(
         ReadView view,
         ReadOnlySpan<byte> from,
@@ -116,11 +125,13 @@ internal sealed class ChangedRows : IPastRows
             {
                 if (changes.Kind == ChangeOperation.Clear)
                 {
+                    // A clear names a range and not its rows, so the change log does not tell which rows it removed.
                     var (lower, upper) = RowKey.Range(
                         changes.Table,
                         new KeyRange(changes.Key.ToArray(), changes.End.ToArray())
                     );
-                    if (to.SequenceCompareTo(lower) > 0 && from.SequenceCompareTo(upper) < 0)
+                    var overlaps = to.SequenceCompareTo(lower) > 0 && from.SequenceCompareTo(upper) < 0;
+                    if (overlaps)
                     {
                         return false;
                     }
@@ -130,13 +141,9 @@ internal sealed class ChangedRows : IPastRows
 
                 var length = RowKey.Write(ref rowKey, changes.Table, changes.Key);
                 var changed = rowKey.AsSpan(0, length);
-                // Only the first change of a row that existed at the revision replaces a version that old.
-                if (
-                    changes.Previous > 0
-                    && changes.Previous <= revision
-                    && changed.SequenceCompareTo(from) >= 0
-                    && changed.SequenceCompareTo(to) < 0
-                )
+                // Previous is the revision of the version that this change replaced; 0 if it created the row.
+                var existedAtRevision = changes.Previous > 0 && changes.Previous <= revision;
+                if (existedAtRevision && changed.SequenceCompareTo(from) >= 0 && changed.SequenceCompareTo(to) < 0)
                 {
                     known.Add(changed);
                 }

@@ -70,12 +70,13 @@ internal sealed class ClearedRanges
     {
         var ranges = new List<ClearedRange>();
         var prefix = MetaRecords.ClearedPrefix;
+        // Read all keys with the prefix, in the newest state (no snapshot).
         using var cursor = new Cursor(
             database,
             Family.Meta,
             snapshot: 0,
-            prefix,
-            [.. prefix[..^1], (byte)(prefix[^1] + 1)]
+            from: prefix,
+            to: [.. prefix[..^1], (byte)(prefix[^1] + 1)]
         );
         for (var isValid = cursor.First(); isValid; isValid = cursor.Next())
         {
@@ -110,6 +111,7 @@ internal sealed class ClearedRanges
         return 0;
     }
 
+    /// <summary>Whether one of the ranges was cleared by this revision.</summary>
     public bool Contains(long revision) => Array.Exists(_ranges, range => range.Revision == revision);
 
     public ClearedRanges With(ClearedRange range) => new([.. _ranges, range]);

@@ -13,8 +13,12 @@ internal sealed class ClearedRows : IDisposable
     private byte[] _movedKey = new byte[HistoryKey.UsualLength];
     private int _movedKeyLength;
     private bool _started;
+
+    // Whether _rows, and whether _moved, is on a row that is current or has yet to be returned.
     private bool _hasRow;
     private bool _hasMoved;
+
+    // Whether the current row comes from _rows. Otherwise it comes from _moved.
     private bool _onRow;
 
     /// <summary>Opens the iterator.</summary>
@@ -26,6 +30,7 @@ internal sealed class ClearedRows : IDisposable
     {
         _view = view;
         _revision = revision;
+        // Cleared lists the clearings whose rows have not all moved yet. For any other, only the history has rows.
         _rows = view.Cleared.Contains(revision) ? view.OpenCursor(Family.Rows, from, to) : null;
         var (lower, upper) = HistoryKey.Bounds(from, to);
         _moved = new ClearedVersions(view.OpenCursor(Family.History, lower, upper), revision);
@@ -34,7 +39,9 @@ internal sealed class ClearedRows : IDisposable
     /// <summary>The row's key, without its table; valid until the next move.</summary>
     public ReadOnlySpan<byte> Key => _onRow ? RowKey.KeyOf(_rows!.Key) : _movedKey.AsSpan(0, _movedKeyLength);
 
-    /// <summary>The revision of the row's last version; 0 when that was dropped.</summary>
+    /// <summary>
+    /// The revision of the row's last version before the removal; 0 if compaction has dropped that version.
+    /// </summary>
     public long Previous => _onRow ? RowRecord.RevisionOf(_rows!.Value) : _moved.Previous;
 
     /// <summary>Moves to the next row; false after the last.</summary>
@@ -55,6 +62,7 @@ internal sealed class ClearedRows : IDisposable
             _hasMoved = FindMoved();
         }
 
+        // Take the smaller of the two keys.
         _onRow =
             _hasRow
             && (!_hasMoved || RowKey.KeyOf(_rows!.Key).SequenceCompareTo(_movedKey.AsSpan(0, _movedKeyLength)) < 0);

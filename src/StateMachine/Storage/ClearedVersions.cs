@@ -16,7 +16,9 @@ internal sealed class ClearedVersions(Cursor history, long revision) : IDisposab
     /// <summary>The key prefix that all versions of the current row share; valid until the next move.</summary>
     public ReadOnlySpan<byte> Group => _seekKey.AsSpan(0, _groupLength);
 
-    /// <summary>The revision of the row's last version; 0 when that was dropped.</summary>
+    /// <summary>
+    /// The revision of the row's last version before its tombstone; 0 when compaction has dropped that version.
+    /// </summary>
     public long Previous { get; private set; }
 
     private bool IsInGroup => _isValid && HistoryKey.GroupOf(history.Key).SequenceEqual(Group);
@@ -39,11 +41,11 @@ internal sealed class ClearedVersions(Cursor history, long revision) : IDisposab
                 _isValid = history.AtOrAfter(KeyOf(revision));
             }
 
-            if (
+            var isRemovedByRevision =
                 IsInGroup
                 && HistoryKey.RevisionOf(history.Key) == revision
-                && RowRecord.Read(history.Value).IsTombstone
-            )
+                && RowRecord.Read(history.Value).IsTombstone;
+            if (isRemovedByRevision)
             {
                 _isValid = history.Next();
                 Previous = IsInGroup ? HistoryKey.RevisionOf(history.Key) : 0;
@@ -57,6 +59,9 @@ internal sealed class ClearedVersions(Cursor history, long revision) : IDisposab
     /// <inheritdoc/>
     public void Dispose() => history.Dispose();
 
+    /// <summary>
+    /// Moves to the newest version of the next row, unless the cursor has already left the current row.
+    /// </summary>
     private void MoveToNextRow()
     {
         if (!_started)
@@ -66,8 +71,8 @@ internal sealed class ClearedVersions(Cursor history, long revision) : IDisposab
         }
         else if (IsInGroup)
         {
-            // Seek, because stepping would have to skip every version that the sweep has removed. No version has
-            // revision 0.
+            // Revision 0 sorts after all versions of the row, so this finds the next row. Stepping instead would have
+            // to skip every version that compaction has deleted.
             _isValid = history.AtOrAfter(KeyOf(0));
         }
     }

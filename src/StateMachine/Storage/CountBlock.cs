@@ -3,7 +3,9 @@ using System.Buffers.Binary;
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// Reads the blocks of a <see cref="CountRun"/>. The two lengths have 7 bits a byte, the lowest first.
+/// Reads the blocks of a <see cref="CountRun"/>: the sorted row keys that a span of revisions added (+1) or removed
+/// (-1). Summing those deltas counts the rows of a range without scanning them. The two numbers of a key are varints:
+/// 7 bits a byte, the lowest first.
 /// <code>
 /// block = sum of the run's earlier blocks:i64, key × n
 /// key   = 2 × bytes shared with the key before + (1 if it was removed), length of the rest, rest
@@ -24,7 +26,7 @@ internal sealed class CountBlock
     public int Delta { get; private set; }
 
     /// <summary>Loads a block, and stops before its first key.</summary>
-    /// <returns>The sum of the earlier blocks.</returns>
+    /// <returns>The sum of the deltas in the run's earlier blocks.</returns>
     public long Load(ReadOnlySpan<byte> block)
     {
         RowKey.EnsureCapacity(ref _bytes, block.Length);
@@ -42,18 +44,19 @@ internal sealed class CountBlock
             return false;
         }
 
-        var head = ReadLength();
-        var shared = head >> 1;
-        var rest = ReadLength();
+        var head = ReadVarint();
+        var sharedLength = head >> 1;
+        var restLength = ReadVarint();
         Delta = (head & 1) == 0 ? 1 : -1;
-        _keyLength = shared + rest;
+        _keyLength = sharedLength + restLength;
+        // The buffer still holds the previous key, also after growing, so the shared bytes are in place.
         RowKey.EnsureCapacity(ref _key, _keyLength);
-        _bytes.AsSpan(_offset, rest).CopyTo(_key.AsSpan(shared));
-        _offset += rest;
+        _bytes.AsSpan(_offset, restLength).CopyTo(_key.AsSpan(sharedLength));
+        _offset += restLength;
         return true;
     }
 
-    private int ReadLength()
+    private int ReadVarint()
     {
         var length = 0;
         for (var shift = 0; ; shift += 7)

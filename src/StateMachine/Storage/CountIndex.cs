@@ -12,14 +12,16 @@ namespace RaftCluster.StateMachine.Storage;
 /// </summary>
 /// <remarks>
 /// The runs are derived from the history alone, so it is harmless if an older version writes to the store, or a crash
-/// loses the newest runs. For one thread at a time.
+/// loses the newest runs. A run is stored as one record that describes it, and blocks with its keys. The keys of both
+/// start with a prefix for their kind and the run's name, which sorts by its last revision. For one thread at a time.
 /// </remarks>
 internal sealed class CountIndex
 {
     private const int MergedAtOnce = 8;
 
     /// <summary>
-    /// The runs below the floor are merged once at least one in this many of their keys is cancelled.
+    /// The runs below the floor are merged once at least one in this many of their keys is cancelled, which means that
+    /// a later run has removed it again.
     /// </summary>
     private const int CancelledShare = 4;
 
@@ -33,7 +35,9 @@ internal sealed class CountIndex
     // The revision up to which the runs that longer ones replaced have been deleted.
     private long _trimmedUpTo;
 
-    /// <summary>Opens a store's index. Drops it if an older version has swept changes that the index lacks.</summary>
+    /// <summary>
+    /// Opens a store's index. Drops it if an older version of the program has discarded changes that the index lacks.
+    /// </summary>
     public CountIndex(Database database, long revision)
     {
         _database = database;
@@ -97,6 +101,7 @@ internal sealed class CountIndex
         using var runs = new Cursor(database, Family.Meta, snapshot: 0, prefix, CountRun.EndOfPrefix(prefix));
         try
         {
+            // Outside this scope, a violated invariant would end the node before it could be caught.
             using var tolerance = Invariant.Tolerate();
             return CountRun.Cover(runs, long.MaxValue);
         }
@@ -128,7 +133,7 @@ internal sealed class CountIndex
     private bool TryBuildFromRows(ReadView view, Func<bool> shouldStop)
     {
         // The highest level keeps it out of ordinary merges. Only DropBelow rewrites it.
-        using var writer = StartRun(new CountRun(0, view.Position.Revision) { Level = byte.MaxValue });
+        using var writer = StartRun(new CountRun(Start: 0, view.Position.Revision) { Level = byte.MaxValue });
         using var rows = view.OpenCursor(Family.Rows, [], []);
         for (var isValid = rows.First(); isValid; isValid = rows.Next())
         {
@@ -137,12 +142,13 @@ internal sealed class CountIndex
                 return false;
             }
 
+            // A row of a cleared range may still be stored. RevisionOf is 0 if no clear has removed it.
             if (
                 IsIndexed(RowKey.TableOf(rows.Key))
                 && view.Cleared.RevisionOf(rows.Key, RowRecord.RevisionOf(rows.Value)) == 0
             )
             {
-                writer.Add(rows.Key, 1);
+                writer.Add(rows.Key, delta: 1);
             }
         }
 
@@ -194,6 +200,9 @@ internal sealed class CountIndex
         return true;
     }
 
+    /// <summary>
+    /// Replaces adjacent runs of the cover with one; false if it was stopped, or the disk is too full.
+    /// </summary>
     private bool TryMerge(int first, int count, int level, Func<bool> shouldStop)
     {
         var runsToMerge = _cover.GetRange(first, count);
@@ -238,7 +247,7 @@ internal sealed class CountIndex
         var removed = old.Sum(static run => run.Removed);
         if (removed > 0 && removed >= old.Sum(static run => run.Keys) / CancelledShare)
         {
-            _ = TryMerge(0, old.Count, old[0].Level, shouldStop);
+            _ = TryMerge(first: 0, old.Count, old[0].Level, shouldStop);
         }
 
         Trim(old[^1].End);
@@ -270,6 +279,7 @@ internal sealed class CountIndex
             var span = CountRun.SpanOf(keys.Key);
             if (_cover.Exists(run => (run.Start, run.End) == span))
             {
+                // This run is in use, so skip all of its keys.
                 isValid = keys.AtOrAfter(CountRun.EndOfPrefix(keys.Key[..CountRun.NameLength]));
                 continue;
             }

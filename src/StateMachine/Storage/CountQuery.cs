@@ -65,17 +65,19 @@ internal sealed class CountQuery
             return null;
         }
 
-        // The runs reach beyond the revision, so subtract the later changes. A clear can't be subtracted.
+        // The runs reach beyond the revision, so subtract the later changes. A clear can't be subtracted, because it
+        // does not list its keys.
         if (end > revision)
         {
-            return SumChanges(revision, end) is { } later && _clears.Count == 0 ? SumRuns(cover) - later : null;
+            var later = SumChanges(revision, end, collectsClears: true);
+            return later is null || _clears.Count > 0 ? null : SumRuns(cover) - later;
         }
 
-        var since = SumChanges(end, revision);
+        var since = SumChanges(end, revision, collectsClears: true);
         if (since is not null && _clears.Count > 0)
         {
             // Sum again, now that the clears are known, to leave out the changes that they undid.
-            since = SumChanges(end, revision);
+            since = SumChanges(end, revision, collectsClears: false);
             _clears.ForEach(clear => ExcludeRange(clear.From, clear.To));
         }
 
@@ -90,10 +92,10 @@ internal sealed class CountQuery
 
     /// <summary>
     /// The inserts minus the deletes in the revisions above <paramref name="after"/> and up to <paramref name="last"/>;
-    /// null if there are too many changes. A first call collects the clears among them. If it found any, a second call
-    /// leaves out the changes that those clears undid.
+    /// null if there are too many changes. With <paramref name="collectsClears"/>, it counts every change, and adds the
+    /// clears that it meets to <see cref="_clears"/>. Without, it leaves out the changes that those clears undid.
     /// </summary>
-    private long? SumChanges(long after, long last)
+    private long? SumChanges(long after, long last, bool collectsClears)
     {
         if (last - after > MaxChanges)
         {
@@ -102,7 +104,6 @@ internal sealed class CountQuery
 
         var sum = 0L;
         var remaining = MaxChanges;
-        var knownClears = _clears.Count;
         var rowKey = new byte[RowKey.UsualLength];
         using var log = _view.OpenCursor(
             Family.Changes,
@@ -120,14 +121,19 @@ internal sealed class CountQuery
 
             while (record.Next())
             {
-                if (record.Kind == ChangeOperation.Clear && knownClears == 0)
+                if (record.Kind == ChangeOperation.Clear && collectsClears)
                 {
                     RecordClear(CountedChanges.RangeOf(record), BinaryPrimitives.ReadInt64BigEndian(log.Key));
                 }
                 else if (CountedChanges.DeltaOf(record.Kind) is not 0 and var delta)
                 {
+                    // The delta is 1 for an insert, and -1 for a delete. An update does not change the count.
                     var length = RowKey.Write(ref rowKey, record.Table, record.Key);
-                    sum += IsCounted(rowKey.AsSpan(0, length), log, knownClears) ? delta : 0;
+                    var key = rowKey.AsSpan(0, length);
+                    if (IsInRange(key) && (collectsClears || !WasClearedLater(key, log)))
+                    {
+                        sum += delta;
+                    }
                 }
             }
         }
@@ -139,29 +145,25 @@ internal sealed class CountQuery
     {
         if (IsBefore(range.From, _to) && IsBefore(_from, range.To))
         {
+            // Next and Bytes serve the removal of the stored rows, and a count does not use them.
             _clears.Add(new ClearedRange(revision, range.From, range.To, Next: [], Bytes: 0));
         }
     }
 
-    /// <summary>
-    /// Whether a change is in the counted range, and no later clear undid it. The cursor's key is its revision.
-    /// </summary>
-    private bool IsCounted(ReadOnlySpan<byte> rowKey, Cursor log, int knownClears)
-    {
-        if (IsBefore(rowKey, _from) || !IsBefore(rowKey, _to))
-        {
-            return false;
-        }
+    private bool IsInRange(ReadOnlySpan<byte> rowKey) => !IsBefore(rowKey, _from) && IsBefore(rowKey, _to);
 
-        for (var at = 0; at < knownClears; at++)
+    /// <summary>Whether a later clear undid a change of a row. The cursor's key is the change's revision.</summary>
+    private bool WasClearedLater(ReadOnlySpan<byte> rowKey, Cursor log)
+    {
+        foreach (var clear in _clears)
         {
-            if (_clears[at].Contains(rowKey, BinaryPrimitives.ReadInt64BigEndian(log.Key)))
+            if (clear.Contains(rowKey, BinaryPrimitives.ReadInt64BigEndian(log.Key)))
             {
-                return false;
+                return true;
             }
         }
 
-        return true;
+        return false;
     }
 
     // Sums the runs from the newest to the oldest, so that a run's clears hide the earlier runs' keys.

@@ -4,7 +4,8 @@ namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
 /// One immutable run of the <see cref="CountIndex"/>: the sorted keys that a span of revisions added (+1) or
-/// removed (-1). It is stored in <see cref="Family.Meta"/>:
+/// removed (-1). Adding up the runs counts the rows of a range without reading them. A run is stored in
+/// <see cref="Family.Meta"/>, as one record that describes it and as blocks of its keys:
 /// <code>
 /// name                    = end:u64, start:u64 (both big-endian)
 /// "count:", name          = format:u8 (1), level:u8, keys, sum, bytes, cleared rows (each i64), (from, to) × n
@@ -16,15 +17,20 @@ namespace RaftCluster.StateMachine.Storage;
 internal sealed record CountRun(long Start, long End)
 {
     /// <summary>The length of a key's prefix and the run's name together.</summary>
-    public const int NameLength = 6 + (2 * sizeof(long));
+    public const int NameLength = PrefixLength + (2 * sizeof(long));
 
+    // The length of both RunPrefix and BlockPrefix.
+    private const int PrefixLength = 6;
     private const byte Format = 1;
 
     public static ReadOnlySpan<byte> RunPrefix => "count:"u8;
 
     public static ReadOnlySpan<byte> BlockPrefix => "tally:"u8;
 
-    /// <summary>How many times its keys were merged.</summary>
+    /// <summary>
+    /// How many times its keys were merged. Several runs of one level merge into one of the next, and the shorter runs
+    /// stay for counts at old revisions.
+    /// </summary>
     public byte Level { get; init; }
 
     /// <summary>How many keys it has.</summary>
@@ -44,11 +50,14 @@ internal sealed record CountRun(long Start, long End)
 
     /// <summary>
     /// About how many keys of earlier runs this run makes obsolete: the keys that it removes, and the rows that it
-    /// clears.
+    /// clears. Keys is added + removed, and Sum is added - removed, so half their difference is the removed keys.
     /// </summary>
     public long Removed => ((Keys - Sum) / 2) + ClearedRows;
 
-    /// <summary>A key of <see cref="Family.Meta"/>. Among runs with one end, the longest comes first.</summary>
+    /// <summary>
+    /// A run's key in <see cref="Family.Meta"/>. Among runs with one end, the longest comes first, so a seek with the
+    /// start 0 finds that one.
+    /// </summary>
     public static byte[] NameOf(ReadOnlySpan<byte> prefix, long end, long start = 0)
     {
         var name = new byte[NameLength];
@@ -65,7 +74,10 @@ internal sealed record CountRun(long Start, long End)
             BinaryPrimitives.ReadInt64BigEndian(key[RunPrefix.Length..])
         );
 
-    /// <summary>The longest runs that lead from revision 0 to a run's end, the oldest first.</summary>
+    /// <summary>
+    /// Finds the longest runs that follow each other without a gap from revision 0 on, the oldest first. For example,
+    /// the runs 0-80, 80-90 and 90-100 cover the revision 95.
+    /// </summary>
     /// <param name="runs">A cursor over the keys with <see cref="RunPrefix"/>.</param>
     /// <param name="revision">
     /// The runs lead to the first run end at or after this revision, or else to the last one.
@@ -79,6 +91,7 @@ internal sealed record CountRun(long Start, long End)
             end = SpanOf(runs.Key).End;
         }
 
+        // Go backwards: take the longest run that ends here, and continue at its start.
         for (; end > 0; end = cover[^1].Start)
         {
             var isThere = runs.AtOrAfter(NameOf(RunPrefix, end)) && SpanOf(runs.Key).End == end;

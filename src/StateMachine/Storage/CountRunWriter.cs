@@ -4,7 +4,17 @@ using RaftCluster.StateMachine.Storage.Rocks;
 
 namespace RaftCluster.StateMachine.Storage;
 
-/// <summary>Writes a <see cref="CountRun"/>. Its record comes last, so readers see all of it or nothing.</summary>
+/// <summary>
+/// Writes a <see cref="CountRun"/>: the sorted keys that a span of revisions added (+1) or removed (-1). Summing those
+/// deltas counts rows without scanning them. The run's record comes last, so readers see all of it or nothing.
+/// </summary>
+/// <remarks>
+/// The keys are stored in blocks, each under its last key:
+/// <code>
+/// block = sum of the deltas in earlier blocks:i64, key × n
+/// key   = 2 × bytes shared with the key before + (1 if it was removed), length of the rest, rest
+/// </code>
+/// </remarks>
 internal sealed class CountRunWriter(Database database, CountRun run) : IDisposable
 {
     /// <summary>A batch of this size delays the writes of entries by well under a millisecond.</summary>
@@ -58,7 +68,7 @@ internal sealed class CountRunWriter(Database database, CountRun run) : IDisposa
         var complete = run with { Keys = _keys, Sum = _sum, Bytes = _bytes };
         if (complete.Start == 0)
         {
-            // There is no earlier run.
+            // Cleared ranges only hide the keys of earlier runs, and this run has none before it.
             complete = complete with
             {
                 Clears = [],
@@ -82,6 +92,7 @@ internal sealed class CountRunWriter(Database database, CountRun run) : IDisposa
 
         database.Put(_batch, Family.Meta, [.. _name, .. _last.AsSpan(0, _lastLength)], _block.WrittenSpan);
         _bytes = _bytes + _block.WrittenCount;
+        // The first key of the next block shares no bytes, so that each block can be read by itself.
         _lastLength = 0;
         _block.ResetWrittenCount();
         if (_batch.Bytes.Length >= MaxBytesInBatch)
@@ -91,6 +102,9 @@ internal sealed class CountRunWriter(Database database, CountRun run) : IDisposa
         }
     }
 
+    /// <summary>
+    /// Writes a varint of up to 5 bytes: 7 bits a byte, the lowest first. The high bit says that more follow.
+    /// </summary>
     private void WriteLength(int length)
     {
         var target = _block.GetSpan(5);

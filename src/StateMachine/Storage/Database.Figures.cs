@@ -2,16 +2,21 @@ using System.Globalization;
 
 namespace RaftCluster.StateMachine.Storage;
 
-/// <content>RocksDB's properties. Its event counters are off, because they slow down every read and write.</content>
+/// <content>
+/// Reads the store's statistics from RocksDB's properties. Its event counters are not used, because they would slow
+/// down every read and write.
+/// </content>
 internal sealed partial class Database
 {
     public StoreStatistics GetStatistics()
     {
+        // The outcomes that are stored under idempotency keys.
         var (outcomes, outcomeBytes) = StoreFormat.ReadOutcomeTotals(this);
         var stalls = _rocks.Property("rocksdb.db-write-stall-stats");
         var families = Enum.GetValues<Family>();
         return new StoreStatistics
         {
+            // Former has superseded versions too, and is reported as part of History.
             Families = [.. families.Where(family => family != Family.Former).Select(StatisticsOf)],
             RunningCompactions = Number("rocksdb.num-running-compactions"),
             RunningFlushes = Number("rocksdb.num-running-flushes"),
@@ -31,7 +36,10 @@ internal sealed partial class Database
         };
     }
 
-    /// <inheritdoc cref="IStateMachine.MemoryOfFiles"/>
+    /// <summary>
+    /// The bytes of memory that the files use outside the cache: their indexes and filters (the readers), and their
+    /// first and last keys (the bounds). Expensive to compute.
+    /// </summary>
     public long MemoryOfFiles() => MemoryOfReaders() + _rocks.BytesOfBounds();
 
     private long MemoryOfReaders() =>
@@ -43,16 +51,16 @@ internal sealed partial class Database
         Family[] parts = family == Family.History ? [family, Family.Former] : [family];
         return new(
             NameOf(family),
-            parts.Sum(part => Number("rocksdb.live-sst-files-size", part)),
-            parts.Sum(part => Number("rocksdb.cur-size-all-mem-tables", part)),
-            parts.Sum(KeysOf),
-            parts.Max(part =>
+            FileBytes: parts.Sum(part => Number("rocksdb.live-sst-files-size", part)),
+            MemoryBytes: parts.Sum(part => Number("rocksdb.cur-size-all-mem-tables", part)),
+            Keys: parts.Sum(KeysOf),
+            NewestFiles: parts.Max(part =>
                 long.Parse(
                     _rocks.Property("rocksdb.num-files-at-level0", _families[(int)part]),
                     CultureInfo.InvariantCulture
                 )
             ),
-            parts.Sum(part => Number("rocksdb.estimate-pending-compaction-bytes", part))
+            PendingCompactionBytes: parts.Sum(part => Number("rocksdb.estimate-pending-compaction-bytes", part))
         );
     }
 

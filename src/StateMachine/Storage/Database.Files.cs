@@ -3,7 +3,7 @@ using RaftCluster.StateMachine.Storage.Rocks;
 
 namespace RaftCluster.StateMachine.Storage;
 
-/// <content>The files that RocksDB keeps a family in.</content>
+/// <content>The files that RocksDB keeps a column family in.</content>
 internal sealed unsafe partial class Database
 {
     /// <summary>Adds up a family's files.</summary>
@@ -26,13 +26,17 @@ internal sealed unsafe partial class Database
         };
     }
 
-    /// <summary>The bytes of a family's newest files and of the level that a rewrite merges them with.</summary>
+    /// <summary>
+    /// The free space that a rewrite in steps needs for its first step: the bytes of a family's newest files (level 0)
+    /// and of the level that they are merged into (the base level).
+    /// </summary>
     public long BytesOfFirstStep(Family family)
     {
-        // Two lines of heading, and for each level its number, its files and their MiB.
+        // The text has two lines of heading, and then a line for each level: its number, its files and their MiB.
         var levels = _rocks.Property("rocksdb.levelstats", _families[(int)family]).Split('\n')[2..];
         return (MebibytesOf(0) + MebibytesOf(Math.Max(1, Number("rocksdb.base-level", family)))) << 20;
 
+        // RocksDB reports whole MiB, so add one to be safe.
         long MebibytesOf(long level) =>
             1 + long.Parse(levels[level].AsSpan(levels[level].LastIndexOf(' ')), CultureInfo.InvariantCulture);
     }
@@ -123,7 +127,7 @@ internal sealed unsafe partial class Database
             RocksApi.rocksdb_approximate_sizes_cf(
                 _handle,
                 _families[(int)family],
-                1,
+                1, // The number of ranges.
                 &from,
                 &fromLength,
                 &to,

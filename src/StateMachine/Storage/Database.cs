@@ -13,11 +13,17 @@ internal sealed unsafe partial class Database
 
     private readonly RocksFolder _rocks;
     private readonly nint _handle;
+
+    // The handles of the column families, indexed by Family.
     private readonly nint[] _families;
+
+    // The handles of native option objects.
     private readonly nint _writeWithoutWal;
     private readonly nint _flushAndWait;
     private readonly nint _readLatest;
     private readonly nint _readPersisted;
+
+    // The reference count. It starts at 1, for the owner, and its Leave returns true for the last reference.
     private UserCount _users = new();
 
     private Database(
@@ -59,8 +65,8 @@ internal sealed unsafe partial class Database
     public Lock WritingInSteps { get; } = new();
 
     /// <summary>
-    /// Whether the store's format puts superseded versions into the column family <see cref="Family.Former"/>. It is
-    /// set before any view has a record there.
+    /// Whether the store's format puts superseded row versions into the column family <see cref="Family.Former"/>. It
+    /// is set before the first one is written there, so a reader that sees false can ignore that family.
     /// </summary>
     public bool UsesFormer { get; set; }
 
@@ -108,6 +114,7 @@ internal sealed unsafe partial class Database
         {
             space.AttachTo(tuning.Store);
             var missing = CheckFamilies(folder, tuning.Store, mode);
+            // Opening for writing creates the missing families. A read-only store must be opened without them.
             Family[] present =
             [
                 .. Enum.GetValues<Family>().Where(family => mode != OpenMode.ReadOnly || !missing.Contains(family)),
@@ -125,6 +132,7 @@ internal sealed unsafe partial class Database
                 space.OnOpened(rocks);
             }
 
+            // The database owns the limit now, so the finally block must not release it.
             space = null;
             return opened;
         }
@@ -221,6 +229,7 @@ internal sealed unsafe partial class Database
         for (var at = 0; at < keys.Length; at++)
         {
             values[at] = new PinnedValue(slices[at]);
+            // Throw only after the loop, so that every native value and error has an owner that frees it.
             failure = errors[at] == 0 ? failure : RocksException.From(errors[at]);
         }
 
@@ -233,6 +242,7 @@ internal sealed unsafe partial class Database
     /// <summary>Writes a batch atomically, into memory: the Raft log is the write-ahead log.</summary>
     public void Write(WriteBatch batch)
     {
+        // This waits if the write could use the disk space that a running rewrite needs.
         Space.BeforeWrite(batch.Count == 0 ? 0 : batch.Bytes.Length);
         nint error = 0;
         RocksApi.rocksdb_write(_handle, _writeWithoutWal, batch.Handle, &error);
@@ -313,7 +323,7 @@ internal sealed unsafe partial class Database
     }
 
     /// <summary>Stops flushes and compactions permanently, and waits for them. Open readers keep working.</summary>
-    public void StopBackgroundWork() => RocksApi.rocksdb_cancel_all_background_work(_handle, 1);
+    public void StopBackgroundWork() => RocksApi.rocksdb_cancel_all_background_work(_handle, wait: 1);
 
     public nint CreateSnapshot() => RocksApi.rocksdb_create_snapshot(_handle);
 
@@ -323,6 +333,7 @@ internal sealed unsafe partial class Database
     public nint CreateIterator(Family family, nint readOptions) =>
         RocksApi.rocksdb_create_iterator_cf(_handle, readOptions, _families[(int)family]);
 
+    /// <summary>Throws if a native call has returned an error message; 0 means success.</summary>
     public void ThrowOn(nint error)
     {
         if (error != 0)
@@ -339,11 +350,15 @@ internal sealed unsafe partial class Database
     private static string StoredNameOf(Family family) =>
         family == Family.Former ? RocksFolder.DefaultFamily : NameOf(family);
 
+    /// <summary>
+    /// Throws if a folder has no usable store, or its column families are not those of a known format.
+    /// </summary>
     /// <returns>
     /// The families that are legitimately missing: all for a new store, and some for an older format.
     /// </returns>
     private static HashSet<Family> CheckFamilies(string folder, nint options, OpenMode mode)
     {
+        // Every RocksDB store has a file CURRENT.
         if (!File.Exists(Path.Combine(folder, "CURRENT")))
         {
             if (mode == OpenMode.OpenOrCreate)
@@ -372,6 +387,7 @@ internal sealed unsafe partial class Database
             missing.Remove(family);
         }
 
+        // A store of format 1 lacks the families that format 2 added. If an existing store lacks others, it is damaged.
         if (mode != OpenMode.OpenOrCreate && !missing.IsSubsetOf(StoreFormat.FamiliesSince2))
         {
             throw StoreFormat.MissingFamiliesError(folder, missing);

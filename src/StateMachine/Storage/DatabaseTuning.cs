@@ -8,22 +8,23 @@ internal sealed class DatabaseTuning : IDisposable
     // RocksDB's kDataBlockBinaryAndHash.
     private const int BinarySearchAndHash = 1;
 
-    // Its WARN_LEVEL.
+    // RocksDB's WARN_LEVEL.
     private const int Warnings = 2;
 
-    // Its kLZ4Compression.
+    // RocksDB's kLZ4Compression.
     private const int Lz4 = 4;
 
     private const uint SecondsADay = 24 * 60 * 60;
 
     private readonly RowStoreOptions _options;
     private readonly nint _cache;
-    private readonly List<nint> _created = [];
+    private readonly List<nint> _createdOptions = [];
 
     public DatabaseTuning(RowStoreOptions options, OpenMode mode)
     {
         _options = options;
-        // Lock-free reads, unlike the LRU cache; 0 lets it find out how large entries are. All families share it.
+        // All column families share this block cache. Unlike the LRU cache it has lock-free reads. An estimate of 0
+        // lets it measure the size of its entries itself.
         _cache = RocksApi.rocksdb_cache_create_hyper_clock((nuint)options.BlockCacheBytes, estimatedEntryCharge: 0);
         Default = Create();
         Store = Create();
@@ -42,10 +43,11 @@ internal sealed class DatabaseTuning : IDisposable
         RocksApi.rocksdb_options_set_stats_dump_period_sec(Store, 0);
         RocksApi.rocksdb_options_set_skip_stats_update_on_db_open(Store, 1);
         RocksApi.rocksdb_options_set_max_background_jobs(Store, options.BackgroundJobs);
-        // Without RocksDB's own log, the column families would otherwise reach the disk at different positions.
+        // RocksDB's write-ahead log is off, because the Raft log replaces it. So all column families must be flushed
+        // together, or after a crash they would be at different log positions.
         RocksApi.rocksdb_options_set_atomic_flush(Store, 1);
-        // Do not retry a failed write: the process stops, and the log is replayed. On a full disk the file manager of
-        // SpaceLimit does start a recovery, but the store has already failed permanently.
+        // Do not retry a failed write: the process stops, and replays the Raft log at its next start. On a full disk
+        // RocksDB starts a recovery despite this setting, which has no effect: the store has already failed for good.
         RocksApi.rocksdb_options_set_max_bgerror_resume_count(Store, 0);
         // The store flushes explicitly on a clean shutdown, so that it sees a failure.
         RocksApi.rocksdb_options_set_avoid_flush_during_shutdown(Store, 1);
@@ -54,46 +56,48 @@ internal sealed class DatabaseTuning : IDisposable
     /// <summary>The options of the database.</summary>
     public nint Store { get; }
 
-    /// <summary>The options of an unused default family.</summary>
+    /// <summary>The options of RocksDB's default column family, which must exist but is not used.</summary>
     public nint Default { get; }
 
     /// <summary>Creates the options of a family.</summary>
     public nint For(Family family)
     {
+        // The families with row values get the largest memtables: Rows has the current versions, and History and Former
+        // have the replaced ones.
         var writeBuffer = family switch
         {
             Family.Rows or Family.History or Family.Former => _options.WriteBufferBytes,
             Family.Changes => _options.WriteBufferBytes / 2,
             _ => _options.WriteBufferBytes / 8,
         };
-        var columns = Create();
-        SetTable(columns, family);
-        RocksApi.rocksdb_options_set_write_buffer_size(columns, (nuint)Math.Max(writeBuffer, 64 << 10));
+        var familyOptions = Create();
+        SetTable(familyOptions, family);
+        RocksApi.rocksdb_options_set_write_buffer_size(familyOptions, (nuint)Math.Max(writeBuffer, 64 << 10));
         // Allow writes while earlier memtables are being flushed.
-        RocksApi.rocksdb_options_set_max_write_buffer_number(columns, 4);
-        RocksApi.rocksdb_options_set_level_compaction_dynamic_level_bytes(columns, 1);
+        RocksApi.rocksdb_options_set_max_write_buffer_number(familyOptions, 4);
+        RocksApi.rocksdb_options_set_level_compaction_dynamic_level_bytes(familyOptions, 1);
         // Level 0 files are merged with all older files that they overlap, so merge seldom and many at once. Until
         // then, a lookup checks the filter of each.
-        RocksApi.rocksdb_options_set_level0_file_num_compaction_trigger(columns, 12);
+        RocksApi.rocksdb_options_set_level0_file_num_compaction_trigger(familyOptions, 12);
         // The temporary space that a rewrite needs must not grow with the store.
-        RocksApi.rocksdb_options_set_max_compaction_bytes(columns, 256 << 20);
-        SetCompression(columns);
-        // Each entry releases the previous snapshot. Without this delay, RocksDB would then rewrite the files that only
-        // that snapshot held back, which is every file right after it was written.
-        RocksApi.rocksdb_options_set_bottommost_file_compaction_delay(columns, SecondsADay);
+        RocksApi.rocksdb_options_set_max_compaction_bytes(familyOptions, 256 << 20);
+        SetCompression(familyOptions);
+        // Applying a log entry releases the previous read snapshot. RocksDB then rewrites the bottom-level files whose
+        // old data only that snapshot needed. Without this delay it would rewrite every file right after writing it.
+        RocksApi.rocksdb_options_set_bottommost_file_compaction_delay(familyOptions, SecondsADay);
         if (family == Family.Rows)
         {
             // Most lookups are for rows that are not in the memtables. A filter detects that without a search.
-            RocksApi.rocksdb_options_set_memtable_prefix_bloom_size_ratio(columns, 0.05);
-            RocksApi.rocksdb_options_set_memtable_whole_key_filtering(columns, 1);
+            RocksApi.rocksdb_options_set_memtable_prefix_bloom_size_ratio(familyOptions, 0.05);
+            RocksApi.rocksdb_options_set_memtable_whole_key_filtering(familyOptions, 1);
         }
 
-        return columns;
+        return familyOptions;
     }
 
     public void Dispose()
     {
-        _created.ForEach(RocksApi.rocksdb_options_destroy);
+        _createdOptions.ForEach(RocksApi.rocksdb_options_destroy);
         RocksApi.rocksdb_cache_destroy(_cache);
     }
 
@@ -101,15 +105,21 @@ internal sealed class DatabaseTuning : IDisposable
     /// New files use faster compression, which halves the time of a flush. The lowest level, which holds most of the
     /// data, uses the normal one.
     /// </summary>
-    private static void SetCompression(nint columns)
+    private static void SetCompression(nint familyOptions)
     {
-        // RocksDB's default window. For LZ4, a negative level is the acceleration.
+        // -14 is RocksDB's default window. For LZ4, a more negative level is faster and compresses less.
         const int windowBits = -14;
-        RocksApi.rocksdb_options_set_compression(columns, Lz4);
-        RocksApi.rocksdb_options_set_compression_options(columns, windowBits, level: -8, strategy: 0, dictionary: 0);
-        RocksApi.rocksdb_options_set_bottommost_compression(columns, Lz4);
+        RocksApi.rocksdb_options_set_compression(familyOptions, Lz4);
+        RocksApi.rocksdb_options_set_compression_options(
+            familyOptions,
+            windowBits,
+            level: -8,
+            strategy: 0,
+            dictionary: 0
+        );
+        RocksApi.rocksdb_options_set_bottommost_compression(familyOptions, Lz4);
         RocksApi.rocksdb_options_set_bottommost_compression_options(
-            columns,
+            familyOptions,
             windowBits,
             level: -1,
             strategy: 0,
@@ -119,17 +129,18 @@ internal sealed class DatabaseTuning : IDisposable
     }
 
     /// <summary>Sets the block format, the cache and the filters of a family's files.</summary>
-    private void SetTable(nint columns, Family family)
+    private void SetTable(nint familyOptions, Family family)
     {
         var table = RocksApi.rocksdb_block_based_options_create();
         RocksApi.rocksdb_block_based_options_set_block_cache(table, _cache);
         RocksApi.rocksdb_block_based_options_set_block_size(table, 8 << 10);
-        // Indexes stay in memory. With longer intervals they keep a prefix that keys share only once in each.
+        // Indexes stay in memory. An index stores a complete key once per interval, and only the differing ends of the
+        // others. So an interval of 16 saves memory, and 1 is faster to search.
         RocksApi.rocksdb_block_based_options_set_index_block_restart_interval(table, NativeHeap.IsMemoryShort ? 16 : 1);
         // The table options take ownership of the filter policy.
         RocksApi.rocksdb_block_based_options_set_filter_policy(
             table,
-            RocksApi.rocksdb_filterpolicy_create_bloom_full(10)
+            RocksApi.rocksdb_filterpolicy_create_bloom_full(bitsPerKey: 10)
         );
         RocksApi.rocksdb_block_based_options_set_whole_key_filtering(table, 1);
         if (family == Family.Rows)
@@ -139,14 +150,15 @@ internal sealed class DatabaseTuning : IDisposable
             RocksApi.rocksdb_block_based_options_set_data_block_hash_ratio(table, 0.75);
         }
 
-        RocksApi.rocksdb_options_set_block_based_table_factory(columns, table);
+        RocksApi.rocksdb_options_set_block_based_table_factory(familyOptions, table);
         RocksApi.rocksdb_block_based_options_destroy(table);
     }
 
+    /// <summary>Creates a native options object, which <see cref="Dispose"/> destroys.</summary>
     private nint Create()
     {
         var created = RocksApi.rocksdb_options_create();
-        _created.Add(created);
+        _createdOptions.Add(created);
         return created;
     }
 

@@ -3,13 +3,15 @@ using RaftCluster.StateMachine.Storage.Rocks;
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// The write batch of one entry, reused for the next. A batch that outgrows its budget goes through an
-/// <see cref="EntryJournal"/>. For one thread.
+/// The write batch of one entry, reused for the next. A batch that outgrows its budget is moved, step by step, to an
+/// <see cref="EntryJournal"/>: a file from which RocksDB gets it, and from which the next start can finish after a
+/// crash. For one thread.
 /// </summary>
 /// <param name="database">The store.</param>
 /// <param name="budget">How many bytes the batch may hold in memory.</param>
 internal sealed class EntryBatch(Database database, long budget) : IDisposable
 {
+    /// <summary>A batch of more bytes than this is not reused, because it would keep its memory.</summary>
     private const long MaxRetainedLength = 8 << 20;
 
     /// <summary>What RocksDB needs for a key besides its bytes and its value.</summary>
@@ -49,7 +51,7 @@ internal sealed class EntryBatch(Database database, long budget) : IDisposable
     }
 
     /// <summary>Writes everything. After a crash the store has all of it or nothing.</summary>
-    /// <param name="format">The store's format with this entry.</param>
+    /// <param name="format">The version of the store's format once this entry is written.</param>
     public void Write(byte format)
     {
         if (_journal is null)
@@ -58,7 +60,8 @@ internal sealed class EntryBatch(Database database, long budget) : IDisposable
             return;
         }
 
-        // The journal's earlier steps replace the store's format by a mark for "unfinished". The last step restores it.
+        // While RocksDB gets the journal's steps, the store's format is replaced by a mark for "unfinished". So the
+        // last step must write the real format again.
         database.Put(_batch, Family.Meta, MetaRecords.FormatKey, [format]);
         _journal.Add(_batch);
         _journal.Commit();

@@ -23,8 +23,12 @@ internal sealed class EntryJournal : IDisposable
 
     private const string FileName = "entry.journal";
     private const byte Format = 1;
-    private const int FirstStep = 1;
+    private const int FirstStepOffset = 1;
+
+    // A step's length and hash. The length counts the kind and the rest.
     private const int HeaderLength = sizeof(uint) + sizeof(ulong);
+
+    // The kinds of steps.
     private const byte Batch = 1;
     private const byte StoredVersion = 2;
 
@@ -57,6 +61,7 @@ internal sealed class EntryJournal : IDisposable
     /// <exception cref="StorageException">The journal is missing or damaged, or the disk failed.</exception>
     public static void Recover(Database database)
     {
+        // RocksDB has the offset of the next step under this key, only while an entry is partly written.
         using var next = database.Get(Family.Meta, MetaRecords.JournalKey);
         if (!ExistsIn(database.Folder))
         {
@@ -77,19 +82,25 @@ internal sealed class EntryJournal : IDisposable
     /// <summary>Adds a step that moves a version from <see cref="Family.Rows"/> into the history.</summary>
     public void AddStoredVersion(ReadOnlySpan<byte> historyKey, ReadOnlySpan<byte> rowKey)
     {
+        // The four zeros make space for the length of the row's key.
         byte[] step = [0, 0, 0, 0, .. rowKey, .. historyKey];
         BinaryPrimitives.WriteInt32LittleEndian(step, rowKey.Length);
         Add(StoredVersion, step);
     }
 
-    /// <summary>Writes all steps to RocksDB. The last one must be a batch that states the store's format.</summary>
+    /// <summary>
+    /// Writes all steps to RocksDB. The last one must be a batch that writes the store's format, because the steps
+    /// before it replace the format with a marker that older versions reject.
+    /// </summary>
     public void Commit()
     {
         // RocksDB syncs the folder with each flush, so the file's name is safe before any step is.
         _file.Sync();
+
+        // The lock keeps a checkpoint from copying a partly written entry.
         lock (_database.WritingInSteps)
         {
-            WriteFrom(FirstStep);
+            WriteFrom(FirstStepOffset);
         }
     }
 
@@ -116,6 +127,7 @@ internal sealed class EntryJournal : IDisposable
 
     private void Add(byte kind, ReadOnlySpan<byte> rest)
     {
+        // Wait if this write could take the disk space that a running rewrite of files needs.
         _database.Space.BeforeWrite(rest.Length);
         var hash = new XxHash3();
         hash.Append([kind]);
@@ -129,6 +141,7 @@ internal sealed class EntryJournal : IDisposable
         _file.Append(rest);
     }
 
+    /// <summary>Writes the steps from a file offset on to RocksDB, and flushes it, so that the file can go.</summary>
     private void WriteFrom(long offset)
     {
         _isNeeded = true;
@@ -154,6 +167,8 @@ internal sealed class EntryJournal : IDisposable
             }
 
             _database.Write(batch);
+
+            // Tests interrupt the entry here.
             _database.Options.AfterJournalStep?.Invoke(_database);
         } while (offset < _file.Length);
 
@@ -161,6 +176,7 @@ internal sealed class EntryJournal : IDisposable
         _isNeeded = false;
     }
 
+    /// <summary>Reads and verifies the step at an offset. Returns its kind and its rest, inside the buffer.</summary>
     private ReadOnlySpan<byte> Read(ref byte[] buffer, long offset)
     {
         Span<byte> header = stackalloc byte[HeaderLength];
@@ -179,6 +195,7 @@ internal sealed class EntryJournal : IDisposable
         return step;
     }
 
+    /// <summary>Builds the batch that copies a row's stored version into the history.</summary>
     private WriteBatch BatchOfStoredVersion(ReadOnlySpan<byte> step)
     {
         var rowKey = step.Slice(sizeof(uint), BinaryPrimitives.ReadInt32LittleEndian(step));

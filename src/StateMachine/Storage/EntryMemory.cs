@@ -5,7 +5,8 @@ namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
 /// The memory budget for the values that one entry writes and returns. A short entry can name any number of large rows,
-/// so values beyond the budget spill to unlinked temporary files. Only the applying thread uses it.
+/// so values beyond the budget spill to unlinked temporary files. Only the applying thread uses it, except for
+/// <see cref="ReleaseResponses"/>.
 /// </summary>
 /// <param name="folder">The store's folder.</param>
 /// <param name="budget">How many bytes stay in memory.</param>
@@ -35,11 +36,15 @@ internal sealed class EntryMemory(string folder, long budget) : IDisposable
 
     // Responses outlive their entry, so the garbage collector closes these files.
     private readonly ConcurrentQueue<WeakReference<StoreFile>> _responseFiles = new();
+
+    // The long values that responses keep in memory. One stops counting when the garbage collector has freed it.
     private readonly List<(WeakReference<byte[]> Value, int Length)> _longResponses = [];
+
+    // The file to which responses spill now, and the file of the current entry's other values.
     private WeakReference<StoreFile>? _responses;
     private StoreFile? _values;
     private long _reservedBytes;
-    private long _spilled;
+    private long _spilledSinceCollection;
     private uint _releases;
 
     /// <summary>Counts bytes that the entry wants to keep in memory; false when they must go to a file.</summary>
@@ -89,6 +94,10 @@ internal sealed class EntryMemory(string folder, long budget) : IDisposable
 
     public void Dispose() => _values?.Dispose();
 
+    /// <summary>
+    /// Counts a long value that a response keeps in memory. False if all such values together would exceed the budget,
+    /// or if it is not in an array whose lifetime can be tracked.
+    /// </summary>
     private bool TryRetainLongResponse(ReadOnlyMemory<byte> bytes)
     {
         _longResponses.RemoveAll(static response => !response.Value.TryGetTarget(out _));
@@ -106,10 +115,10 @@ internal sealed class EntryMemory(string folder, long budget) : IDisposable
 
     private ReadOnlyMemory<byte> Spill(StoreFile file, ReadOnlySpan<byte> bytes)
     {
-        _spilled += bytes.Length;
-        if (_spilled > SpilledBytesPerCollection)
+        _spilledSinceCollection += bytes.Length;
+        if (_spilledSinceCollection > SpilledBytesPerCollection)
         {
-            _spilled = 0;
+            _spilledSinceCollection = 0;
             GC.Collect();
         }
 
@@ -131,6 +140,7 @@ internal sealed class EntryMemory(string folder, long budget) : IDisposable
     private StoreFile Create()
     {
         var file = new StoreFile(folder, "entry.spill", FileMode.Create);
+        // Unlink the file at once. It stays usable while it is open, and a crash leaves nothing behind.
         file.Delete();
         return file;
     }

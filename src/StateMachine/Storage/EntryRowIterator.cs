@@ -1,17 +1,22 @@
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// Iterates over the rows of a range as the current entry sees them. It merges the stored rows with those that the
-/// entry has changed, which hide the stored ones.
+/// Iterates over the rows of a range as the log entry that is being applied sees them. It merges the stored rows with
+/// those that the entry has changed (the pending rows), which hide the stored ones.
 /// </summary>
 internal sealed class EntryRowIterator : IRowIterator
 {
     private readonly PendingRows _pending;
     private readonly ClearedRanges _cleared;
     private readonly bool _descending;
+
+    // Over the stored rows; null if the range is empty.
     private readonly Cursor? _cursor;
     private readonly List<ReadOnlyMemory<byte>> _pendingKeys = [];
     private bool _started;
+
+    // Whether the cursor is on a row, the index of the current or next pending key, and whether the current row is the
+    // pending one (_row) rather than the cursor's.
     private bool _hasStored;
     private int _next;
     private bool _onPending;
@@ -45,6 +50,7 @@ internal sealed class EntryRowIterator : IRowIterator
             return;
         }
 
+        // Prefix both bounds with the table. A key of the usual length fits on the stack.
         var from =
             start.Length <= FieldLimits.MaximumKeyLength
                 ? stackalloc byte[RowKey.UsualLength]
@@ -57,6 +63,7 @@ internal sealed class EntryRowIterator : IRowIterator
         to = to[..RowKey.Write(to, table, end)];
         if (end.IsEmpty)
         {
+            // There is no bound, so end at the first key after all of the table's.
             RowKey.MakeSuccessor(to);
         }
 
@@ -66,6 +73,7 @@ internal sealed class EntryRowIterator : IRowIterator
             _pendingKeys.Reverse();
         }
 
+        // The snapshot 0 reads the newest state.
         _cursor = new Cursor(database, Family.Rows, snapshot: 0, from, to);
     }
 
@@ -103,7 +111,7 @@ internal sealed class EntryRowIterator : IRowIterator
 
             if (!_onPending)
             {
-                // Skip a stored row that lies in a cleared range.
+                // Skip a stored row in a cleared range. RevisionOf is the revision that cleared it; 0 for none.
                 if (_cleared.Any && _cleared.RevisionOf(_cursor!.Key, RowRecord.RevisionOf(_cursor.Value)) > 0)
                 {
                     _hasStored = MoveStored();

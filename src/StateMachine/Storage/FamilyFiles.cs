@@ -18,15 +18,15 @@ internal readonly record struct FamilyFiles(long Bytes, long Entries, long Remov
         var properties = rocks.Property("rocksdb.aggregated-table-properties", family);
         return new FamilyFiles(
             (long)rocks.Number("rocksdb.live-sst-files-size", family),
-            Sum(properties, "# entries"),
-            Sum(properties, "# deletions"),
-            Sum(properties, "raw key size"),
-            Sum(properties, "raw value size")
+            NumberIn(properties, "# entries"),
+            NumberIn(properties, "# deletions"),
+            NumberIn(properties, "raw key size"),
+            NumberIn(properties, "raw value size")
         );
     }
 
     /// <summary>Extracts one number from a property's text: <c>name=number; …</c>.</summary>
-    private static long Sum(string properties, string name)
+    private static long NumberIn(string properties, string name)
     {
         foreach (var part in properties.AsSpan().Split(';'))
         {

@@ -14,10 +14,12 @@ internal sealed class FetchedRows(Database database)
     private const int MaxBytes = 512 << 10;
 
     private readonly PendingRows _rows = new();
+
+    /// <summary>The positions in <see cref="Bytes"/> of the keys that wait for the next batched lookup.</summary>
     private readonly Range[] _expected = new Range[BatchSize];
     private byte[]? _bytes;
-    private int _count;
-    private int _used;
+    private int _expectedCount;
+    private int _usedBytes;
 
     private byte[] Bytes => _bytes ??= GC.AllocateUninitializedArray<byte>(MaxBytes);
 
@@ -26,8 +28,8 @@ internal sealed class FetchedRows(Database database)
     {
         if (CopyToBuffer(rowKey) is { } keyRange)
         {
-            _expected[_count++] = keyRange;
-            if (_count == BatchSize)
+            _expected[_expectedCount++] = keyRange;
+            if (_expectedCount == BatchSize)
             {
                 Fetch();
             }
@@ -37,7 +39,7 @@ internal sealed class FetchedRows(Database database)
     /// <summary>Returns true if the row was prefetched. An absent row has no record.</summary>
     public bool TryGet(ReadOnlySpan<byte> rowKey, out PendingRow row)
     {
-        if (_count > 0)
+        if (_expectedCount > 0)
         {
             Fetch();
         }
@@ -48,7 +50,7 @@ internal sealed class FetchedRows(Database database)
     /// <summary>Empties the buffer if it is more than half full, for the next transaction's rows.</summary>
     public void ClearIfHalfFull()
     {
-        if (_used > MaxBytes / 2)
+        if (_usedBytes > MaxBytes / 2)
         {
             Clear();
         }
@@ -58,14 +60,14 @@ internal sealed class FetchedRows(Database database)
     public void Clear()
     {
         _rows.Clear();
-        _count = 0;
-        _used = 0;
+        _expectedCount = 0;
+        _usedBytes = 0;
     }
 
     private void Fetch()
     {
-        var keys = _expected.AsSpan(0, _count);
-        _count = 0;
+        var keys = _expected.AsSpan(0, _expectedCount);
+        _expectedCount = 0;
         Span<PinnedValue> found = stackalloc PinnedValue[keys.Length];
         try
         {
@@ -74,6 +76,7 @@ internal sealed class FetchedRows(Database database)
             {
                 if (!found[at].Found)
                 {
+                    // Remember that the row is absent, which saves a lookup too.
                     _rows.Set(Bytes.AsMemory(keys[at]), default);
                 }
                 else if (CopyToBuffer(found[at].Bytes) is { } record)
@@ -94,16 +97,18 @@ internal sealed class FetchedRows(Database database)
         }
     }
 
+    /// <summary>Appends bytes to the buffer and returns their position; null if they do not fit.</summary>
     private Range? CopyToBuffer(ReadOnlySpan<byte> bytes)
     {
-        if (!bytes.TryCopyTo(Bytes.AsSpan(_used)))
+        if (!bytes.TryCopyTo(Bytes.AsSpan(_usedBytes)))
         {
-            // Rows this long would be read twice, so no more are fetched.
-            _used = MaxBytes;
+            // Mark the buffer as full, so that no more rows are fetched. A record that does not fit has been read in
+            // vain, and is read again when it is needed.
+            _usedBytes = MaxBytes;
             return null;
         }
 
-        _used += bytes.Length;
-        return (_used - bytes.Length).._used;
+        _usedBytes += bytes.Length;
+        return (_usedBytes - bytes.Length).._usedBytes;
     }
 }

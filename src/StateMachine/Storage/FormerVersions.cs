@@ -3,9 +3,11 @@ using System.Buffers.Binary;
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// The rules of <see cref="Family.Former"/>, which stores a superseded version under the revision that replaced it. Its
-/// keys only increase, so inserts are fast and RocksDB seldom merges its files. A reader finds such a version by
-/// stepping back from a newer one.
+/// The rules of <see cref="Family.Former"/>, the RocksDB column family that stores a superseded version under the
+/// revision that replaced it. Its keys only increase, so inserts are fast and RocksDB seldom merges its files. A reader
+/// finds such a version by stepping back from a newer one: if the current version was written at revision 20, the
+/// previous one is stored under 20. Other superseded versions are in <see cref="Family.History"/>, which is ordered by
+/// row.
 /// </summary>
 internal static class FormerVersions
 {
@@ -18,7 +20,8 @@ internal static class FormerVersions
     public const int MaxRowLength = 32 << 10;
 
     /// <summary>
-    /// Whether a replaced version belongs in this family. The last version before a row is deleted never does.
+    /// Whether a replaced version belongs in this family. It does only if the next version directly continues the same
+    /// row, because a reader must be able to step back from there. So the last version before a delete never does.
     /// </summary>
     /// <param name="before">The version that is replaced.</param>
     /// <param name="after">The version that replaces it.</param>
@@ -30,7 +33,10 @@ internal static class FormerVersions
         && before.Version % Stride != 0
         && length <= MaxRowLength;
 
-    /// <summary>Writes a key: the replacing revision:u64 (big-endian), then the row's key.</summary>
+    /// <summary>
+    /// Writes a key into a reusable buffer, which grows as needed: the replacing revision:u64 (big-endian), then the
+    /// row's key.
+    /// </summary>
     public static ReadOnlySpan<byte> KeyOf(scoped ref byte[] memory, long replacedAt, scoped ReadOnlySpan<byte> rowKey)
     {
         RowKey.EnsureCapacity(ref memory, sizeof(long) + rowKey.Length);

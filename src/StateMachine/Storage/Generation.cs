@@ -10,13 +10,14 @@ internal sealed class Generation : IDisposable
     private readonly TableSizes _sizes;
     private readonly RowChanges _changes;
     private readonly OutcomeRecords _outcomes;
-    private long _flushedAccess;
+    private long _accessChangesAtFlush;
 
     private Generation(Database database, in AppliedPosition start, long floor)
     {
         Database = database;
         Start = start;
-        // From format 3 on, most superseded versions go to the column family Former, which is faster to write.
+        // In stores of format 3 or later, most superseded versions go to the column family Former, which is faster to
+        // write than the history.
         database.UsesFormer = StoreFormat.UsesFormer(database);
         _batch = new EntryBatch(database, database.Options.EntryBytes);
         Memory = new EntryMemory(database.Folder, database.Options.EntryBytes);
@@ -26,7 +27,7 @@ internal sealed class Generation : IDisposable
         Counts = new CountIndex(database, start.Revision);
         _outcomes = new OutcomeRecords(database, _batch, Memory);
         Application = new EntryApplication(_changes, _outcomes);
-        _flushedAccess = AccessChanges;
+        _accessChangesAtFlush = AccessChanges;
     }
 
     /// <summary>The database. A reader must first take a reference to it.</summary>
@@ -41,9 +42,12 @@ internal sealed class Generation : IDisposable
     /// <summary>The cleared ranges whose rows have not yet moved to the history.</summary>
     public ClearedRanges Cleared => _changes.Cleared;
 
-    /// <summary>The count index. Its thread may use it while it has a view of the folder.</summary>
+    /// <summary>
+    /// The index that counts ranges without a scan. The thread that builds it may use it while it has a read view.
+    /// </summary>
     public CountIndex Counts { get; }
 
+    /// <summary>Applies the transactions of an entry.</summary>
     public EntryApplication Application { get; }
 
     /// <summary>The memory of the entry that is being applied.</summary>
@@ -55,6 +59,7 @@ internal sealed class Generation : IDisposable
     /// <summary>The outcomes stored under idempotency keys.</summary>
     public OutcomeRecords Outcomes => _outcomes;
 
+    /// <summary>A counter that rises whenever a token or a table without a leader changes.</summary>
     private long AccessChanges => Application.TokenChanges + Application.LeaderlessChanges;
 
     /// <summary>Opens a folder.</summary>
@@ -90,9 +95,11 @@ internal sealed class Generation : IDisposable
     {
         Span<byte> record = stackalloc byte[MetaRecords.PositionLength];
         MetaRecords.WritePosition(record, position);
+        // Complete adds a part's pending state to the batch. Accept confirms it in memory, once the batch is written.
         _outcomes.Complete();
         _sizes.Complete(position.Revision);
         _batch.Put(Family.Meta, MetaRecords.AppliedKey, record);
+        // The argument is the store format that the features in use require.
         _batch.Write(StoreFormat.Of(_changes.UsesFormer, _changes.HasProgress));
         _changes.Accept(position.Revision);
         _outcomes.Accept();
@@ -102,14 +109,15 @@ internal sealed class Generation : IDisposable
     /// <summary>
     /// Flushes the store when a token or a table without a leader has changed, before the change becomes visible. After
     /// a crash a node applies its log only once a leader confirms it, but it serves some requests without a leader.
+    /// Without the flush, it could then accept a revoked token, or serve a dropped table.
     /// </summary>
     public void FlushAccessChanges()
     {
         // A flush that hits a full disk is fatal to the store, so in that case leave it to a later entry.
-        if (AccessChanges != _flushedAccess && Database.HasSpaceToFlush())
+        if (AccessChanges != _accessChangesAtFlush && Database.HasSpaceToFlush())
         {
             Database.Flush();
-            _flushedAccess = AccessChanges;
+            _accessChangesAtFlush = AccessChanges;
         }
     }
 

@@ -57,9 +57,14 @@ internal sealed class HistoryIterator : IPastRows
 
     private ReadOnlySpan<byte> Group => _seekKey.AsSpan(0, _groupLength);
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Moves to the next row that existed at the revision and comes before <paramref name="bound"/>. The caller merges
+    /// these rows with the current ones, and passes the next current row's key, or empty for none.
+    /// </summary>
+    /// <returns>False if there is none. There may still be one before a later bound.</returns>
     public bool NextBefore(ReadOnlySpan<byte> bound)
     {
+        // Encode the bound as a group, so that it can be compared with the cursor's keys.
         var maxLength = HistoryKey.MaxLengthFor(bound);
         var limit = maxLength <= HistoryKey.UsualLength ? stackalloc byte[HistoryKey.UsualLength] : new byte[maxLength];
         limit = bound.IsEmpty ? default : limit[..HistoryKey.WriteGroup(limit, bound)];
@@ -75,7 +80,8 @@ internal sealed class HistoryIterator : IPastRows
         _isOnReturnedRow = false;
         while (_isCursorValid)
         {
-            // Stop at a row beyond the bound. Skip the bound's own row, because the caller handles it.
+            // The order is negative for a row before the bound, in the scan's direction. Stop at a row beyond the
+            // bound. Skip the bound's own row, because the caller handles it.
             var order = limit.IsEmpty
                 ? -1
                 : HistoryKey.GroupOf(_cursor.Key).SequenceCompareTo(limit) * (_descending ? -1 : 1);
@@ -149,7 +155,7 @@ internal sealed class HistoryIterator : IPastRows
         RowKey.EnsureCapacity(ref _key, _groupLength);
         Group[..prefix].CopyTo(_key);
         _keyLength = prefix + HistoryKey.ReadKey(_key.AsSpan(prefix), Group);
-        return !_isLookedUp || _lookup.FindAt(_key.AsSpan(0, _keyLength), RowMetadata.None, _revision);
+        return !_isLookedUp || _lookup.FindAt(_key.AsSpan(0, _keyLength), current: RowMetadata.None, _revision);
     }
 
     /// <summary>Moves the cursor to the next row in the scan's direction; false if there is none.</summary>
@@ -157,7 +163,7 @@ internal sealed class HistoryIterator : IPastRows
     {
         if (_descending)
         {
-            // The group itself sorts before all its versions and is no key.
+            // The bare group is not a stored key, and sorts before all its versions. So this lands on the previous row.
             return _cursor.AtOrBefore(Group);
         }
 

@@ -14,7 +14,8 @@ internal static class HistoryKey
     public const int RevisionLength = 8;
 
     /// <summary>
-    /// The maximum length for a row whose key is within <see cref="FieldLimits.MaximumKeyLength"/>, as nearly all are.
+    /// The maximum length for a row whose key is within <see cref="FieldLimits.MaximumKeyLength"/>, as nearly all are:
+    /// the table with its length, the key if every byte is escaped, the terminator, and the revision.
     /// </summary>
     public const int UsualLength =
         1 + FieldLimits.MaximumTableLength + (2 * FieldLimits.MaximumKeyLength) + 2 + RevisionLength;
@@ -43,10 +44,14 @@ internal static class HistoryKey
         return length;
     }
 
-    /// <summary>Writes a bound: at or before every version of that row and of all rows after it.</summary>
+    /// <summary>
+    /// Writes a bound: a row's group without the terminator. It sorts before every version of that row and of all rows
+    /// after it.
+    /// </summary>
     /// <returns>Its length.</returns>
     public static int WriteBound(Span<byte> target, ReadOnlySpan<byte> rowKey)
     {
+        // A row key starts with the table and its length, which are copied unchanged. The rest is escaped.
         var key = RowKey.KeyOf(rowKey);
         var length = rowKey.Length - key.Length;
         rowKey[..length].CopyTo(target);
@@ -96,6 +101,7 @@ internal static class HistoryKey
     /// <returns>The key's length.</returns>
     public static int ReadKey(Span<byte> target, ReadOnlySpan<byte> group)
     {
+        // Leave out the length byte, the table and the terminator.
         var escaped = group[(1 + group[0])..^2];
         var length = 0;
         while (true)
@@ -109,6 +115,7 @@ internal static class HistoryKey
                 return length;
             }
 
+            // The zero was copied. Skip it and the 0xFF that escapes it.
             escaped = escaped[(zero + 2)..];
         }
     }

@@ -3,7 +3,8 @@ namespace RaftCluster.StateMachine.Storage;
 /// <summary>
 /// Looks up superseded versions of single rows. They are in two column families. <see cref="Family.History"/> is
 /// ordered by row, so it can be searched directly. <see cref="Family.Former"/> stores a version under the revision that
-/// replaced it, so it is reached by stepping back from a newer version.
+/// replaced it, so it is reached by stepping back from a newer version. A store of the older format has only the
+/// first family.
 /// </summary>
 /// <param name="view">The view to read in.</param>
 /// <param name="end">
@@ -16,7 +17,9 @@ internal sealed class HistoryLookup(ReadView view, byte[]? end = null) : IDispos
     private byte[] _seekKey = [];
     private bool _disposed;
 
-    /// <summary>The record that was found; valid until the next search.</summary>
+    /// <summary>
+    /// The record that was found, by a point lookup (which pins it) or else by the cursor; valid until the next search.
+    /// </summary>
     public ReadOnlySpan<byte> Value => _pinned.Found ? _pinned.Bytes : History.Value;
 
     private Cursor History
@@ -63,6 +66,7 @@ internal sealed class HistoryLookup(ReadView view, byte[]? end = null) : IDispos
         _cursor?.Dispose();
     }
 
+    /// <summary>Finds the version that was the newest at a revision, if it is in <see cref="Family.Former"/>.</summary>
     private bool FindFormer(ReadOnlySpan<byte> rowKey, in RowMetadata current, long revision)
     {
         if (!view.Database.UsesFormer)
@@ -93,6 +97,7 @@ internal sealed class HistoryLookup(ReadView view, byte[]? end = null) : IDispos
     {
         for (var stepsLeft = maxSteps; stepsLeft > 0; stepsLeft--)
         {
+            // Version 1 has no predecessor, and a row that was created after the revision did not exist then.
             var hasEarlierVersion = from.Version > 1 && from.Created <= revision;
             if (!hasEarlierVersion || !PinFormer(rowKey, from.Revision))
             {
@@ -109,6 +114,10 @@ internal sealed class HistoryLookup(ReadView view, byte[]? end = null) : IDispos
         return false;
     }
 
+    /// <summary>
+    /// Builds a version's key in the History family: the group, a prefix that all versions of the row share, and the
+    /// revision. It is valid until the next key is built.
+    /// </summary>
     private ReadOnlySpan<byte> HistoryKeyOf(ReadOnlySpan<byte> rowKey, long revision)
     {
         var group = HistoryKey.WriteGroup(ref _seekKey, rowKey);

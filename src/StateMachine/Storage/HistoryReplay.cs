@@ -5,11 +5,13 @@ using RaftCluster.StateMachine.Replay;
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// Advances a store by replaying what another store of the same history has recorded since. Afterwards both are equal,
-/// except for how much old history they retain. Not thread-safe; no other store may have the folder open.
+/// Advances a store by replaying what another store of the same history has recorded since, as when an incremental
+/// backup is restored. Afterwards both are equal, except for how much old history they retain. Not thread-safe; no
+/// other store may have the folder open.
 /// </summary>
 public sealed class HistoryReplay : IDisposable
 {
+    // The open database; the part that replays changes of rows; and the part that restores subscriptions' progress.
     private readonly Generation _generation;
     private readonly RecordedApplication _application;
     private readonly ProgressReplay _progress;
@@ -54,6 +56,7 @@ public sealed class HistoryReplay : IDisposable
     )
     {
         _application.Write(operation, new RowId(table, key), version, contentType, value);
+        // The transaction is not committed yet, so its revision is the next one.
         _progress.OnWrite(table, key, value, Position.Revision + 1);
     }
 
@@ -138,7 +141,7 @@ public sealed class HistoryReplay : IDisposable
         }
     }
 
-    /// <summary>Finishes the complete replay of one increment. Another may follow.</summary>
+    /// <summary>Finishes the complete replay of one incremental backup. Another may follow.</summary>
     /// <param name="position">The other store's position.</param>
     /// <param name="floor">The oldest revision that can be read there.</param>
     /// <exception cref="HistoryMismatchException">This store has not arrived at that position.</exception>
@@ -157,6 +160,8 @@ public sealed class HistoryReplay : IDisposable
             );
         }
 
+        // The other store may be further in the log, because entries that change no row are not replayed. It can't be
+        // behind.
         if (Position.Index > position.Index || Position.Term > position.Term || Position.Time > position.Time)
         {
             throw new HistoryMismatchException(
@@ -169,7 +174,10 @@ public sealed class HistoryReplay : IDisposable
         _progress.End();
     }
 
-    /// <summary>Finishes a partial replay at the current position.</summary>
+    /// <summary>
+    /// Finishes a replay that stops before the backup's end. Subscriptions whose position can't be told at this point
+    /// get an unknown one.
+    /// </summary>
     /// <exception cref="StorageException">The disk failed.</exception>
     public void Stop()
     {
@@ -186,6 +194,10 @@ public sealed class HistoryReplay : IDisposable
     /// </summary>
     public void Dispose() => _generation.Dispose();
 
+    /// <summary>
+    /// Writes the pending changes in one batch, and then discards them, also after a failure. With the current
+    /// <see cref="Position"/>, it stores records without creating a revision.
+    /// </summary>
     private void Commit(in AppliedPosition position)
     {
         try

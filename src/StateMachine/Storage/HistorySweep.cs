@@ -12,6 +12,11 @@ namespace RaftCluster.StateMachine.Storage;
 /// <remarks>
 /// A change at the floor stays, with the version it superseded, because the feed shows the previous value. A crash only
 /// leaves more to sweep, because a change is deleted after, or together with, the versions that it names.
+/// <para>
+/// An old version is in one of two RocksDB column families. <c>History</c> has it under its row and its own revision,
+/// and <c>Former</c> under the revision that replaced it. A cleared range is one whose rows were all deleted by a
+/// single change. They move to the history later, in small steps.
+/// </para>
 /// </remarks>
 internal sealed class HistorySweep(Database database)
 {
@@ -24,7 +29,7 @@ internal sealed class HistorySweep(Database database)
     private byte[] _formerKey = [];
 
     // All changes before this revision have been deleted.
-    private long _next;
+    private long _nextRevision;
 
     /// <summary>The folder that it sweeps.</summary>
     public Database Database => database;
@@ -44,9 +49,10 @@ internal sealed class HistorySweep(Database database)
         var removed = 0L;
         Span<byte> from = stackalloc byte[8];
         Span<byte> to = stackalloc byte[8];
-        BinaryPrimitives.WriteInt64BigEndian(from, _next);
-        BinaryPrimitives.WriteInt64BigEndian(to, Math.Max(_next, floor));
+        BinaryPrimitives.WriteInt64BigEndian(from, _nextRevision);
+        BinaryPrimitives.WriteInt64BigEndian(to, Math.Max(_nextRevision, floor));
         using var batch = new WriteBatch();
+        // The change log's keys are revisions. Snapshot 0 reads the newest state.
         using var cursor = new Cursor(database, Family.Changes, snapshot: 0, from, to);
         for (
             var isValid = cursor.First();
@@ -65,7 +71,7 @@ internal sealed class HistorySweep(Database database)
 
             removed += RemoveVersions(batch, revision, cursor.Value);
             database.Delete(batch, Family.Changes, cursor.Key);
-            _next = revision + 1;
+            _nextRevision = revision + 1;
             removed++;
             WriteIfFull(batch);
         }
@@ -90,11 +96,16 @@ internal sealed class HistorySweep(Database database)
         using var cursor = new Cursor(database, Family.Changes, snapshot: 0, from, to);
         if (cursor.First() && !stop.IsCancellationRequested)
         {
+            // The tombstones stay: they belong to the floor, which can still be read.
             RemoveVersions(batch, floor, cursor.Value, withTombstones: false);
             Write(batch);
         }
     }
 
+    /// <summary>
+    /// Deletes the versions that one revision superseded, as its record in the change log lists them, and returns how
+    /// many.
+    /// </summary>
     private long RemoveVersions(WriteBatch batch, long revision, ReadOnlySpan<byte> record, bool withTombstones = true)
     {
         var removed = 0L;
@@ -109,13 +120,15 @@ internal sealed class HistorySweep(Database database)
 
             var length = RowKey.Write(ref _rowKey, changes.Table, changes.Key);
             var rowKey = _rowKey.AsSpan(0, length);
-            var group = HistoryKey.WriteGroup(ref _historyKey, rowKey);
+            // The group is the key prefix that all versions of the row share in the History family.
+            var groupLength = HistoryKey.WriteGroup(ref _historyKey, rowKey);
+            // Previous is the revision of the superseded version; 0 if this change created the row.
             if (changes.Previous > 0)
             {
                 // An updated version may be in the Former family. A deleted one is always in the History family.
                 if (changes.Kind == ChangeOperation.Delete || !TryRemoveFormer(batch, revision, rowKey))
                 {
-                    Remove(batch, group, changes.Previous);
+                    RemoveFromHistory(batch, groupLength, changes.Previous);
                 }
 
                 removed++;
@@ -123,7 +136,7 @@ internal sealed class HistorySweep(Database database)
 
             if (withTombstones && changes.Kind == ChangeOperation.Delete)
             {
-                Remove(batch, group, revision);
+                RemoveFromHistory(batch, groupLength, revision);
                 removed++;
             }
 
@@ -162,6 +175,10 @@ internal sealed class HistorySweep(Database database)
         return removed;
     }
 
+    /// <summary>
+    /// Deletes the version that a revision replaced from the Former family; false if it is not there. An older store
+    /// does not use that family.
+    /// </summary>
     private bool TryRemoveFormer(WriteBatch batch, long revision, ReadOnlySpan<byte> rowKey)
     {
         var key = FormerVersions.KeyOf(ref _formerKey, revision, rowKey);
@@ -174,11 +191,12 @@ internal sealed class HistorySweep(Database database)
         return former.Found;
     }
 
-    private void Remove(WriteBatch batch, int group, long revision) =>
+    /// <summary>Deletes one version of the row whose group is at the start of <see cref="_historyKey"/>.</summary>
+    private void RemoveFromHistory(WriteBatch batch, int groupLength, long revision) =>
         database.Delete(
             batch,
             Family.History,
-            _historyKey.AsSpan(0, HistoryKey.WriteRevision(_historyKey, group, revision))
+            _historyKey.AsSpan(0, HistoryKey.WriteRevision(_historyKey, groupLength, revision))
         );
 
     private void WriteIfFull(WriteBatch batch)

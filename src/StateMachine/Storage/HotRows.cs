@@ -108,8 +108,10 @@ internal sealed class HotRows
     /// <summary>Forgets a row.</summary>
     public void Remove(ReadOnlySpan<byte> rowKey) => ClearSlot(Find(rowKey, out _));
 
+    /// <summary>The index of the first slot in the set that a hash selects.</summary>
     private static int SetOf(ulong hash) => (int)(hash % Sets) * SlotsPerSet;
 
+    /// <summary>The top 16 bits of a hash, but never the tag of an empty slot.</summary>
     private static ushort TagOf(ulong hash) => (ushort)Math.Max(hash >> 48, NoRow + 1);
 
     /// <summary>Remembers the write of a row whose set is full.</summary>
@@ -133,6 +135,7 @@ internal sealed class HotRows
         return false;
     }
 
+    /// <summary>Empties a slot. It does nothing for -1, which is a row that is not cached.</summary>
     private void ClearSlot(int at)
     {
         if (at >= 0)

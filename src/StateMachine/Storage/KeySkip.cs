@@ -28,7 +28,10 @@ internal sealed class KeySkip : IDisposable
         return cover is [.., var last] && last.End >= revision ? new KeySkip(view, cover) : null;
     }
 
-    /// <summary>The nearest key of any run, starting at a row key in the scan's direction; null for none.</summary>
+    /// <summary>
+    /// The nearest key of any run, starting at a row key in the scan's direction; null for none. The scan can jump
+    /// there, because the rows in between were inserted later.
+    /// </summary>
     public byte[]? Nearest(ReadOnlySpan<byte> rowKey, bool descending)
     {
         byte[]? nearest = null;
@@ -80,8 +83,8 @@ internal sealed class KeySkip : IDisposable
             }
         }
 
-        // If that block has no such key, the result is the last key of the block before it, which is stored under that
-        // key.
+        // If that block has no such key, the result is the last key of the block before it. That block need not be
+        // loaded, because it is stored under the run's name followed by exactly that key.
         return last is null && _blocks.AtOrBefore([.. name, .. rowKey]) && _blocks.Key.StartsWith(name)
             ? _blocks.Key[name.Length..].ToArray()
             : last;

@@ -12,7 +12,11 @@ namespace RaftCluster.StateMachine.Storage;
 /// </summary>
 internal sealed class LeaseIndex
 {
+    /// <summary>The bytes of the lease id with which each key starts.</summary>
     public const int LeaseLength = 8;
+
+    /// <summary>The snapshot handle that makes a cursor read the newest state.</summary>
+    private const nint NoSnapshot = 0;
 
     private static readonly Comparer<byte[]> ByBytes = Comparer<byte[]>.Create(
         static (left, right) => left.AsSpan().SequenceCompareTo(right)
@@ -20,35 +24,41 @@ internal sealed class LeaseIndex
 
     private readonly Database _database;
     private readonly EntryBatch _batch;
+
+    // The current entry's changes, which are not in the database yet: true if a key is added, false if removed.
     private readonly SortedDictionary<byte[], bool> _pending = new(ByBytes);
 
-    // The row counts of leases that got rows since the store was opened. Each is counted once, and then updated.
+    // A cache of row counts by lease. CountOf scans a lease's rows once, and Set keeps the count current.
     private readonly Dictionary<long, long> _counts = [];
 
     public LeaseIndex(Database database, EntryBatch batch)
     {
         _database = database;
         _batch = batch;
-        using var cursor = new Cursor(database, Family.LeaseRows, snapshot: 0, [], []);
+        using var cursor = new Cursor(database, Family.LeaseRows, NoSnapshot, from: [], to: []);
         IsInUse = cursor.First();
     }
 
-    /// <summary>Whether any row is listed, or has been since the store was opened.</summary>
+    /// <summary>
+    /// Whether the index has a row, or has had one since the store was opened. If not, scans are skipped.
+    /// </summary>
     public bool IsInUse { get; private set; }
 
     /// <summary>Writes the prefix that all keys of a lease share.</summary>
     public static void WritePrefix(Span<byte> target, long lease) =>
         BinaryPrimitives.WriteInt64BigEndian(target, lease);
 
-    /// <summary>The key of the row that is listed.</summary>
+    /// <summary>The row key within a key of this index.</summary>
     public static ReadOnlySpan<byte> RowKeyOf(ReadOnlySpan<byte> key) => key[LeaseLength..];
 
     /// <summary>Adds a row to a lease's list, or removes it.</summary>
     public void Set(long lease, in RowId row, bool listed)
     {
+        // A row key takes one byte besides its table's name and its key.
         var key = new byte[LeaseLength + 1 + row.Table.Length + row.Key.Length];
         WritePrefix(key, lease);
         RowKey.Write(key.AsSpan(LeaseLength), row.Table, row.Key);
+        // A cached count changes only if the row is really added or removed.
         if (_counts.TryGetValue(lease, out var count) && IsListed(key) != listed)
         {
             _counts[lease] = listed ? count + 1 : count - 1;
@@ -99,7 +109,7 @@ internal sealed class LeaseIndex
         WritePrefix(from, lease);
         WritePrefix(to, lease + 1);
         var keys = new SortedSet<byte[]>(ByBytes);
-        using (var cursor = new Cursor(_database, Family.LeaseRows, snapshot: 0, from, to))
+        using (var cursor = new Cursor(_database, Family.LeaseRows, NoSnapshot, from, to))
         {
             for (var isValid = cursor.First(); isValid; isValid = cursor.Next())
             {
@@ -134,7 +144,7 @@ internal sealed class LeaseIndex
         }
 
         var keys = new SortedSet<byte[]>(ByBytes);
-        using (var cursor = new Cursor(_database, Family.LeaseRows, snapshot: 0, [], []))
+        using (var cursor = new Cursor(_database, Family.LeaseRows, NoSnapshot, from: [], to: []))
         {
             for (var isValid = cursor.First(); isValid; isValid = cursor.Next())
             {

@@ -2,7 +2,8 @@ namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
 /// Divides the heap's size among RocksDB, the program, consensus and requests. In a container the heap is three
-/// quarters of the limit; the last quarter is for code, stacks, sockets and RocksDB's write buffers.
+/// quarters of the limit; the last quarter is for code, stacks, sockets and RocksDB's write buffers. All values are
+/// bytes, unless they are described as a number.
 /// </summary>
 /// <param name="Heap">The heap's size in bytes.</param>
 public sealed record MemoryPlan(long Heap)
@@ -51,17 +52,20 @@ public sealed record MemoryPlan(long Heap)
         );
 
     /// <summary>
-    /// The maximum number of values, names and brackets in one JSON body. Each takes 12 bytes when parsed.
+    /// The maximum number of values, names and brackets in one JSON body. Each takes 12 bytes when parsed, and all
+    /// together may take 1/48 of the heap.
     /// </summary>
     public long JsonTokens => Heap / 48 / 12;
 
     /// <summary>The maximum bytes of the rows that one transaction puts.</summary>
     public long TransactionRows => Math.Clamp(Heap / 48, 8 * MiB, 64 * MiB);
 
-    /// <summary>The maximum number of elements and members of a merged row.</summary>
+    /// <summary>The maximum number of elements and members of a merged row: one for each 16 KiB of heap.</summary>
     public long MergedItems => Heap >> 14;
 
-    /// <summary>The maximum bytes of marks that a sweep of tombstones holds.</summary>
+    /// <summary>
+    /// The maximum number of tombstones that one pass of a tombstone sweep remembers, at eight bytes each.
+    /// </summary>
     public long SweepMarks => Math.Min(Heap / 512, 8 * MiB);
 
     /// <summary>How far a connection from another node reads ahead.</summary>

@@ -41,6 +41,8 @@ public static class MemoryReturn
     private static long _garbageSinceCollection;
     private static long _bytesSinceTrim;
     private static long _largeObjectsAfterCollection;
+
+    // The total that the process had allocated when it started the last background collection.
     private static long _allocatedAtBackground;
 
     /// <summary>
@@ -62,6 +64,12 @@ public static class MemoryReturn
         }
     }
 
+    /// <summary>
+    /// Whether the heap's limit is so small that saving memory matters more than speed. This does not depend on how
+    /// much is in use.
+    /// </summary>
+    private static bool HasLittleMemory => NativeHeap.IsMemoryShort;
+
     private static long HeapLimit => 8 * _garbageThreshold;
 
     private static long LargeObjects => GC.GetGCMemoryInfo().GenerationInfo[LargeObjectHeap].SizeAfterBytes;
@@ -76,7 +84,7 @@ public static class MemoryReturn
         var hasMuchGarbage =
             allocatedMuch && Interlocked.Add(ref _garbageSinceCollection, allocated) > _garbageThreshold;
         var isLong = length + allocated > MaxShortLength;
-        var isDue = hasMuchGarbage || (isLong && NativeHeap.IsMemoryShort && HaveLargeObjectsGrown());
+        var isDue = hasMuchGarbage || (isLong && HasLittleMemory && HaveLargeObjectsGrown());
         if (isDue && IsCollectionQuick)
         {
             Collect();
@@ -98,7 +106,7 @@ public static class MemoryReturn
     /// </param>
     public static void CollectIfNearLimit(long length)
     {
-        if (length <= MaxShortLength || !NativeHeap.IsMemoryShort)
+        if (length <= MaxShortLength || !HasLittleMemory)
         {
             return;
         }
@@ -134,7 +142,7 @@ public static class MemoryReturn
     /// <param name="length">Its length.</param>
     public static void AfterRecord(long length)
     {
-        if (length <= MaxShortLength || !NativeHeap.IsMemoryShort)
+        if (length <= MaxShortLength || !HasLittleMemory)
         {
             return;
         }

@@ -3,25 +3,26 @@ using System.Buffers.Binary;
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// What the family <see cref="Family.Meta"/> holds, by key:
+/// Encodes and decodes the store's metadata. The RocksDB column family <see cref="Family.Meta"/> holds, by key:
 /// <code>
-/// "format"  = the store's format:u8 (2; 3 since rows were first removed together; 4 since the first subscription)
+/// "format"  = the store's format:u8 (2 at first, 3 once it may have cleared ranges, 4 once it has a subscription)
 /// "applied" = format:u8 (1), index:i64, term:i64, revision:i64, time:i64, state hash:16 bytes (big-endian)
 /// "floor"   = format:u8 (1), oldest revision that can be read:i64
 /// "keys"    = format:u8 (1), outcomes kept under idempotency keys:i64, the bytes of their records:i64;
 ///             none before the first one
 /// "size:", table name = format:u8 (1), rows:i64, bytes of their keys and values:i64
-/// "cleared:", revision:u64 = see <see cref="ClearedRange"/>
-/// "count:", "tally:" = see <see cref="CountRun"/>
+/// "cleared:", revision:u64 (big-endian, to sort) = rows that were removed at once: see <see cref="ClearedRange"/>
+/// "count:", "tally:" = the index that counts rows: see <see cref="CountRun"/>
 /// "note:", name = see <see cref="Notes"/>
-/// "progress:", part:u8, subscription = see <see cref="ProgressRecord"/>
+/// "progress:", part:u8, subscription = its progress: see <see cref="ProgressRecord"/>
 /// "journal" = offset:i64 of the next step of the <see cref="EntryJournal"/>; only while an entry is partly written
-/// "sizes" = format:u8 (1), revision:i64 up to which those are right
+/// "sizes" = format:u8 (1), revision:i64 up to which the "size:" records are up to date
 /// </code>
 /// All other numbers are little-endian.
 /// </summary>
 internal static class MetaRecords
 {
+    /// <summary>The first byte of the records. It is unrelated to the store's format under the key "format".</summary>
     public const byte Format = 1;
     public const int PositionLength = 1 + (4 * 8) + 16;
     public const int FloorLength = 1 + 8;

@@ -4,7 +4,8 @@ using RaftCluster.StateMachine.Idempotency;
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// The outcome records in <see cref="Family.Keys"/>, with the current entry's changes, indexed by key and by time:
+/// The outcome records in <see cref="Family.Keys"/>, with the changes of the log entry that is being applied.
+/// They are indexed by key and by time:
 /// <code>
 /// 0x01, key                     = record
 /// 0x02, time:u64 (big-endian), key = length of the record:u32 (little-endian)
@@ -28,14 +29,15 @@ internal sealed class OutcomeRecords : IOutcomeRecords
     private readonly EntryBatch _batch;
     private readonly EntryMemory _memory;
 
-    // The current entry's changes: records by key (null if removed), and the keys added to and removed from the index
-    // by time.
+    // The current entry's changes: records by key (null if removed), and the keys added to the index by time (with
+    // their records' lengths) and removed from it. Reads need them, because the batch is not in the database yet.
     private readonly Dictionary<ReadOnlyMemory<byte>, ReadOnlyMemory<byte>?> _changed = new(KeysByBytes.Instance);
     private readonly Dictionary<ReadOnlyMemory<byte>, int> _added = new(KeysByBytes.Instance);
     private readonly HashSet<ReadOnlyMemory<byte>> _removed = new(KeysByBytes.Instance);
     private long _earliestAddedTime = long.MaxValue;
 
-    // A read-ahead queue of the oldest stored records. It has all that come before _nextFrom.
+    // A read-ahead queue of the oldest stored records. It has all that come before _nextFrom, the key in the index by
+    // time at which the next read starts.
     private readonly Queue<OutcomeRecordInfo> _oldest = new();
     private byte[] _nextFrom = [ByTime];
 
@@ -108,6 +110,7 @@ internal sealed class OutcomeRecords : IOutcomeRecords
         _now = (_now.Count - 1, _now.Bytes - record.Length);
     }
 
+    /// <summary>The oldest record, including the current entry's changes; null if there is none.</summary>
     public OutcomeRecordInfo? Oldest()
     {
         var stored = OldestStored();
@@ -230,13 +233,16 @@ internal sealed class OutcomeRecords : IOutcomeRecords
         }
     }
 
+    // Fills the read-ahead queue, and returns whether it has any record.
     private bool ReadMore()
     {
+        // The snapshot 0 means the newest state.
         using var cursor = new Cursor(_database, Family.Keys, snapshot: 0, _nextFrom, EndOfTimeIndex);
         for (var isValid = cursor.First(); isValid && _oldest.Count < ReadAhead; isValid = cursor.Next())
         {
             Invariant.Holds(cursor.Value.Length == 4, "a kept record's length is there");
             _oldest.Enqueue(Read(cursor.Key, BinaryPrimitives.ReadInt32LittleEndian(cursor.Value)));
+            // A key followed by a zero byte is the lowest key after it.
             _nextFrom = [.. cursor.Key, 0];
         }
 

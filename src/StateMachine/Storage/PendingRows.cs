@@ -48,6 +48,7 @@ internal sealed class PendingRows
         var end = to.ToArray();
         foreach (var key in _inOrder.GetViewBetween(from.ToArray(), end))
         {
+            // The view includes its upper bound, but the range does not.
             if (!key.Span.SequenceEqual(end))
             {
                 keys.Add(key);

@@ -4,9 +4,9 @@ using RaftCluster.StateMachine.Subscriptions;
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// Restores the records of subscriptions during a replay. An incremental backup has them only as of its end. A replay
-/// that stops earlier must not use those: they would mark events as finished whose effects or dead letters are not
-/// restored.
+/// Restores the records of subscriptions (the delivery position and the webhook's secrets, which are stored outside the
+/// rows) while a backup's changes are replayed. An incremental backup has them only as of its end. A replay that stops
+/// earlier must not use those: they would mark events as finished whose effects or dead letters are not restored.
 /// </summary>
 /// <param name="changes">The store.</param>
 internal sealed class ProgressReplay(RowChanges changes)
@@ -14,6 +14,7 @@ internal sealed class ProgressReplay(RowChanges changes)
     private static readonly byte[] _definitions = Encoding.UTF8.GetBytes(SystemTables.Subscriptions);
     private static readonly byte[] _info = Encoding.UTF8.GetBytes(SystemTables.SubscriptionInfo);
 
+    // The subscriptions whose definition was written since the end of the last backup.
     private readonly HashSet<string> _redefined = [];
 
     /// <summary>Called for each row that the replay writes.</summary>
@@ -21,20 +22,21 @@ internal sealed class ProgressReplay(RowChanges changes)
     {
         if (table.AsSpan().SequenceEqual(_definitions))
         {
-            // The old secrets may be for another receiver.
+            // The subscription was redefined. Remove its secrets, because they may be for another receiver.
             var name = Encoding.UTF8.GetString(key);
             changes.SaveProgress(name, ProgressPart.Secrets, record: null);
             _ = _redefined.Add(name);
         }
         else if (table.AsSpan().SequenceEqual(_info) && SubscriptionStart.NameOf(key) is { } name)
         {
+            // This row records where the subscription was started or rewound to, so its position is reset to that.
             var created = changes.Find(_definitions, Encoding.UTF8.GetBytes(name)).Created;
             var start = SubscriptionStart.Read(value).ToProgress(cluster: 0);
             changes.SaveProgress(name, ProgressPart.Position, new ProgressRecord(created, revision, start.ToArray()));
         }
     }
 
-    /// <summary>Called for each row that the replay removes.</summary>
+    /// <summary>Called for each row that the replay removes. A deleted subscription loses all its records.</summary>
     public void OnRemove(byte[] table, byte[] key)
     {
         foreach (var part in table.AsSpan().SequenceEqual(_definitions) ? ProgressRecord.Parts : [])
@@ -46,7 +48,8 @@ internal sealed class ProgressReplay(RowChanges changes)
     /// <summary>Stores a record from the backup's end, if it is valid at the replay's position.</summary>
     public void Store(byte[] name, ProgressPart part, ProgressRecord record, bool isAtEnd)
     {
-        // Secrets change only together with the definition's row.
+        // Before the end, only secrets can be valid. They change only together with the definition's row, so they are
+        // valid once that row is replayed. The record must not be of another subscription of the same name.
         var row = changes.Find(_definitions, name);
         var isValid = isAtEnd || (part == ProgressPart.Secrets && record.Written <= row.Revision);
         if (isValid && row.Created == record.Created)

@@ -7,16 +7,28 @@ namespace RaftCluster.StateMachine.Storage;
 internal sealed class RangeIterator : IDisposable
 {
     private readonly ReadView _view;
+
+    // Ranges that were removed at once, and whose rows are still stored among the current ones.
     private readonly ClearedRanges _cleared;
     private readonly long _revision;
     private readonly bool _descending;
+
+    // The iterator merges two sorted sources: the rows that exist now, and those that were removed after the revision.
     private readonly Cursor _current;
     private readonly IPastRows? _removedRows;
+
+    // Finds the old version of a row that has changed since. Like _removedRows, it is null at the view's own revision.
     private readonly HistoryLookup? _earlierVersions;
+
+    // Jumps over rows that were inserted later. It is opened on demand, and _maySkip is false if it is not available.
     private KeySkip? _skip;
     private bool _maySkip;
+
+    // Whether the value of the row at _current comes from _earlierVersions.
     private bool _usesEarlierVersion;
     private bool _started;
+
+    // Whether _current is on a row, and whether that row (and not a removed one) is the one that Next has returned.
     private bool _hasCurrent;
     private bool _onCurrent;
 
@@ -90,6 +102,7 @@ internal sealed class RangeIterator : IDisposable
                 return false;
             }
 
+            // A cleared row did not exist at the revision, so it is skipped.
             if (!_cleared.Any || !IsCleared())
             {
                 return true;
@@ -116,7 +129,7 @@ internal sealed class RangeIterator : IDisposable
 
     /// <summary>
     /// Skips rows that were created after the revision, and looks up the earlier version of a row that was only
-    /// changed.
+    /// changed. <paramref name="isValid"/> and the result say whether the cursor is on a row, before and after.
     /// </summary>
     private bool SkipNewer(bool isValid)
     {
@@ -149,7 +162,10 @@ internal sealed class RangeIterator : IDisposable
         return isValid;
     }
 
-    /// <summary>Jumps to the next key that may have existed at the revision.</summary>
+    /// <summary>
+    /// Jumps to the next key that may have existed at the revision. Without a usable index it stays where it is.
+    /// </summary>
+    /// <returns>Whether the cursor is on a row.</returns>
     private bool Skip()
     {
         _skip ??= _maySkip ? KeySkip.TryOpen(_view, _revision) : null;

@@ -14,6 +14,7 @@ internal sealed class ReadView
     /// <summary>Takes the snapshot. The applying thread holds the first reference.</summary>
     public ReadView(Database database, in AppliedPosition position, long floor, ClearedRanges cleared)
     {
+        // The view holds a reference to the database, which keeps it open until the view is released.
         Invariant.Holds(database.TryEnter(), "views are made of an open store");
         Database = database;
         Position = position;
@@ -31,7 +32,10 @@ internal sealed class ReadView
     /// <summary>The oldest revision that can be read.</summary>
     public long Floor { get; }
 
-    /// <summary>The cleared ranges whose rows may still be in <see cref="Family.Rows"/>.</summary>
+    /// <summary>
+    /// The key ranges that were deleted at once. Their rows stay in <see cref="Family.Rows"/> until they are moved to
+    /// the history, so readers must skip them.
+    /// </summary>
     public ClearedRanges Cleared { get; }
 
     /// <summary>The RocksDB read options for this snapshot.</summary>

@@ -17,7 +17,8 @@ internal sealed class RemovedKeys
     private const int MinSamples = 12;
 
     /// <summary>
-    /// The maximum distance between neighbouring samples. Markers that are further apart do not slow down scans.
+    /// The maximum bytes of files between neighbouring samples: 4 KiB for each marker. Markers that are further apart
+    /// do not slow down scans.
     /// </summary>
     private const long MaxBytesBetween = Stride * 4096;
 
@@ -86,6 +87,10 @@ internal sealed class RemovedKeys
         return null;
     }
 
+    /// <summary>
+    /// Finds the exclusive end of the run of close samples that starts at <paramref name="first"/>. A run ends at a
+    /// wide gap, or before it spans more than <paramref name="maxBytes"/>.
+    /// </summary>
     private static int EndOfRun(byte[][] keys, int first, Func<byte[], byte[], long> bytesBetween, long maxBytes)
     {
         var end = first + 1;

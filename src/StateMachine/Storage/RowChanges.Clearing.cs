@@ -2,7 +2,10 @@ using System.Text;
 
 namespace RaftCluster.StateMachine.Storage;
 
-/// <content>Clearing a range. Its rows stay in place, hidden, until they are moved to the history.</content>
+/// <content>
+/// Clears a range: removes all its rows at once. They stay in place, hidden, until they are settled, that is, moved to
+/// the history.
+/// </content>
 internal sealed partial class RowChanges
 {
     // The cleared ranges before the current entry.
@@ -11,6 +14,10 @@ internal sealed partial class RowChanges
     /// <summary>The cleared ranges whose rows have not yet moved to the history.</summary>
     public ClearedRanges Cleared { get; private set; } = cleared;
 
+    /// <summary>
+    /// The rows and bytes of a range at <paramref name="revision"/>, which includes the earlier transactions of this
+    /// entry. <paramref name="known"/> is its size at an earlier revision, which can save a recount.
+    /// </summary>
     public TableSize SizeOf(string table, KeyRange range, KnownSize known, long revision)
     {
         // The entry has changed nothing yet, so a reader of the store can be used, which may save the scan.
@@ -19,7 +26,7 @@ internal sealed partial class RowChanges
             using var rows = new RowReader(
                 new ReadView(database, new AppliedPosition { Revision = revision }, Floor, Cleared)
             );
-            return rows.SizeOf(table, range, long.MaxValue, known);
+            return rows.SizeOf(table, range, maxRows: long.MaxValue, known);
         }
 
         // This entry has earlier changes that no view has yet, so scan through the pending rows.
@@ -27,12 +34,15 @@ internal sealed partial class RowChanges
         using var iterator = Scan(Encoding.UTF8.GetBytes(table), range.Start.Span, range.End.Span, descending: false);
         while (iterator.Next())
         {
-            size += new TableSize(1, iterator.Key.Length + iterator.Value.Length);
+            size += new TableSize(Rows: 1, Bytes: iterator.Key.Length + iterator.Value.Length);
         }
 
         return size;
     }
 
+    /// <summary>
+    /// Counts the rows of a range from the count index, without scanning them; null if the index can't tell.
+    /// </summary>
     public long? CountFromIndex(string table, KeyRange range)
     {
         // The index does not know a range that this entry has cleared.
@@ -61,14 +71,19 @@ internal sealed partial class RowChanges
     public List<(long Lease, RowId Row)> LeasedRows(ReadOnlySpan<byte> table, KeyRange range) =>
         _leases.InRange(table, range);
 
+    /// <summary>
+    /// Clears a range of a known size. It stores only a record of the range, and touches none of its rows.
+    /// </summary>
     public void RemoveAll(ReadOnlySpan<byte> table, KeyRange range, TableSize size, long revision)
     {
         var (from, to) = RowKey.Range(table, range);
-        var removed = new ClearedRange(revision, from, to, from, size.Bytes);
+        var removed = new ClearedRange(revision, from, to, Next: from, size.Bytes);
         sizes.Change(table, new TableSize(-size.Rows, -size.Bytes));
         batch.Put(Family.Meta, removed.Key, removed.Write());
+        // Older versions would show the hidden rows, so they must not open this store any more.
         UseNewestFormat();
         Cleared = Cleared.With(removed);
+        // The cache of recent rows may have some of the range.
         _recentRows.Clear();
     }
 
@@ -76,10 +91,12 @@ internal sealed partial class RowChanges
     public void OnSettled(ClearedRanges remaining) => Cleared = _storedCleared = remaining;
 
     /// <summary>
-    /// If the found row belongs to a cleared range, moves it to the history now and reports it as absent.
+    /// If the row that was just looked up belongs to a cleared range, moves it to the history now, followed by a
+    /// tombstone, and reports it as absent.
     /// </summary>
     private RowMetadata SettleIfCleared(ReadOnlySpan<byte> rowKey)
     {
+        // The revision that cleared the row; 0 if none did.
         var clearedAt = _found.Exists ? Cleared.RevisionOf(rowKey, _found.Revision) : 0;
         if (clearedAt <= 0)
         {

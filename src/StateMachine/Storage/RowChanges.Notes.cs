@@ -2,11 +2,18 @@ using System.Buffers.Binary;
 
 namespace RaftCluster.StateMachine.Storage;
 
-/// <content>The <see cref="Notes"/>.</content>
+/// <content>
+/// Stores the <see cref="Notes"/>: small replicated values outside the rows, which create no revision.
+/// </content>
 internal sealed partial class RowChanges
 {
+    // Null until it is first read or set.
     private long? _idOffset;
 
+    /// <summary>
+    /// The offset that is added to a revision to form a fence or a lease id. It is 0 until a restore or a recovery,
+    /// after which revision numbers are used again, but those ids must not be.
+    /// </summary>
     public long IdOffset
     {
         get
@@ -28,6 +35,7 @@ internal sealed partial class RowChanges
         }
     }
 
+    /// <summary>Adds a note to the entry's batch. An empty value clears it.</summary>
     public void WriteNote(ReadOnlySpan<byte> name, ReadOnlySpan<byte> value) =>
         batch.Put(Family.Meta, [.. MetaRecords.NotePrefix, .. name], value);
 }

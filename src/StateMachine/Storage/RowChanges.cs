@@ -10,6 +10,10 @@ namespace RaftCluster.StateMachine.Storage;
 /// The other parts of this class are Clearing (ranges that are removed at once), Notes (metadata outside the rows) and
 /// Progress (the records of subscriptions). A group is the key prefix that all versions of one row share in the
 /// history.
+/// <para>
+/// Writing takes two steps: <see cref="Find"/> selects a row, and <see cref="Write"/> or <see cref="Remove(long)"/>
+/// changes it.
+/// </para>
 /// </remarks>
 internal sealed partial class RowChanges(
     Database database,
@@ -51,6 +55,7 @@ internal sealed partial class RowChanges(
 
     public bool HasLeases => _leases.IsInUse;
 
+    /// <summary>The oldest revision that can be read once this entry is written.</summary>
     public long Floor { get; private set; } = floor;
 
     /// <summary>
@@ -59,21 +64,26 @@ internal sealed partial class RowChanges(
     public bool UsesFormer => _usesFormer;
 
     /// <summary>
-    /// The weight of the changes logged since the <see cref="CountIndex"/> was last asked to catch up.
+    /// Roughly how many changes were logged since the <see cref="CountIndex"/>, which counts the rows of ranges, was
+    /// last asked to catch up. Long changes count as several.
     /// </summary>
     public long Unindexed { get; set; }
 
-    /// <summary>A sample of the removed keys.</summary>
+    /// <summary>A sample of the removed keys, to find ranges whose deletion markers are worth a rewrite.</summary>
     public RemovedKeys Removed { get; } = new();
 
     private ReadOnlySpan<byte> FoundRecord => _stored.Found ? _stored.Bytes : _copied.Span;
 
     public TableSize SizeOf(ReadOnlySpan<byte> table) => sizes.Of(table);
 
+    /// <summary>Keeps bytes until the entry is written: in memory while its budget lasts, and then in a file.</summary>
     public ReadOnlyMemory<byte> Retain(ReadOnlyMemory<byte> bytes) => memory.Retain(bytes);
 
     public ReadOnlyMemory<byte> RetainForResponse(ReadOnlyMemory<byte> bytes) => memory.RetainForResponse(bytes);
 
+    /// <summary>
+    /// Switches the store to the format with <see cref="Family.Former"/>, which older versions can't open.
+    /// </summary>
     public void UseNewestFormat()
     {
         if (!_usesFormer)
@@ -83,12 +93,14 @@ internal sealed partial class RowChanges(
         }
     }
 
+    /// <summary>Begins one of the entry's transactions.</summary>
     public void Begin(bool isLast)
     {
         _isLastTransaction = isLast;
         _hasTransactionPrefetched = false;
     }
 
+    /// <summary>Announces that a row will be looked up, so that it is prefetched together with others.</summary>
     public void Expect(ReadOnlySpan<byte> table, ReadOnlySpan<byte> key)
     {
         Release();
@@ -107,12 +119,15 @@ internal sealed partial class RowChanges(
         }
     }
 
+    /// <summary>Looks up a row, and selects it for a write or a removal.</summary>
     public RowMetadata Find(ReadOnlySpan<byte> table, ReadOnlySpan<byte> key)
     {
         Release();
         _keyLength = RowKey.Write(ref _key, table, key);
         var rowKey = _key.AsSpan(0, _keyLength);
         _found = LookUp(rowKey);
+        // A row of a range that was removed at once may still be stored. It is moved to the history now, and reported
+        // as absent.
         return Cleared.Any ? SettleIfCleared(rowKey) : _found;
     }
 
@@ -146,8 +161,8 @@ internal sealed partial class RowChanges(
         sizes.Change(
             RowKey.TableOf(rowKey),
             _found.Exists
-                ? new TableSize(0, value.Length - oldValueLength)
-                : new TableSize(1, RowKey.KeyOf(rowKey).Length + value.Length)
+                ? new TableSize(Rows: 0, value.Length - oldValueLength)
+                : new TableSize(Rows: 1, RowKey.KeyOf(rowKey).Length + value.Length)
         );
         // Keep the replaced version for reads at old revisions: in the Former family, which is faster to write, or else
         // in the History family.
@@ -187,6 +202,7 @@ internal sealed partial class RowChanges(
 
     public long CountOfLease(long lease) => _leases.CountOf(lease);
 
+    /// <summary>Adds a row to a lease's list of rows, or removes it.</summary>
     public void SetListed(long lease, in RowId row, bool listed) => _leases.Set(lease, row, listed);
 
     public long RemoveRange(
@@ -251,6 +267,7 @@ internal sealed partial class RowChanges(
         Release();
         if (_hasUnwrittenCacheChanges)
         {
+            // The entry was not written, so the cache has rows that the store lacks.
             _recentRows.Clear();
             _hasUnwrittenCacheChanges = false;
         }
@@ -273,6 +290,7 @@ internal sealed partial class RowChanges(
         PutTombstone(Supersede(rowKey, metadata, record), revision);
         batch.Delete(Family.Rows, rowKey);
         Removed.Add(rowKey);
+        // An empty pending row hides the stored one from the entry's later transactions.
         AddPending(rowKey, default);
         _hasUnwrittenCacheChanges = true;
         _recentRows.Remove(rowKey);
@@ -326,6 +344,7 @@ internal sealed partial class RowChanges(
         }
     }
 
+    /// <summary>Deselects the row that was found last, and unpins its record.</summary>
     private void Release()
     {
         _stored.Dispose();

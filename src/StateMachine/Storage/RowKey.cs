@@ -67,6 +67,7 @@ internal static class RowKey
     {
         byte[] from = [(byte)table.Length, .. table, .. range.Start.Span];
         byte[] to = [(byte)table.Length, .. table, .. range.End.Span];
+        // An empty end means no bound, so the range ends after the table's last key.
         if (range.End.IsEmpty)
         {
             MakeSuccessor(to);

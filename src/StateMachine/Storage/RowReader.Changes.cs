@@ -2,18 +2,24 @@ using System.Text;
 
 namespace RaftCluster.StateMachine.Storage;
 
-/// <summary>The change log, and the tables.</summary>
+/// <summary>Reads the change log, and lists the tables.</summary>
 internal sealed partial class RowReader
 {
+    /// <summary>
+    /// Opens an iterator over the changes from a position on. If the caller does not dispose of it, this reader does.
+    /// </summary>
     public IChangeIterator Changes(ChangePosition from)
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
+
+        // The floor is the oldest revision that can be read.
         Invariant.Holds(from.Revision >= view.Floor, "changes that are read have not been compacted");
         var iterator = new ChangeIterator(view, from) { Rows = this };
         (_iterators ??= []).Add(iterator);
         return iterator;
     }
 
+    /// <summary>The names of all tables that have rows or history.</summary>
     public IReadOnlyList<string> Tables()
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
@@ -26,15 +32,20 @@ internal sealed partial class RowReader
         return [.. tables.Select(prefix => Encoding.UTF8.GetString(prefix.AsSpan(1)))];
     }
 
-    /// <summary>Collects the tables' prefixes with one seek for each table.</summary>
+    /// <summary>
+    /// Collects the tables' prefixes with one seek for each table. Each key starts with such a prefix: one byte for the
+    /// length of the table's name, and then the name.
+    /// </summary>
     private void Collect(Family family, SortedSet<byte[]> tables)
     {
         Span<byte> seekKey = stackalloc byte[RowKey.MaximumPrefixLength];
-        using var cursor = view.OpenCursor(family, [], []);
+        using var cursor = view.OpenCursor(family, from: [], to: []);
         for (var isValid = cursor.First(); isValid; )
         {
             var prefix = cursor.Key[..(1 + cursor.Key[0])];
             tables.Add(prefix.ToArray());
+
+            // Skip the rest of this table: seek to the first key after all keys with its prefix.
             prefix.CopyTo(seekKey);
             var beyond = seekKey[..prefix.Length];
             RowKey.MakeSuccessor(beyond);

@@ -2,15 +2,22 @@ using System.Buffers.Binary;
 
 namespace RaftCluster.StateMachine.Storage;
 
-/// <summary>The outcomes stored under idempotency keys.</summary>
+/// <summary>
+/// Reads the outcomes stored under idempotency keys. Each has a record under its key, and an entry in an index by time.
+/// </summary>
 internal sealed partial class RowReader
 {
+    /// <summary>
+    /// The outcomes stored since a time, in microseconds since 1970, oldest first. They are read lazily, but a disposed
+    /// reader throws at once.
+    /// </summary>
     public IEnumerable<StoredOutcomeRecord> OutcomesStoredSince(long time)
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
         return ScanOutcomes(time);
     }
 
+    /// <summary>The encoded outcome under an idempotency key; null if there is none.</summary>
     public byte[]? FindOutcomeRecord(string key)
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
@@ -30,6 +37,8 @@ internal sealed partial class RowReader
             OutcomeRecords.TimeIndexKeyOf(time, []),
             OutcomeRecords.EndOfTimeIndex
         );
+
+        // The reader closes the cursors that are still open when it is disposed.
         (_iterators ??= []).Add(cursor);
         try
         {
@@ -47,6 +56,7 @@ internal sealed partial class RowReader
 
     private StoredOutcomeRecord Read(Cursor cursor)
     {
+        // An index key is a prefix byte, the time, and the idempotency key.
         var time = BinaryPrimitives.ReadInt64BigEndian(cursor.Key[1..]);
         var key = cursor.Key[(1 + sizeof(long))..].ToArray();
         using var stored = view.Database.Get(Family.Keys, OutcomeRecords.KeyOf(key), view.ReadOptions);

@@ -13,6 +13,9 @@ internal sealed partial class RowReader
 
     private const int FewBytes = 32 << 10;
 
+    /// <summary>
+    /// Counts the rows of a range at a revision without scanning all of them; null if the count index is not usable.
+    /// </summary>
     public long? CountFromIndex(string table, KeyRange range, long revision)
     {
         Check(revision);
@@ -27,6 +30,8 @@ internal sealed partial class RowReader
             return SizeOf(table).Rows;
         }
 
+        // Try a short scan first. That is not done while the rows of a cleared range are still in place, because it
+        // might have to skip any number of them.
         if (isNow && !view.Cleared.Any && CountFew(table, range) is { } few)
         {
             return few;
@@ -36,6 +41,7 @@ internal sealed partial class RowReader
         return CountQuery.Run(view, from, to, revision);
     }
 
+    /// <summary>A table's current size, from a record that every change updates.</summary>
     public TableSize SizeOf(string table)
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
@@ -47,6 +53,10 @@ internal sealed partial class RowReader
         return record.Found ? MetaRecords.ReadSize(record.Bytes) : default;
     }
 
+    /// <summary>
+    /// A range's current size. It updates the size that is <paramref name="known"/> from an earlier revision (0 for
+    /// none) if it can, and otherwise scans up to <paramref name="maxRows"/> rows.
+    /// </summary>
     public TableSize SizeOf(string table, KeyRange range, long maxRows, KnownSize known)
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
@@ -63,12 +73,16 @@ internal sealed partial class RowReader
         return (known.Revision > 0 ? UpdateKnownSize(table, range, known) : null) ?? SumByScan(table, range, maxRows);
     }
 
+    /// <summary>
+    /// Estimates the bytes of memory that removing a range needs, and stops counting above <paramref name="max"/>. A
+    /// clearing, which removes the range at once, needs memory only for the rows that are on leases.
+    /// </summary>
     public long MemoryToRemove(string table, KeyRange range, bool isClearing, long max)
     {
         // Skip the scan if the whole table is negligible: so small that a transaction would stay within the limit even
         // if each of its operations removed all of it. The bound counts every row as leased, and all bytes as keys.
         var all = SizeOf(table);
-        var bound = (all.Rows * RemovalMemory.OfLeasedRow(0)) + RemovalMemory.OfLeasedRow(all.Bytes);
+        var bound = (all.Rows * RemovalMemory.OfLeasedRow(keyLength: 0)) + RemovalMemory.OfLeasedRow(all.Bytes);
         if (IsEmpty(range) || bound <= max / Transaction.MaximumOperations)
         {
             return 0;
@@ -113,6 +127,8 @@ internal sealed partial class RowReader
     {
         var sum = 0L;
         var name = Encoding.UTF8.GetBytes(table);
+
+        // Scan the index of all leased rows, which is ordered by lease and not by key.
         using var cursor = view.OpenCursor(Family.LeaseRows, [], []);
         for (var isValid = cursor.First(); isValid && sum <= max; isValid = cursor.Next())
         {

@@ -21,6 +21,7 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
     public Row? Get(string table, ReadOnlySpan<byte> key, long revision)
     {
         Check(revision);
+        // The stored key is a prefix for the table, followed by the row's key. Only a long key needs the heap.
         var rowKey =
             key.Length <= FieldLimits.MaximumKeyLength
                 ? stackalloc byte[RowKey.UsualLength]
@@ -28,7 +29,8 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
         var prefix = RowKey.WritePrefix(rowKey, table);
         key.CopyTo(rowKey[prefix..]);
         rowKey = rowKey[..(prefix + key.Length)];
-        // Use the current version if it is old enough, unless its range was cleared. Otherwise search the history.
+        // Use the current version if it is old enough, and otherwise search the history. The rows of a cleared range
+        // are removed only later, so a version that is still stored may be deleted already.
         var current = RowMetadata.None;
         using (var stored = view.Database.Get(Family.Rows, rowKey, view.ReadOptions))
         {
@@ -38,13 +40,13 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
                 current = record.Metadata;
                 if (record.Metadata.Revision <= revision)
                 {
-                    return view.Cleared.RevisionOf(rowKey, record.Metadata.Revision, revision) > 0
-                        ? null
-                        : record.ToRow(key);
+                    var wasCleared = view.Cleared.RevisionOf(rowKey, record.Metadata.Revision, revision) > 0;
+                    return wasCleared ? null : record.ToRow(key);
                 }
             }
         }
 
+        // No current version exists, and the history has only older states.
         if (revision == view.Position.Revision)
         {
             return null;
@@ -78,6 +80,10 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
         return count;
     }
 
+    /// <summary>
+    /// Counts up to <paramref name="max"/> rows. If it finds that many, it narrows <paramref name="rest"/> to the keys
+    /// after them, for the next call. A lower count means that the range is exhausted.
+    /// </summary>
     public long Count(string table, ref KeyRange rest, long revision, int max)
     {
         Check(revision);
@@ -125,6 +131,7 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
         view.Leave();
     }
 
+    // An empty End means that the range has no upper bound.
     private static bool IsEmpty(KeyRange range) =>
         !range.End.IsEmpty && range.Start.Span.SequenceCompareTo(range.End.Span) >= 0;
 

@@ -17,6 +17,8 @@ internal readonly ref struct RowRecord
 {
     public const byte Format = 1;
     public const int TombstoneLength = 1 + 1 + 8;
+
+    /// <summary>The fixed fields of a row without a lease, up to the length of its content type.</summary>
     public const int HeaderLength = TombstoneLength + 8 + 8 + 1;
 
     private const int LeaseLength = 8;
@@ -91,7 +93,8 @@ internal readonly ref struct RowRecord
         if (flags == Tombstone)
         {
             reader.Require(reader.AtEnd, "bytes follow a tombstone");
-            return new RowRecord(isTombstone: true, new RowMetadata(revision, 0, 0), default, default);
+            var revisionOnly = new RowMetadata(revision, Created: 0, Version: 0);
+            return new RowRecord(isTombstone: true, revisionOnly, contentType: default, value: default);
         }
 
         var lease = flags == OnLease ? reader.I64("lease") : 0;
@@ -104,6 +107,7 @@ internal readonly ref struct RowRecord
     public static long RevisionOf(ReadOnlySpan<byte> record)
     {
         Invariant.Holds(record.Length >= TombstoneLength && record[0] == Format, "a row record is of a known format");
+        // The revision follows the format and the flags.
         return BinaryPrimitives.ReadInt64LittleEndian(record[2..]);
     }
 

@@ -1,6 +1,9 @@
 namespace RaftCluster.StateMachine.Storage;
 
-/// <content>Updating the count index on a background thread.</content>
+/// <content>
+/// Updates the count index on a background thread. The index lets a range be counted without reading its rows. It
+/// consists of runs: sorted lists of the keys that a span of revisions has added or removed.
+/// </content>
 public sealed partial class RowStore
 {
     // Held while the index is written.
@@ -13,7 +16,9 @@ public sealed partial class RowStore
     /// <summary>Brings the count index up to date, on the caller's thread.</summary>
     /// <param name="minRevision">A revision that the index must reach, unless it is stopped.</param>
     /// <param name="stop">Cancelled to end early.</param>
-    /// <returns>The last revision that its runs have.</returns>
+    /// <returns>
+    /// The last revision that the index covers; 0 if the store is closing or is switching to a snapshot.
+    /// </returns>
     internal long IndexCounts(long minRevision, CancellationToken stop)
     {
         lock (_indexing)
@@ -24,10 +29,12 @@ public sealed partial class RowStore
                 return 0;
             }
 
+            // A generation is one open database. Installing a snapshot replaces it, which makes this work useless.
             bool ShouldStop() =>
                 _isClosing || stop.IsCancellationRequested || generation != Volatile.Read(ref _generation);
             try
             {
+                // CatchUp returns whether it has written anything.
                 if (generation.Counts.CatchUp(view, minRevision, ShouldStop) && !ShouldStop())
                 {
                     // Publish a new view. Otherwise readers of an idle store would not see the new runs.
@@ -43,6 +50,10 @@ public sealed partial class RowStore
         }
     }
 
+    /// <summary>
+    /// Returns the current generation and a reference to its newest view, which the caller must release with
+    /// <c>Leave</c>. The view is null while the store closes, or while a new generation has no view yet.
+    /// </summary>
     private (Generation Generation, ReadView? View) EnterNewest()
     {
         lock (_viewLock)
@@ -53,6 +64,7 @@ public sealed partial class RowStore
         }
     }
 
+    /// <summary>Starts the indexing thread. If it is running already, it makes one more pass instead.</summary>
     private void RequestIndexing()
     {
         if (_options.IndexesInBackground && Interlocked.Increment(ref _indexRequests) == 1)
@@ -69,6 +81,7 @@ public sealed partial class RowStore
             seen = Volatile.Read(ref _indexRequests);
             try
             {
+                // Without this, a failed invariant would end the process before it could be caught below.
                 using var tolerance = Invariant.Tolerate();
                 _ = IndexCounts(minRevision: 0, CancellationToken.None);
             }
@@ -76,6 +89,8 @@ public sealed partial class RowStore
             {
                 // Counts scan the rows meanwhile. The next entry or sweep hits the same failure, and reports it.
             }
+
+            // This pass has served the requests that were seen before it. Repeat if more have come meanwhile.
         } while (Interlocked.Add(ref _indexRequests, -seen) > 0);
     }
 

@@ -1,8 +1,9 @@
 namespace RaftCluster.StateMachine.Storage;
 
 /// <content>
-/// Cleanup in three stages. Settling moves the rows of a cleared range into the history. Sweeping deletes the history
-/// below the floor, which is the oldest readable revision. Reclaiming has RocksDB rewrite its files to free disk space.
+/// Cleanup in three stages. A large range delete only marks its range as cleared, and settling later moves those rows
+/// into the history. Sweeping deletes the history below the floor, which is the oldest readable revision. Reclaiming
+/// has RocksDB rewrite its files to free disk space.
 /// </content>
 public sealed partial class RowStore
 {
@@ -17,7 +18,10 @@ public sealed partial class RowStore
     /// <inheritdoc/>
     public bool IsSettled => !_generation.Cleared.Any;
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Moves about <paramref name="max"/> rows of cleared ranges into the history, if that fits into
+    /// <paramref name="freeSpace"/> bytes. Returns how many it has moved.
+    /// </summary>
     /// <exception cref="StorageException">The disk failed.</exception>
     public long Settle(long max, long freeSpace, CancellationToken stop)
     {
@@ -35,32 +39,41 @@ public sealed partial class RowStore
         return settled;
     }
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Deletes about <paramref name="max"/> versions and changes below the floor, and returns their number.
+    /// </summary>
     /// <exception cref="StorageException">The disk failed; every later call fails the same way.</exception>
     public long SweepHistory(long max, CancellationToken stop)
     {
         ThrowIfBroken();
         return OnDatabase(database =>
         {
+            // A sweep remembers its position in one database, and installing a snapshot replaces the database.
             if (_sweep?.Database != database)
             {
                 _sweep = new HistorySweep(database);
             }
 
-            // The count index must read each change before it is swept.
+            // The count index is built from the changes, so sweep only those that it has read, up to the revision
+            // "indexed". With a floor of 1 there is nothing to sweep, and so nothing to index first.
             var floor = StoreFormat.ReadFloor(database);
             var indexed = floor > 1 ? IndexCounts(floor, stop) : 0;
             return _sweep.Run(Math.Min(floor, indexed + 1), _generation.Cleared, max, stop);
         });
     }
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Rewrites one range with many deleted rows, so that scans need not skip them, and returns whether it did. It also
+    /// frees the temporary files of large responses that were sent.
+    /// </summary>
     /// <exception cref="StorageException">The disk failed; every later call fails the same way.</exception>
     public bool Tidy(Func<long> freeSpace)
     {
         ThrowIfBroken();
         var generation = Volatile.Read(ref _generation);
         generation.Memory.ReleaseResponses();
+
+        // A sample of the keys that were deleted, from which dense ranges are found.
         var removed = generation.Changes.Removed;
         return removed.HasNew
             && OnDatabase(database =>
@@ -89,7 +102,10 @@ public sealed partial class RowStore
     /// <inheritdoc/>
     public long WorkingSpace => OnDatabase(static database => database.Space.WorkingSpace);
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Sets how many free bytes RocksDB's rewrites may use. The next flush needs the size of the memtables, so that is
+    /// left out.
+    /// </summary>
     public void SetAvailableSpace(long freeSpace) =>
         OnDatabase(database =>
         {
@@ -97,7 +113,10 @@ public sealed partial class RowStore
             return true;
         });
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Rewrites files to free the space of removed data; with <paramref name="all"/>, as on a low disk, even small
+    /// amounts. Returns false if some work was skipped for lack of free space.
+    /// </summary>
     /// <exception cref="StorageException">The disk failed; every later call fails the same way.</exception>
     public bool ReclaimSpace(Func<long> free, bool all, CancellationToken stop)
     {
@@ -110,7 +129,7 @@ public sealed partial class RowStore
                 if (all)
                 {
                     while (
-                        TrySettle(keepsVersionsAtFloor: false, long.MaxValue, long.MaxValue, out _)
+                        TrySettle(keepsVersionsAtFloor: false, freeSpace: long.MaxValue, max: long.MaxValue, out _)
                         && !stop.IsCancellationRequested
                     ) { }
 
@@ -148,7 +167,7 @@ public sealed partial class RowStore
     /// <param name="freeSpace">The available disk space.</param>
     /// <param name="max">The maximum number of rows to process.</param>
     /// <param name="rows">The number of rows processed.</param>
-    /// <returns>Whether there were any to be moved.</returns>
+    /// <returns>False if there are none, or they must wait for more disk space or a higher floor.</returns>
     private bool TrySettle(bool keepsVersionsAtFloor, long freeSpace, long max, out int rows)
     {
         rows = 0;
@@ -161,8 +180,9 @@ public sealed partial class RowStore
                 return false;
             }
 
-            // The rows' last versions are needed only if the clearing is still readable. Copying them takes disk space,
-            // so that is skipped when space is short or is being reclaimed.
+            // The rows' last versions are needed only if revisions before the clearing are still readable. Copying them
+            // takes disk space, so the range waits while space is being reclaimed, or the copy would use more than half
+            // of the free space.
             var withVersions =
                 oldest.Revision > _generation.Floor || (keepsVersionsAtFloor && oldest.Revision == _generation.Floor);
             var mayCopyVersions = keepsVersionsAtFloor && freeSpace / 2 >= oldest.Bytes;

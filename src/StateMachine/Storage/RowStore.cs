@@ -23,13 +23,16 @@ public sealed partial class RowStore : IStateMachine
     // Held from a write until its view is published. A view taken in between would report the wrong position.
     private readonly Lock _viewLock = new();
 
-    // Held while an entry is applied, and for each step that moves cleared rows.
+    // Held while an entry is applied, and for each background step that moves the rows of a range delete into history.
     private readonly Lock _applyLock = new();
     private Generation _generation;
     private ReadView _view;
 
-    // True while an entry waits for the lock.
+    // True while an entry waits for _applyLock, so that the background work that also takes it can let the entry go
+    // first.
     private volatile bool _isEntryWaiting;
+
+    // The failure that has made the store unusable; null while it works.
     private volatile StorageException? _broken;
     private long _definitions;
     private long _accessIndex;
@@ -41,6 +44,7 @@ public sealed partial class RowStore : IStateMachine
         _generation = generation;
         _definitions = generation.Application.LeaderlessChanges;
         _view = new ReadView(generation.Database, generation.Start, generation.Floor, generation.Cleared);
+        // The count index, which counts a range without reading its rows, may be behind the rows.
         if (generation.Counts.End < generation.Start.Revision)
         {
             RequestIndexing();
@@ -65,10 +69,13 @@ public sealed partial class RowStore : IStateMachine
     /// <inheritdoc/>
     public ILeaseListener? LeaseListener { get; set; }
 
-    /// <inheritdoc/>
+    /// <summary>Increases when a table without a leader is defined or dropped, or its layout changes.</summary>
     public long DefinitionsVersion => Volatile.Read(ref _definitions);
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// A log index after which no token, role or issuer has changed. What was cached at this index or a later one is
+    /// still current.
+    /// </summary>
     public long AccessIndex => Volatile.Read(ref _accessIndex);
 
     /// <inheritdoc/>
@@ -77,10 +84,13 @@ public sealed partial class RowStore : IStateMachine
     /// <inheritdoc/>
     public ConflictCounts Conflicts => Volatile.Read(ref _generation).Application.Conflicts;
 
-    /// <inheritdoc/>
+    /// <summary>Called on the applying thread after <see cref="DefinitionsVersion"/> has increased.</summary>
     public Action? DefinitionsChanged { private get; set; }
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Called before an entry that drops history becomes visible. It receives a view from before the entry, and must
+    /// dispose it.
+    /// </summary>
     public Action<IRetainedView>? DroppingHistory { private get; set; }
 
     /// <summary>
@@ -140,6 +150,7 @@ public sealed partial class RowStore : IStateMachine
             _isEntryWaiting = false;
             var allocated = GC.GetAllocatedBytesForCurrentThread();
             var outcomes = ApplyLocked(index, term, entry);
+            // Collects garbage if the entries have left enough of it.
             MemoryReturn.AfterEntry(entry.Length, GC.GetAllocatedBytesForCurrentThread() - allocated);
             return outcomes;
         }
@@ -154,6 +165,7 @@ public sealed partial class RowStore : IStateMachine
         {
             var after = _generation.Application.Apply(before, index, term, entry.Span, out var outcomes);
             CommitAndPublish(after, tokenChangesBefore);
+            // The count index is extended in the background, once there are enough changes for a new run of it.
             if (_generation.Changes.Unindexed >= _options.CountRunChanges)
             {
                 _generation.Changes.Unindexed = 0;
@@ -176,6 +188,7 @@ public sealed partial class RowStore : IStateMachine
         }
         finally
         {
+            // Reset the buffers of this entry, whether or not it was written.
             _generation.Clear();
         }
     }
@@ -197,6 +210,9 @@ public sealed partial class RowStore : IStateMachine
             }
 
             _generation.Commit(after);
+
+            // Flush if a token or a table without a leader has changed. Otherwise this node could accept a revoked
+            // token after a crash, until it has applied its log again.
             _generation.FlushAccessChanges();
 
             // Raise the index before the view, so that no reader sees changed tokens and still trusts cached ones.
@@ -211,6 +227,7 @@ public sealed partial class RowStore : IStateMachine
             );
         }
 
+        // A view counts its references (TryEnter and Leave). Release the store's own; readers may keep it open.
         oldView.Leave();
     }
 
@@ -286,7 +303,11 @@ public sealed partial class RowStore : IStateMachine
         }
     }
 
-    /// <inheritdoc/>
+    /// <summary>Switches to another node's checkpoint. New readers see its rows; open ones keep their view.</summary>
+    /// <param name="folder">The checkpoint, which is the store from now on.</param>
+    /// <param name="onReleased">Called once the previous folder has no readers, and may be removed.</param>
+    /// <exception cref="InvariantException">The checkpoint is behind this store; nothing was changed.</exception>
+    /// <exception cref="StorageException">The checkpoint can't be used; nothing was changed.</exception>
     public void SwitchTo(string folder, Action? onReleased = null)
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
@@ -319,6 +340,7 @@ public sealed partial class RowStore : IStateMachine
             old.Database.StopBackgroundWork();
         }
 
+        // Any definition or lease may differ in the new rows, so all listeners must read them again.
         Interlocked.Increment(ref _definitions);
         old.Database.Closed = onReleased;
         before.Leave();
@@ -383,6 +405,7 @@ public sealed partial class RowStore : IStateMachine
             }
             catch (StorageException failure) when (database == Volatile.Read(ref _view).Database)
             {
+                // A single call may fail and leave the store usable. It is broken if RocksDB has stopped all writes.
                 if (database.IsStopped())
                 {
                     _broken ??= failure;
@@ -408,6 +431,7 @@ public sealed partial class RowStore : IStateMachine
             return;
         }
 
+        // Only a lease whose deadline is replicated between sites has leftMs. An ended lease has a TTL of 0.
         foreach (var (id, created, ttlMs, leftMs) in events)
         {
             if (leftMs is { } remainingMs)

@@ -29,10 +29,14 @@ public sealed record RowStoreOptions
     /// <summary>The maximum number of open files. The default, -1, keeps all open, which is fastest.</summary>
     public int MaximumOpenFiles { get; init; } = -1;
 
-    /// <summary>The number of changes in a new run of the count index. A count reads up to twice as many.</summary>
+    /// <summary>
+    /// The number of changes in a new run of the count index. That index counts a range without reading its rows. Each
+    /// run is a sorted list of the keys that a span of revisions added or removed. A count reads up to twice this many
+    /// changes that no run has.
+    /// </summary>
     internal int CountRunChanges { get; init; } = 2048;
 
-    /// <summary>The length of a block of the count index. A count reads two of each run.</summary>
+    /// <summary>The bytes in a block of a run. A count reads two blocks of each run.</summary>
     internal int CountBlockBytes { get; init; } = 2048;
 
     /// <summary>
@@ -43,6 +47,8 @@ public sealed record RowStoreOptions
     /// <summary>False when a test controls when the count index is updated.</summary>
     internal bool IndexesInBackground { get; init; } = true;
 
-    /// <summary>Called after each step of an entry's journal, so that tests can interrupt it.</summary>
+    /// <summary>
+    /// Called after each step of writing an entry that has spilled to a journal file, so that tests can interrupt it.
+    /// </summary>
     internal Action<Database>? AfterJournalStep { get; init; }
 }

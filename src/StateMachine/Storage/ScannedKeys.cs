@@ -9,7 +9,7 @@ namespace RaftCluster.StateMachine.Storage;
 /// </summary>
 public static class ScannedKeys
 {
-    // The numbers of RocksDB's c.h.
+    // Enum values from RocksDB's c.h: the perf level that counts without timing, and the ids of two counters.
     private const int CountsOnly = 2;
     private const int KeysSkipped = 10;
     private const int DeletesSkipped = 11;

@@ -3,9 +3,10 @@ using RaftCluster.StateMachine.Storage.Rocks;
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// Moves the rows of cleared ranges from <see cref="Family.Rows"/> into the history, in small steps. Afterwards the
-/// store looks as if each row had been deleted individually. Readers see no difference, so each node does this at its
-/// own pace, and resumes after a crash.
+/// Moves the rows of cleared ranges from <see cref="Family.Rows"/> into the history, in small steps. A cleared range
+/// was deleted at once: its rows are hidden from readers, but still stored. Afterwards the store looks as if each row
+/// had been deleted individually. Readers see no difference, so each node does this at its own pace, and resumes after
+/// a crash.
 /// </summary>
 internal sealed class Settlement(Database database, RemovedKeys removed)
 {
@@ -30,6 +31,7 @@ internal sealed class Settlement(Database database, RemovedKeys removed)
         Span<byte> tombstone = stackalloc byte[RowRecord.TombstoneLength];
         RowRecord.WriteTombstone(tombstone, range.Revision);
         using var batch = new WriteBatch();
+        // Read the newest state (no snapshot), from where the previous step ended.
         using var cursor = new Cursor(database, Family.Rows, snapshot: 0, range.Next, range.To);
         var bytes = 0L;
         var isValid = cursor.First();
@@ -38,16 +40,18 @@ internal sealed class Settlement(Database database, RemovedKeys removed)
             var written = RowRecord.RevisionOf(cursor.Value);
             if (!range.Contains(cursor.Key, written))
             {
-                continue; // It was written since.
+                continue; // The row was written again after the range was cleared, so it stays.
             }
 
-            var group = HistoryKey.WriteGroup(ref _historyKey, cursor.Key);
+            // A history key is the row's encoded key, its group, followed by a revision. WriteRevision completes it in
+            // the buffer, and returns its length.
+            var groupLength = HistoryKey.WriteGroup(ref _historyKey, cursor.Key);
             if (withVersions)
             {
                 database.Put(
                     batch,
                     Family.History,
-                    _historyKey.AsSpan(0, HistoryKey.WriteRevision(_historyKey, group, written)),
+                    _historyKey.AsSpan(0, HistoryKey.WriteRevision(_historyKey, groupLength, written)),
                     cursor.Value
                 );
                 bytes += cursor.Value.Length;
@@ -56,14 +60,16 @@ internal sealed class Settlement(Database database, RemovedKeys removed)
             database.Put(
                 batch,
                 Family.History,
-                _historyKey.AsSpan(0, HistoryKey.WriteRevision(_historyKey, group, range.Revision)),
+                _historyKey.AsSpan(0, HistoryKey.WriteRevision(_historyKey, groupLength, range.Revision)),
                 tombstone
             );
             database.Delete(batch, Family.Rows, cursor.Key);
+            // Removed keys are sampled, to find the files that are worth rewriting.
             removed.Add(cursor.Key);
             bytes += cursor.Key.Length;
         }
 
+        // The range's progress is stored in the same batch, so a crash neither skips nor repeats a row.
         var remaining = isValid ? range with { Next = cursor.Key.ToArray() } : null;
         if (remaining is null)
         {

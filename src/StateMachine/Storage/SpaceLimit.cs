@@ -29,8 +29,10 @@ internal sealed class SpaceLimit
     private readonly object _rewritten = new();
     private RocksFolder? _rocks;
     private long _freeSpace = long.MaxValue;
-    private long _bytesSinceCheck;
     private bool _stallsWrites = true;
+
+    // The bytes written on a tight disk since a writer last checked for a running rewrite.
+    private long _bytesSinceCheck;
 
     // The disk is tight if it has less free space than rewrites may need.
     private volatile bool _isTight;
@@ -49,7 +51,7 @@ internal sealed class SpaceLimit
         if (IsSmallAtStart)
         {
             // RocksDB starts postponed rewrites as soon as it opens, before the available space has been set.
-            Allow(0);
+            Allow(freeSpace: 0);
         }
     }
 
@@ -86,9 +88,10 @@ internal sealed class SpaceLimit
         _rocks = rocks;
         if (IsSmallAtStart)
         {
+            // Until the first call of Set, rewrites get half of the free space, and the rest stays for writes.
             _freeSpace = _freeAtStart / 2;
             Allow(_freeSpace);
-            StallWrites(false);
+            StallWrites(stalls: false);
         }
     }
 
@@ -100,6 +103,7 @@ internal sealed class SpaceLimit
             var isTight = freeSpace < WorkingSpace;
             _freeSpace = freeSpace;
             _isTight = isTight;
+            // While RunUnlimited runs, the limit stays lifted. It applies _freeSpace when it ends.
             if (!_isReclaiming)
             {
                 Allow(freeSpace);
@@ -186,6 +190,7 @@ internal sealed class SpaceLimit
         }
     }
 
+    /// <summary>Adds up one of RocksDB's numeric properties over all column families.</summary>
     private long SumOf(string property)
     {
         var sum = 0L;
@@ -197,6 +202,7 @@ internal sealed class SpaceLimit
         return sum;
     }
 
+    /// <summary>Lets RocksDB start only the rewrites whose inputs together fit into this many bytes.</summary>
     /// <remarks>
     /// RocksDB starts a rewrite if files + inputs of all rewrites + buffer is within the maximum. It aborts a running
     /// one, as if the disk had failed, if files + inputs exceeds the maximum. So a huge offset is added to both buffer
@@ -204,6 +210,7 @@ internal sealed class SpaceLimit
     /// </remarks>
     private void Allow(long freeSpace)
     {
+        // files + inputs + (HugeOffset + left) <= files + HugeOffset + 2 * left holds exactly if inputs <= left.
         var left = (ulong)Math.Clamp(freeSpace, 0, (long)HugeOffset);
         RocksApi.rocksdb_sst_file_manager_set_compaction_buffer_size(_manager, HugeOffset + left);
         RocksApi.rocksdb_sst_file_manager_set_max_allowed_space_usage(

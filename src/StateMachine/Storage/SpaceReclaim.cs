@@ -6,8 +6,8 @@ namespace RaftCluster.StateMachine.Storage;
 /// </summary>
 /// <remarks>
 /// A rewrite needs space for its result before its input is deleted, and one that hits a full disk is fatal to the
-/// store. So the live data is measured first, and the families are rewritten smallest first, each freeing space for the
-/// next.
+/// store. So the live data is measured first, and the column families are rewritten smallest first, each freeing space
+/// for the next.
 /// </remarks>
 internal static class SpaceReclaim
 {
@@ -51,12 +51,13 @@ internal static class SpaceReclaim
         Array.Exists(
             _families,
             family =>
-                database.FilesAndMemoryOf(family) is { Bytes: >= MinBytesForFlush } all && IsWorthwhile(all, all: false)
+                database.FilesAndMemoryOf(family) is { Bytes: >= MinBytesForFlush } total
+                && IsWorthwhile(total, all: false)
         );
 
     /// <summary>Rewrites families.</summary>
     /// <param name="database">The store. Removals that are not yet flushed do not count.</param>
-    /// <param name="removed">A sequence number at or after the last removal.</param>
+    /// <param name="removed">RocksDB's sequence number at or after the last removal.</param>
     /// <param name="free">Returns the current free disk space.</param>
     /// <param name="all">Whether to rewrite every family with any removal, rather than only those with many.</param>
     /// <param name="stop">Cancelled to end between two families.</param>
@@ -64,6 +65,7 @@ internal static class SpaceReclaim
     public static bool Run(Database database, ulong removed, Func<long> free, bool all, CancellationToken stop)
     {
         var worthwhile = Array.FindAll(_families, family => IsWorthwhile(database.FilesOf(family), all));
+        // RunUnlimited lifts RocksDB's own space limit, whose estimate is far too high when much was removed.
         return worthwhile.Length == 0
             || database.Space.RunUnlimited(() => Rewrite(database, worthwhile, removed, free, stop));
     }
@@ -89,21 +91,20 @@ internal static class SpaceReclaim
                 return false;
             }
 
-            // Check again, because the previous rewrite may have taken a while. Skip the family while an old view would
-            // keep the removed rows. A family that does not fit at once is rewritten in steps, each of which frees its
-            // old files.
+            // Read the free space again, because the previous rewrite has changed it. A family that does not fit at
+            // once is rewritten in steps, each of which frees its old files.
             var freeSpace = free() - Margin;
             var inSteps = freeSpace < need;
-            if (
-                (inSteps && freeSpace < Math.Max(MaxStep, database.BytesOfFirstStep(family)))
-                || database.HasSnapshotBefore(removed)
-            )
+            var lacksSpaceForStep = inSteps && freeSpace < Math.Max(MaxStep, database.BytesOfFirstStep(family));
+
+            // While a snapshot from before the removal is open, a rewrite would have to keep the removed rows.
+            if (lacksSpaceForStep || database.HasSnapshotBefore(removed))
             {
                 isComplete = false;
                 continue;
             }
 
-            isComplete &= TryRewrite(database, family, inSteps);
+            isComplete &= TryRewrite(database, family, skipLowestLevel: inSteps);
         }
 
         return isComplete;
@@ -118,6 +119,10 @@ internal static class SpaceReclaim
     private static bool IsWorthwhile(in FamilyFiles files, bool all) =>
         files.Removals > 0 && (all || files.Removals >= files.Entries / WorthwhileShare);
 
+    /// <summary>
+    /// Rewrites a family. RocksDB may decline without an error, so success is judged by the result. With <paramref
+    /// name="skipLowestLevel"/>, it leaves out the files of the lowest level that no newer file overlaps.
+    /// </summary>
     /// <returns>Whether RocksDB dropped any removals.</returns>
     private static bool TryRewrite(Database database, Family family, bool skipLowestLevel)
     {
@@ -138,7 +143,9 @@ internal static class SpaceReclaim
     {
         var files = database.FilesOf(family);
         var need = RemovalBytes(files);
-        using var cursor = new Cursor(database, family, snapshot: 0, [], []);
+
+        // Scan all keys in their newest state, without a snapshot.
+        using var cursor = new Cursor(database, family, snapshot: 0, from: [], to: []);
         for (
             var isValid = cursor.First();
             isValid && need <= max && !stop.IsCancellationRequested;

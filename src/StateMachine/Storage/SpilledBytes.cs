@@ -10,7 +10,8 @@ internal sealed class SpilledBytes : MemoryManager<byte>
     private readonly long _offset;
     private readonly int _length;
 
-    // A span keeps the array alive. Without one, the garbage collector frees it.
+    // The bytes as they were last loaded. The array stays alive while a caller has a span of it. After that the garbage
+    // collector may free it, and the next use reads the file again.
     private WeakReference<byte[]>? _loaded;
 
     private SpilledBytes(StoreFile file, int length)
@@ -42,13 +43,13 @@ internal sealed class SpilledBytes : MemoryManager<byte>
     /// <inheritdoc/>
     public override void Unpin()
     {
-        // The handle that Pin returned frees the array.
+        // Disposing of the handle that Pin returned unpins the array.
     }
 
     /// <inheritdoc/>
     protected override void Dispose(bool disposing)
     {
-        // The file belongs to the entry.
+        // The caller of Write owns the file, and closes it.
     }
 
     private byte[] Load()

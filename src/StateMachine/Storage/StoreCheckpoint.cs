@@ -37,6 +37,7 @@ internal static class StoreCheckpoint
         }
         catch (Exception failure) when (failure is StorageException or IOException or UnauthorizedAccessException)
         {
+            // RocksDB builds the copy under the name with ".tmp", and renames it at the end.
             var cleanupError = TryRemove(folder) ?? TryRemove(folder + ".tmp");
             var (fault, reason) = failure is StorageException known
                 ? (known.Fault, known.Reason)
@@ -66,14 +67,14 @@ internal static class StoreCheckpoint
     /// <exception cref="StorageException">It is damaged, or a newer version of this code made it.</exception>
     public static long FloorOf(string folder) => Inspect(folder, StoreFormat.ReadFloor);
 
-    /// <summary>Opens a copy read-only.</summary>
+    /// <summary>Opens a copy read-only. The caller closes it with <c>Leave</c>, which releases its reference.</summary>
     /// <exception cref="StorageException">It is damaged, or a newer version of this code made it.</exception>
     public static Database OpenReadOnly(string folder)
     {
         if (EntryJournal.ExistsIn(folder))
         {
-            // A checkpoint never has a journal, but the folder of a crashed node may. Opening it for writing finishes
-            // that entry.
+            // A journal holds a very large log entry that was only partly applied. A checkpoint never has one, but the
+            // folder of a crashed node may. Opening the store once for writing finishes that entry.
             Generation.Open(folder, InspectionOptions, OpenMode.Existing).Dispose();
         }
 
@@ -111,7 +112,7 @@ internal static class StoreCheckpoint
         Exception? cause = null
     ) => new(database.Folder, fault, $"no copy of it was made in {folder}: {why}", cause);
 
-    // RocksDB copies its own log even when nothing is ever written to it.
+    // RocksDB's write-ahead log is off, but RocksDB still copies its empty files (*.log) into a checkpoint.
     private static void RemoveEmptyLogs(string folder)
     {
         foreach (var log in Directory.GetFiles(folder, "*.log"))

@@ -25,7 +25,8 @@ internal static class StoreFormat
     public const byte WithProgress = 4;
 
     /// <summary>
-    /// Replaces the format while an entry is partly written, so that versions which know no journal reject the store.
+    /// Replaces the format while a large entry is partly written. A journal lets this version recover from a crash at
+    /// that point. Older versions know no journal, and reject the store because they don't know this format.
     /// </summary>
     public const byte Unfinished = byte.MaxValue;
 
@@ -47,6 +48,7 @@ internal static class StoreFormat
             return;
         }
 
+        // A new store has applied nothing. Its floor, the oldest readable revision, is 0.
         Span<byte> position = stackalloc byte[MetaRecords.PositionLength];
         MetaRecords.WritePosition(position, default(AppliedPosition));
         Span<byte> floor = stackalloc byte[MetaRecords.FloorLength];
@@ -108,13 +110,16 @@ internal static class StoreFormat
         return Read(database, floor, MetaRecords.ReadFloor);
     }
 
-    /// <summary>Reads the number of stored outcomes, and the total length of their records.</summary>
+    /// <summary>
+    /// Reads the number of outcomes that are stored under idempotency keys, and the total length of their records.
+    /// </summary>
     public static (long Count, long Bytes) ReadOutcomeTotals(Database database)
     {
         using var keys = database.Get(Family.Meta, MetaRecords.OutcomeTotalsKey);
         return keys.Found ? Read(database, keys, MetaRecords.ReadOutcomeTotals) : default;
     }
 
+    /// <summary>Parses a metadata record, and reports a missing or malformed one as a corrupt store.</summary>
     private static T Read<T>(Database database, in PinnedValue record, Func<ReadOnlySpan<byte>, T> read)
     {
         if (!record.Found)
@@ -124,6 +129,7 @@ internal static class StoreFormat
 
         try
         {
+            // Outside this scope an InvariantException would end the process before it could be caught.
             using var tolerance = Invariant.Tolerate();
             return read(record.Bytes);
         }
@@ -155,6 +161,7 @@ internal static class StoreFormat
         database.Flush();
     }
 
+    /// <summary>Reads the format, and checks that the store has its families; null for an empty store.</summary>
     private static byte? Read(Database database)
     {
         using var record = database.Get(Family.Meta, MetaRecords.FormatKey);

@@ -32,11 +32,14 @@ public sealed record StoreSurvey(
         var database = StoreCheckpoint.OpenReadOnly(Path.GetFullPath(folder));
         try
         {
+            // A broken invariant normally ends the process. Here it means damaged data, and is caught below.
             using var tolerance = Invariant.Tolerate();
             var sizes = new List<TableRows>();
             var cleared = ClearedRanges.Read(database);
             Scan(database, Family.Rows, (key, value) => Count(sizes, cleared, key, value), stop);
             var versions = 0L;
+
+            // Parsing a record checks it. History and Former are the two families that store superseded versions.
             Visit countVersion = (_, value) =>
             {
                 RowRecord.Read(value);
@@ -45,6 +48,8 @@ public sealed record StoreSurvey(
             Scan(database, Family.History, countVersion, stop);
             Scan(database, Family.Former, countVersion, stop);
             Scan(database, Family.Changes, static (_, value) => ParseChanges(value), stop);
+
+            // The families of leases and idempotency keys are read only for their checksums. An old store lacks them.
             foreach (var family in StoreFormat.FamiliesSince2.Except(database.MissingFamilies))
             {
                 Scan(database, family, static (_, _) => { }, stop);
@@ -76,7 +81,7 @@ public sealed record StoreSurvey(
     // RocksDB verifies the checksum of each block that it reads.
     private static void Scan(Database database, Family family, Visit visit, CancellationToken stop)
     {
-        using var cursor = new Cursor(database, family, snapshot: 0, [], []);
+        using var cursor = new Cursor(database, family, snapshot: 0, from: [], to: []);
         for (var isValid = cursor.First(); isValid; isValid = cursor.Next())
         {
             stop.ThrowIfCancellationRequested();
@@ -92,15 +97,17 @@ public sealed record StoreSurvey(
     )
     {
         Invariant.Holds(!RowRecord.Read(value).IsTombstone, "a removed row is in history alone");
+        // Skip a row that a range delete has removed, but that has not been moved into history yet.
         if (cleared.RevisionOf(key, RowRecord.RevisionOf(value)) > 0)
         {
             return;
         }
 
+        // The keys are sorted by table, so the row belongs to the last table of the list, or to a new one.
         var name = RowKey.TableOf(key);
         if (sizes.Count == 0 || !name.SequenceEqual(Encoding.UTF8.GetBytes(sizes[^1].Name)))
         {
-            sizes.Add(new TableRows(Encoding.UTF8.GetString(name), 0));
+            sizes.Add(new TableRows(Encoding.UTF8.GetString(name), Rows: 0));
         }
 
         sizes[^1] = sizes[^1] with { Rows = sizes[^1].Rows + 1 };

@@ -110,6 +110,7 @@ internal sealed class TableSizes
     private void Load(Database database)
     {
         var prefix = MetaRecords.SizePrefix;
+        // The first key after all those with the prefix.
         byte[] end = [.. prefix[..^1], (byte)(prefix[^1] + 1)];
         using var cursor = new Cursor(database, Family.Meta, snapshot: 0, prefix, end);
         for (var isValid = cursor.First(); isValid; isValid = cursor.Next())
@@ -122,10 +123,13 @@ internal sealed class TableSizes
     {
         using var batch = new WriteBatch();
         DropOld(database, batch);
+        // All rows, in their newest state (no snapshot).
         using var cursor = new Cursor(database, Family.Rows, snapshot: 0, [], [byte.MaxValue]);
         for (var isValid = cursor.First(); isValid; isValid = cursor.Next())
         {
-            if (cleared.RevisionOf(cursor.Key, RowRecord.RevisionOf(cursor.Value)) == 0)
+            // The rows of a cleared range are deleted, but stay in place until they are removed in the background.
+            var isCleared = cleared.RevisionOf(cursor.Key, RowRecord.RevisionOf(cursor.Value)) != 0;
+            if (!isCleared)
             {
                 Change(RowKey.TableOf(cursor.Key), Of(cursor.Key, cursor.Value));
             }
@@ -147,7 +151,8 @@ internal sealed class TableSizes
 
     private static void DropOld(Database database, WriteBatch batch)
     {
-        var old = new TableSizes(null!);
+        // This instance only loads the outdated records, so it needs no batch.
+        var old = new TableSizes(batch: null!);
         old.Load(database);
         foreach (var count in old._counts.Values)
         {
@@ -157,7 +162,7 @@ internal sealed class TableSizes
 
     /// <summary>The size of one row.</summary>
     public static TableSize Of(ReadOnlySpan<byte> rowKey, ReadOnlySpan<byte> record) =>
-        new(1, RowKey.KeyOf(rowKey).Length + RowRecord.Read(record).Value.Length);
+        new(Rows: 1, Bytes: RowKey.KeyOf(rowKey).Length + RowRecord.Read(record).Value.Length);
 
     private void Add(ReadOnlySpan<byte> table, TableSize size)
     {
@@ -165,6 +170,9 @@ internal sealed class TableSizes
         _counts.Add(count.Table, count);
     }
 
+    /// <summary>
+    /// One table's size: <c>Stored</c> as it is in the store, and <c>Now</c> with the current entry's changes.
+    /// </summary>
     private sealed class Count(byte[] table)
     {
         public byte[] Table { get; } = table;

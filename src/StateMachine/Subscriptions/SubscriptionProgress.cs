@@ -26,7 +26,10 @@ public readonly record struct OpenEvent(
 /// <param name="From">The position of the first skipped event.</param>
 public readonly record struct ParkedLane(ulong Lane, EventPosition From);
 
-/// <summary>A subscription's delivery progress. docs/internals/formats/subscriptions.md specifies its bytes.</summary>
+/// <summary>
+/// A subscription's delivery progress: how far it has read, and which earlier events are unfinished. Those are either
+/// listed one by one (open), or as whole lanes (parked). docs/internals/formats/subscriptions.md specifies its bytes.
+/// </summary>
 /// <param name="Cluster">The id of the cluster that wrote it. In another cluster the subscription is paused.</param>
 /// <param name="Reached">All events before this position are finished, unless they are open or parked.</param>
 public sealed record SubscriptionProgress(ulong Cluster, EventPosition Reached)
@@ -42,7 +45,7 @@ public sealed record SubscriptionProgress(ulong Cluster, EventPosition Reached)
     /// The progress after a restore that can't determine it. No history has revision 0, so the subscription counts as
     /// lost.
     /// </summary>
-    public static SubscriptionProgress Unknown { get; } = new(Cluster: 0, new EventPosition(0, 0));
+    public static SubscriptionProgress Unknown { get; } = new(Cluster: 0, new EventPosition(Revision: 0, Position: 0));
 
     /// <summary>The revision whose rows are delivered before any change; 0 for none.</summary>
     public long RowsAt { get; init; }
@@ -74,6 +77,7 @@ public sealed record SubscriptionProgress(ulong Cluster, EventPosition Reached)
     {
         get
         {
+            // Open is sorted, with the dead letters last. Those need no history, so they do not count.
             var next = Open is [{ IsDeadLetter: false } first, ..] ? first.Place.Revision : Reached.Revision;
             return Parked.Aggregate(next, static (oldest, lane) => Math.Min(oldest, lane.From.Revision));
         }
@@ -90,8 +94,9 @@ public sealed record SubscriptionProgress(ulong Cluster, EventPosition Reached)
         var reached = new EventPosition(reader.I64("revision"), reader.I64("position"));
         var rowsAt = reader.I64("revision of the rows");
 
-        // A new subscription's progress is encoded before the revision of its definition is known. Resolve that
-        // placeholder: it starts either with the rows as they are at that revision, or with the changes after it.
+        // A new subscription's progress is encoded before the revision of its definition (record.Written) is known.
+        // Resolve that placeholder: it starts either with the rows as they are at that revision, or with the changes
+        // after it.
         if (reached.Revision == ThisRevision)
         {
             rowsAt = rowsAt == ThisRevision ? record.Written : 0;
@@ -114,6 +119,7 @@ public sealed record SubscriptionProgress(ulong Cluster, EventPosition Reached)
     public byte[] ToArray()
     {
         var writer = new ByteWriter();
+        // Use the older format wherever it suffices, so that older nodes can read it.
         writer.U8(Parked.IsEmpty ? Format : FormatWithParked);
         foreach (var number in (long[])[(long)Cluster, Reached.Revision, Reached.Position, RowsAt, LastClaim])
         {

@@ -27,12 +27,13 @@ public sealed record SubscriptionStart(long? From)
         Encoding.UTF8.GetBytes(From is { } from ? FormattableString.Invariant($"{{\"from\":{from}}}") : "{}");
 
     /// <summary>
-    /// The initial progress. Unless it has a fixed revision, it starts from the revision at which its record is
-    /// written.
+    /// The initial progress in the cluster with the given id. Unless <see cref="From"/> names a revision, it starts at
+    /// <c>ThisRevision</c>: a placeholder for the revision of the transaction that stores it.
     /// </summary>
     public SubscriptionProgress ToProgress(ulong cluster) =>
-        new(cluster, new EventPosition(From is > 0 ? From.Value : SubscriptionProgress.ThisRevision, 0))
+        new(cluster, new EventPosition(From is > 0 ? From.Value : SubscriptionProgress.ThisRevision, Position: 0))
         {
+            // The revision whose rows are delivered before any change; 0 delivers no rows first.
             RowsAt = From == 0 ? SubscriptionProgress.ThisRevision : 0,
         };
 }

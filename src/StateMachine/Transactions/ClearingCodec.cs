@@ -1,7 +1,9 @@
 namespace RaftCluster.StateMachine;
 
 /// <summary>
-/// Encodes and decodes a clearing, which follows its kind in an entry. Numbers are little-endian.
+/// Encodes and decodes a clearing: the removal of all rows of a key range in one revision. It carries the range's size
+/// at an earlier revision, so that the rows need not all be counted, and a transaction that runs first. In a log entry
+/// it follows the byte with its kind. Numbers are little-endian, and an empty start or end means no bound.
 /// <code>
 /// clearing = table, start, end, revision:i64, rows:i64, bytes:i64 (what the range held at that revision),
 ///            transaction (see <see cref="TransactionCodec"/>)
@@ -24,6 +26,7 @@ internal static class ClearingCodec
     public static Clearing Read(scoped ref SpanReader reader)
     {
         var table = reader.ReadTable();
+        // Require fails the decoding if its condition is false. Its text describes that defect.
         reader.Require(table[0] != '$', "a system table is cleared");
         var range = new KeyRange(reader.ReadKey(minLength: 0), reader.ReadKey(minLength: 0));
         var known = new KnownSize(reader.I64("revision"), new TableSize(reader.I64("rows"), reader.I64("bytes")));

@@ -36,6 +36,7 @@ internal static class ConditionEvaluation
             foreach (var row in rows.Scan(condition.Table, keys, withValues: false))
             {
                 isAny = true;
+                // The scan returns no values, so a condition on the value looks the row up again.
                 var holds = ReadsValue(condition)
                     ? IsTrue(condition with { Key = row.Key, End = null }, rows)
                     : IsTrueOf(condition, row);
@@ -96,9 +97,10 @@ internal static class ConditionEvaluation
     private static bool Holds(long found, Condition condition) =>
         Comparisons.Holds(found.CompareTo(condition.Number), condition.Comparison);
 
+    /// <summary>Whether the row exists, and its revision is in a list of little-endian 64-bit numbers.</summary>
     private static bool IsIn(in RowMetadata metadata, ReadOnlySpan<byte> revisions)
     {
-        for (; metadata.Exists && !revisions.IsEmpty; revisions = revisions[8..])
+        for (; metadata.Exists && !revisions.IsEmpty; revisions = revisions[sizeof(long)..])
         {
             if (BinaryPrimitives.ReadInt64LittleEndian(revisions) == metadata.Revision)
             {
@@ -109,11 +111,18 @@ internal static class ConditionEvaluation
         return false;
     }
 
+    /// <summary>
+    /// Compares the row's bytes. An absent row equals nothing and has no order, so only "not equal" holds.
+    /// </summary>
     private static bool HasValue(Condition condition, Row? row) =>
         row is null
             ? condition.Comparison == Comparison.NotEqual
             : Comparisons.Holds(row.Value.Span.SequenceCompareTo(condition.Operand.Span), condition.Comparison);
 
+    /// <summary>
+    /// Compares the row's value as a decimal number. An absent row counts as 0. For a value that is no number, only
+    /// "not equal" holds.
+    /// </summary>
     private static bool HasAmount(Condition condition, Row? row)
     {
         Invariant.Holds(DecimalText.TryParse(condition.Operand.Span, out var operand), "an amount is a number");
@@ -122,6 +131,10 @@ internal static class ConditionEvaluation
             : condition.Comparison == Comparison.NotEqual;
     }
 
+    /// <summary>
+    /// Compares a member of the row's JSON object. If the object lacks it, the condition's <c>Missing</c> value is
+    /// used. If there is still no value, the element stays <c>default</c>, which compares as null.
+    /// </summary>
     private static bool HasColumn(Condition condition, Row? row)
     {
         using var found = row is null ? null : UserJson.TryParse(row.Value);

@@ -8,8 +8,13 @@ namespace RaftCluster.StateMachine;
 /// </summary>
 internal static class Decisions
 {
-    /// <summary>Evaluates the nested transactions that the branch will reach.</summary>
-    /// <returns>The results in execution order; null if nothing is nested.</returns>
+    /// <summary>
+    /// Evaluates the nested transactions (<see cref="Operation.Choose"/>) that a list of operations will reach.
+    /// </summary>
+    /// <param name="branch">The outer transaction's operations that will run: its "then" or its "else".</param>
+    /// <param name="rows">The rows before the first operation.</param>
+    /// <param name="ranges">Evaluates the conditions on ranges, if there are any.</param>
+    /// <returns>For each, in execution order, whether its conditions hold; null if nothing is nested.</returns>
     public static Queue<bool>? Of(ImmutableArray<Operation> branch, Overlay rows, RangeConditions? ranges)
     {
         Queue<bool>? decisions = null;

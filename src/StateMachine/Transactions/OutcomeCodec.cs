@@ -12,6 +12,8 @@ namespace RaftCluster.StateMachine;
 ///   failed (6)     = failure kind:u8, operation:i32 as u32, in else:u8, length:u16, detail
 ///   fenced (7)     = length:u16, lock name, fence:i64
 /// </code>
+/// Of a failure, <c>operation</c> is the index of the operation that failed (-1 for none), and <c>in else</c> says
+/// whether it is in the transaction's else branch.
 /// </summary>
 public static class OutcomeCodec
 {

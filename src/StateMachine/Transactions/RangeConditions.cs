@@ -3,8 +3,10 @@ using System.Collections.Immutable;
 namespace RaftCluster.StateMachine;
 
 /// <summary>
-/// Evaluates all range conditions of a transaction in one scan of their rows. A short request can name the same rows in
-/// hundreds of conditions, and every write of the cluster waits while they are evaluated.
+/// Evaluates all range conditions of a transaction in one scan of their rows. Such a condition must hold for every row
+/// from its <c>Key</c> up to its <c>End</c>, which is empty for no bound, and null in a condition on one row. A short
+/// request can name the same rows in hundreds of conditions, and every write of the cluster waits while they are
+/// evaluated.
 /// </summary>
 /// <remarks>All conditions, the nested ones too, see the rows as they are before the first operation.</remarks>
 internal sealed class RangeConditions
@@ -37,6 +39,8 @@ internal sealed class RangeConditions
     public bool IsTrue(Condition condition)
     {
         _holds ??= DecideAll();
+
+        // A range without rows is tested like one absent row.
         return _holds.TryGetValue(condition, out var holds)
             ? holds
             : ConditionEvaluation.IsTrue(condition with { End = null }, _rows);
@@ -81,6 +85,7 @@ internal sealed class RangeConditions
     /// <summary>
     /// Splits each table at the bounds of its conditions, so that the same conditions apply to all rows of a segment.
     /// </summary>
+    /// <remarks>For example, the ranges a..m and f..z give the segments a..f, f..m, m..z, and one from z on.</remarks>
     private Dictionary<Condition, bool> DecideAll()
     {
         var holds = new Dictionary<Condition, bool>(ReferenceEqualityComparer.Instance);
@@ -96,10 +101,13 @@ internal sealed class RangeConditions
             {
                 var isLast = at == bounds.Count - 1;
                 var segment = new KeyRange(bounds[at], isLast ? default : bounds[at + 1]);
+
+                // A bound that occurs twice gives an empty segment, which is skipped.
                 if (isLast || !segment.Start.Span.SequenceEqual(segment.End.Span))
                 {
+                    // A condition that has failed in an earlier segment is decided.
                     var undecided = table.Where(one =>
-                        Covers(one, segment.Start.Span) && holds.GetValueOrDefault(one, true)
+                        Covers(one, segment.Start.Span) && holds.GetValueOrDefault(one, defaultValue: true)
                     );
                     Decide(table.Key, segment, [.. undecided], holds);
                 }
@@ -109,6 +117,10 @@ internal sealed class RangeConditions
         return holds;
     }
 
+    /// <summary>
+    /// Tests the conditions on each row of a segment, and records the results in <paramref name="holds"/>. The scan
+    /// stops once all have failed.
+    /// </summary>
     private void Decide(string table, KeyRange segment, List<Condition> undecided, Dictionary<Condition, bool> holds)
     {
         if (undecided.Count == 0)

@@ -17,7 +17,10 @@ public sealed class ReadTransaction(Transaction transaction, ImmutableArray<Fenc
     private const int RowsPerStep = 1000;
 
     private readonly ViewLookup _rows = new(view);
+
+    /// <summary>The read budget. Its <c>TryScan</c> counts rows, and returns false once it is exceeded.</summary>
     private readonly ReadAllowance _allowance = new();
+
     private Outcome? _outcome;
 
     /// <summary>The outcome, available after the last step.</summary>
@@ -64,6 +67,7 @@ public sealed class ReadTransaction(Transaction transaction, ImmutableArray<Fenc
         var results = ImmutableArray.CreateBuilder<OperationResult>(branch.Length);
         foreach (var operation in branch)
         {
+            // results.Count is the index of this operation.
             OperationResult? result = null;
             foreach (var step in Run(operation))
             {
@@ -71,6 +75,7 @@ public sealed class ReadTransaction(Transaction transaction, ImmutableArray<Fenc
                 yield return results.Count;
             }
 
+            // The transaction has scanned too many rows, or its response is too long.
             if (_allowance.Overspent() is { } why)
             {
                 _outcome = new Outcome.Failed(revision, why.Kind, results.Count, why.Detail, InElse: !succeeded);
@@ -83,13 +88,15 @@ public sealed class ReadTransaction(Transaction transaction, ImmutableArray<Fenc
         _outcome = new Outcome.Transacted(revision, succeeded, results.MoveToImmutable());
     }
 
+    /// <summary>The fence of a lock's current holder; 0 if nobody holds it.</summary>
     private long CurrentFence(string name) =>
         _rows.Find(SystemTables.Locks, Encoding.UTF8.GetBytes(name)) is { } row
             ? LockRules.CurrentFence(row.Value.Span)
             : 0;
 
     /// <summary>
-    /// The steps of an operation. The last one yields the result, unless the read budget was exceeded.
+    /// The steps of an operation. Each yields null, except the last, which yields the result. That result is incomplete
+    /// if the read budget was exceeded.
     /// </summary>
     private IEnumerable<OperationResult?> Run(Operation operation) =>
         operation switch
@@ -117,6 +124,8 @@ public sealed class ReadTransaction(Transaction transaction, ImmutableArray<Fenc
         {
             var step = all ?? view.Count(range.Table, ref rest, view.Position.Revision, RowsPerStep);
             count += step;
+            // Stop if the budget is exceeded, the index has given the total, or a short batch shows the end of the
+            // range.
             if (!_allowance.TryScan(step) || all is not null || step < RowsPerStep)
             {
                 yield return new OperationResult.Ranged([], count, More: false);
@@ -141,6 +150,7 @@ public sealed class ReadTransaction(Transaction transaction, ImmutableArray<Fenc
         )
         {
             var returned = range.KeysOnly ? row with { Value = default } : row;
+            // A row beyond the limit shows that there are more.
             more = found.Count == range.Limit;
             if (more || !_allowance.TryScan(returned))
             {

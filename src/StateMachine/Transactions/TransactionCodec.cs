@@ -4,7 +4,8 @@ namespace RaftCluster.StateMachine;
 
 /// <summary>
 /// Encodes and decodes a transaction of several operations, which follows its kind in an entry. All numbers are
-/// little-endian.
+/// little-endian. A requirement names the revision that a table's definition must still have; 0 if the table must not
+/// exist.
 /// <code>
 /// transaction = count:u16, requirement × count, count:u16, condition × count, branch, branch
 /// requirement = table, revision:i64
@@ -24,7 +25,10 @@ namespace RaftCluster.StateMachine;
 /// </summary>
 internal static class TransactionCodec
 {
-    /// <summary>The oldest entry format that has all of a transaction.</summary>
+    /// <summary>
+    /// The oldest entry format that can encode a transaction. An entry uses no newer one than it needs, so that older
+    /// nodes can apply it.
+    /// </summary>
     public static byte FormatOf(Transaction transaction) =>
         Math.Max(FormatOf(transaction.If), Math.Max(FormatOf(transaction.Then), FormatOf(transaction.Else)));
 
@@ -33,6 +37,8 @@ internal static class TransactionCodec
         var format = EntryFormats.OfTransactions;
         foreach (var condition in conditions)
         {
+            // Conditions on leases, on ranges and on long keys need format 4 (OfChoices), and those on amounts format
+            // 3.
             format = condition switch
             {
                 { Subject: ConditionSubject.Lease }
@@ -79,6 +85,7 @@ internal static class TransactionCodec
             writer.I64(requirement.Revision);
         }
 
+        // The conditions and the two branches.
         ChoiceCodec.Write(writer, transaction.If, transaction.Then, transaction.Else);
     }
 

@@ -12,6 +12,9 @@ namespace RaftCluster.StateMachine;
 /// </summary>
 internal static class TransactionEvaluation
 {
+    /// <summary>The index of the failed operation, for a failure that no operation has caused.</summary>
+    private const int NoOperation = -1;
+
     /// <summary>Checks the required definitions, evaluates the conditions, and runs the chosen branch.</summary>
     /// <param name="transaction">The transaction.</param>
     /// <param name="rows">
@@ -29,7 +32,9 @@ internal static class TransactionEvaluation
         SharedTables shared
     )
     {
+        // The overlay's revision is the one that this transaction would create.
         var revision = rows.Revision - 1;
+        // The request was validated against these table definitions, so it fails if one has changed since.
         foreach (var requirement in transaction.Requires)
         {
             if (
@@ -37,14 +42,17 @@ internal static class TransactionEvaluation
                 != requirement.Revision
             )
             {
-                return new Outcome.Failed(revision, FailureKind.TableChanged, -1, requirement.Table);
+                return new Outcome.Failed(revision, FailureKind.TableChanged, NoOperation, requirement.Table);
             }
         }
 
+        // Conditions on ranges share one scan of the rows.
         var ranges = RangeConditions.Of(transaction, rows);
         var succeeded = ConditionEvaluation.AreTrue(transaction.If, rows, ranges);
         var branch = succeeded ? transaction.Then : transaction.Else;
         var results = ImmutableArray.CreateBuilder<OperationResult>(branch.Length);
+
+        // The conditions of nested transactions are decided now, so that none of them sees this transaction's writes.
         var context = new OperationContext(rows, guards, fences, shared, Decisions.Of(branch, rows, ranges));
         foreach (var operation in branch)
         {
@@ -54,6 +62,7 @@ internal static class TransactionEvaluation
                 continue;
             }
 
+            // The operation has failed, and left the reason in the overlay. Its index is the number of results so far.
             return rows.Failure switch
             {
                 OperationFailure.Impossible why => new Outcome.Failed(

@@ -34,7 +34,10 @@ public sealed class RowVersions
     /// <summary>The versions that nothing has replaced, the newest first.</summary>
     public ImmutableArray<RowVersion> Versions { get; }
 
-    /// <summary>The column state of a merged row, from which its only version is derived; otherwise null.</summary>
+    /// <summary>
+    /// In a table whose concurrent writes are merged column by column, the state of those columns, from which the row's
+    /// only version is derived; otherwise null.
+    /// </summary>
     public MergedRow? Merged { get; }
 
     /// <summary>The newest version; null when there is none.</summary>
@@ -102,7 +105,8 @@ public sealed class RowVersions
         {
             if (other.Find(version.Stamp) is { } sameWrite)
             {
-                // One write can have two forms, as when it has expired at one site. All replicas keep the greater.
+                // One write can have two forms: with its value, and without it where it has expired. All replicas keep
+                // the greater form in the order of versions, so that they agree.
                 kept.Add(version >= sameWrite ? version : sameWrite);
             }
             else if (!other.Seen.Has(version.Stamp))

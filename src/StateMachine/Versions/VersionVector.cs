@@ -90,10 +90,12 @@ public sealed class VersionVector : IEquatable<VersionVector>
                 || (at < _origins.Length && _origins[at].Origin < other._origins[otherAt].Origin)
             )
             {
+                // The next origin is only in this vector.
                 both.Add(_origins[at++]);
             }
             else if (at == _origins.Length || _origins[at].Origin > other._origins[otherAt].Origin)
             {
+                // It is only in the other one.
                 both.Add(other._origins[otherAt++]);
             }
             else
@@ -129,6 +131,7 @@ public sealed class VersionVector : IEquatable<VersionVector>
     /// <inheritdoc/>
     public override string ToString() => string.Join(", ", _origins.Select(one => $"{one.Origin:x}: {one.Number}"));
 
+    /// <summary>The highest write number that was seen of an origin; 0 for none.</summary>
     private long NumberOf(ulong origin)
     {
         foreach (var (other, number) in _origins)

@@ -62,8 +62,9 @@ internal static class CertificateFiles
     )
     {
         using var authority = ReadAuthority(folder);
+        // The certificate names the node's id, its addresses, and the loopback addresses.
         var names = new SubjectAlternativeNameBuilder();
-        names.AddDnsName(NameOf(node));
+        names.AddDnsName(CheckedDnsName(node));
         foreach (
             var address in addresses
                 .Append("localhost")
@@ -78,10 +79,11 @@ internal static class CertificateFiles
             }
             else
             {
-                names.AddDnsName(NameOf(address));
+                names.AddDnsName(CheckedDnsName(address));
             }
         }
 
+        // A node also connects to the other nodes, so it is both a server and a client.
         return MakeSigned(
             folder,
             authority,
@@ -115,7 +117,7 @@ internal static class CertificateFiles
         }
 
         using var authority = ReadAuthority(folder);
-        return MakeSigned(folder, authority, name, [_clientAuthentication], null, validity, now);
+        return MakeSigned(folder, authority, name, [_clientAuthentication], names: null, validity, now);
     }
 
     private static string[] MakeSigned(
@@ -130,7 +132,14 @@ internal static class CertificateFiles
     {
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         var request = new CertificateRequest($"CN={name}", key, HashAlgorithmName.SHA256);
-        request.CertificateExtensions.Add(new X509BasicConstraintsExtension(false, false, 0, critical: true));
+        request.CertificateExtensions.Add(
+            new X509BasicConstraintsExtension(
+                certificateAuthority: false,
+                hasPathLengthConstraint: false,
+                pathLengthConstraint: 0,
+                critical: true
+            )
+        );
         request.CertificateExtensions.Add(
             new X509KeyUsageExtension(X509KeyUsageFlags.DigitalSignature, critical: true)
         );
@@ -153,7 +162,7 @@ internal static class CertificateFiles
             authority,
             now - _backdating,
             end < authorityExpiry ? end : authorityExpiry,
-            RandomNumberGenerator.GetBytes(16)
+            serialNumber: RandomNumberGenerator.GetBytes(16)
         );
         return Write(folder, name, made.ExportCertificatePem(), key);
     }
@@ -177,7 +186,7 @@ internal static class CertificateFiles
         }
     }
 
-    private static string NameOf(string text) =>
+    private static string CheckedDnsName(string text) =>
         Uri.CheckHostName(text) == UriHostNameType.Dns
             ? text
             : throw new ArgumentException($"'{text}' is neither a name nor an IP address.");
@@ -185,7 +194,9 @@ internal static class CertificateFiles
     private static string[] Write(string folder, string name, string certificate, ECDsa key)
     {
         _ = Directory.CreateDirectory(folder);
-        string[] files = [Path.Combine(folder, $"{name}.crt"), Path.Combine(folder, $"{name}.key")];
+        var certificateFile = Path.Combine(folder, $"{name}.crt");
+        var keyFile = Path.Combine(folder, $"{name}.key");
+        string[] files = [certificateFile, keyFile];
         if (Array.Find(files, File.Exists) is { } existing)
         {
             throw new IOException($"{existing} is there already: move it away first.");
@@ -198,12 +209,12 @@ internal static class CertificateFiles
             ownerOnly.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
         }
 
-        using (var writer = new StreamWriter(files[1], ownerOnly))
+        using (var writer = new StreamWriter(keyFile, ownerOnly))
         {
             writer.WriteLine(key.ExportPkcs8PrivateKeyPem());
         }
 
-        File.WriteAllText(files[0], certificate + "\n");
+        File.WriteAllText(certificateFile, certificate + "\n");
         return files;
     }
 }

@@ -89,6 +89,7 @@ internal static class LimitOptions
         return limits;
     }
 
+    /// <summary>Parses a number, or a size such as <c>4MiB</c> for a limit of bytes; null if it is neither.</summary>
     private static long? ParseValue(string name, string text)
     {
         if (long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var value))

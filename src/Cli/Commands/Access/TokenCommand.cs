@@ -74,14 +74,7 @@ internal static class TokenCommand
             }
 
             // Catch a comma-separated list, which would otherwise be taken as one table or prefix.
-            if (
-                result
-                    .Given(on)
-                    ?.FirstOrDefault(rows =>
-                        rows.Contains("/,", StringComparison.Ordinal) || (!rows.Contains('/') && rows.Contains(','))
-                    ) is
-                { } list
-            )
+            if (result.Given(on)?.FirstOrDefault(LooksLikeList) is { } list)
             {
                 var repeated = list.Split(',', StringSplitOptions.RemoveEmptyEntries).Select(rows => $"--on '{rows}'");
                 result.AddError($"--on takes one limit at a time: write {string.Join(' ', repeated)}.");
@@ -95,6 +88,7 @@ internal static class TokenCommand
                 {
                     var tokenName = context.Parsed.GetRequiredValue(name);
                     var scopes = context.Parsed.GetValue(on);
+                    // A limit given as "none" is null, and a new token has no limit to remove, so those are left out.
                     var definition = new TokenDefinition(context.Parsed.GetRequiredValue(role))
                     {
                         On = scopes is { Length: > 0 } ? scopes : null,
@@ -112,6 +106,7 @@ internal static class TokenCommand
                             ? JsonSerializer.Serialize(new TokenLine(tokenName, token), CliJson.Default.TokenLine)
                             : token
                     );
+                    // Warn if --on names a table that does not exist.
                     await ScopeAdvice.OfLimitsAsync(context, client, scopes ?? []);
                     return ExitCodes.Ok;
                 }
@@ -119,6 +114,13 @@ internal static class TokenCommand
         );
         return command;
     }
+
+    /// <summary>
+    /// Whether a value of <c>--on</c> looks like <c>kv/a/,kv/b/</c> or <c>orders,users</c>. Any other comma may be part
+    /// of a key prefix.
+    /// </summary>
+    private static bool LooksLikeList(string rows) =>
+        rows.Contains("/,", StringComparison.Ordinal) || (!rows.Contains('/') && rows.Contains(','));
 
     private static DateTimeOffset? ParseEnd(ArgumentResult result)
     {
@@ -142,7 +144,7 @@ internal static class TokenCommand
                 globals,
                 async (context, client) =>
                 {
-                    var list = new ListOutput(context, "tokens", "token", "role", "rows");
+                    var list = new ListOutput(context, things: "tokens", "token", "role", "rows");
                     foreach (var token in await client.Tokens.ListAsync(context.Cancellation))
                     {
                         if (context.Json)
@@ -170,6 +172,7 @@ internal static class TokenCommand
                         }
 
                         rights.AddRange(LimitOptions.Describe(token));
+                        // A terminal gets the cells of a table, and a pipe gets one line with tabs.
                         list.Add(
                             [token.Name, role, string.Join("; ", rights)],
                             string.Join('\t', [token.Name, role, .. rights])

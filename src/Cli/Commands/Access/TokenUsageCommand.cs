@@ -45,7 +45,7 @@ internal static class TokenUsageCommand
             {
                 var wait = context.IsTimeoutSpecified ? context.Timeout : _maxWait;
                 var callers = await client.GetNodeCallersAsync(url, wait, context.Cancellation);
-                return new Reply(node, [.. callers.Select(caller => UsageLine.Of(node, caller))], null);
+                return new Reply(node, [.. callers.Select(caller => UsageLine.Of(node, caller))], Failure: null);
             }
             catch (RaftClusterException failure)
             {
@@ -56,6 +56,7 @@ internal static class TokenUsageCommand
 
     private static void Print(CommandContext context, IEnumerable<UsageLine> lines)
     {
+        // A heading that starts with ">" marks a column of numbers.
         var list = new ListOutput(
             context,
             "callers in the last minute",

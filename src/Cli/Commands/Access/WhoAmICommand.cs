@@ -43,6 +43,7 @@ internal static class WhoAmICommand
             yield return $"may:     {right}";
         }
 
+        // The values in a JWT's claims that gave no scope, each with the reason.
         foreach (var note in caller.Ignored)
         {
             yield return $"ignored: {note}";

@@ -76,6 +76,7 @@ internal static class ConflictCommand
                         }
 
                         await WriteAsync(context, row, list, [RowText.Escaped(row.Key)]);
+                        // Stop listing once the output pipe is closed, as by `head`.
                         if (terminal.IsReaderGone())
                         {
                             break;
@@ -113,7 +114,7 @@ internal static class ConflictCommand
                     }
 
                     var list = new ListOutput(context, "versions", "version", "state", "time", "value");
-                    await WriteAsync(context, found, list, []);
+                    await WriteAsync(context, found, list, before: []);
                     list.End();
                     return ExitCodes.Ok;
                 }
@@ -150,12 +151,11 @@ internal static class ConflictCommand
         };
         command.Validators.Add(result =>
         {
-            if (
+            var choices =
                 (result.Given(take) is null ? 0 : 1)
-                    + (result.Given(value) is null ? 0 : 1)
-                    + (result.Given(remove) ? 1 : 0)
-                != 1
-            )
+                + (result.Given(value) is null ? 0 : 1)
+                + (result.Given(remove) ? 1 : 0);
+            if (choices != 1)
             {
                 result.AddError("Specify the row's new value: --take, or --value, or --delete.");
             }
@@ -167,6 +167,8 @@ internal static class ConflictCommand
                 async (context, client) =>
                 {
                     var (table, key) = Split(context.Parsed.GetRequiredValue(row));
+
+                    // The row's new value. Null removes the row: with --delete, or when --take chooses a delete.
                     var written = context.Parsed.GetValue(value) is { } file
                         ? await InputValue.ReadObjectFileAsync(terminal, file, "the row", context.Cancellation)
                         : null;
@@ -198,14 +200,14 @@ internal static class ConflictCommand
                         context.Cancellation
                     );
                     context.Outcome = Outcome.Applied;
+                    var done = written is null ? "removed" : "written";
                     await terminal.Out.WriteLineAsync(
                         context.Json
                             ? JsonSerializer.Serialize(
-                                new ResolvedLine(table, key, written is null ? "removed" : "written"),
+                                new ResolvedLine(table, key, done),
                                 CliJson.Readable.ResolvedLine
                             )
-                        : written is null ? "removed"
-                        : "written"
+                            : done
                     );
                     return ExitCodes.Ok;
                 }
@@ -214,6 +216,9 @@ internal static class ConflictCommand
         return command;
     }
 
+    /// <summary>
+    /// Prints a row as JSON, or as one line for each version, which starts with the cells <paramref name="before"/>.
+    /// </summary>
     private static async Task WriteAsync(CommandContext context, RowConflict row, ListOutput list, string[] before)
     {
         if (context.Json)
@@ -228,7 +233,7 @@ internal static class ConflictCommand
         }
     }
 
-    /// <summary>Reads a row's versions, with the losing versions last.</summary>
+    /// <summary>Reads a row's versions, with the losing versions last; null if there is no such row.</summary>
     private static async Task<RowConflict?> FindAsync(
         CommandContext context,
         RaftClusterClient client,
@@ -243,7 +248,14 @@ internal static class ConflictCommand
 
         // Only the listing returns losing versions. List with the key as the prefix, because the token may be limited
         // to a prefix.
-        await foreach (var row in client.Conflicts.ListWithPrefixAsync(table, key, key, 1, context.Cancellation))
+        var listed = client.Conflicts.ListWithPrefixAsync(
+            table,
+            prefix: key,
+            start: key,
+            limit: 1,
+            cancellation: context.Cancellation
+        );
+        await foreach (var row in listed)
         {
             return row.Key == key
                 ? found with

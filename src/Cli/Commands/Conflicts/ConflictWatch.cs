@@ -86,6 +86,9 @@ internal static class ConflictWatch
         return command;
     }
 
+    /// <summary>
+    /// Runs the program for each open conflict. It holds a lock meanwhile, so that only one watcher decides.
+    /// </summary>
     private static async Task<int> DecideAsync(
         CommandContext context,
         RaftClusterClient client,
@@ -120,6 +123,7 @@ internal static class ConflictWatch
 
     /// <summary>
     /// Polls for open conflicts, and calls <paramref name="handle"/> once for each, and again when its row changes.
+    /// With a null <paramref name="pause"/> it polls only once.
     /// </summary>
     private static async Task FollowAsync(
         CommandContext context,
@@ -137,6 +141,7 @@ internal static class ConflictWatch
             var open = new HashSet<string>(StringComparer.Ordinal);
             await foreach (var row in client.Conflicts.ListWithPrefixAsync(rows.Table, rows.Prefix, cancellation: stop))
             {
+                // A listed row is not open if it has only lost versions, and so nothing to resolve.
                 if (row.IsOpen && open.Add(row.Key) && known.GetValueOrDefault(row.Key) != row.Context)
                 {
                     known[row.Key] = row.Context;
@@ -149,6 +154,7 @@ internal static class ConflictWatch
                 known.Remove(gone);
             }
 
+            // The reader is gone when the output's pipe was closed, as by head.
             if (pause is not { } time || context.Terminal.IsReaderGone())
             {
                 return;

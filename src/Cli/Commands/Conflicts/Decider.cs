@@ -7,6 +7,7 @@ namespace RaftCluster.Cli;
 
 /// <summary>
 /// Resolves conflicts with an external program, which reads a row's versions on standard input and prints the new row.
+/// If it prints <c>null</c>, the row is removed. If it prints nothing, the conflict is left as it is.
 /// </summary>
 /// <param name="context">The command.</param>
 /// <param name="client">The cluster.</param>
@@ -50,8 +51,10 @@ internal sealed class Decider(CommandContext context, RaftClusterClient client, 
 
         try
         {
+            // Without the test, a null array would be converted to an empty value, which is no delete.
             await client.Conflicts.ResolveAsync(table, row, value is null ? null : (ReadOnlyMemory<byte>?)value, stop);
         }
+        // An error that concerns only this row is reported. An unavailable cluster is left to the caller.
         catch (RaftClusterException rejected) when (rejected is not ClusterUnavailableException)
         {
             await FailAsync(row, rejected.Message);
@@ -61,7 +64,7 @@ internal sealed class Decider(CommandContext context, RaftClusterClient client, 
         await PrintResultAsync(row, value is null ? "removed" : "written");
     }
 
-    private async Task<(int Code, string Said)> RunAsync(RowConflict row, CancellationToken stop)
+    private async Task<(int Code, string Output)> RunAsync(RowConflict row, CancellationToken stop)
     {
         string[] shell = OperatingSystem.IsWindows() ? ["cmd.exe", "/c", program] : ["/bin/sh", "-c", program];
         var start = new ProcessStartInfo(shell[0], shell[1..])
@@ -73,10 +76,12 @@ internal sealed class Decider(CommandContext context, RaftClusterClient client, 
         start.Environment["RAFT_TABLE"] = table;
         start.Environment["RAFT_KEY"] = row.Key;
         start.Environment["RAFT_ENDPOINTS"] = context.Endpoints;
+        // PreserveIn passes on the environment variables that are not UTF-8, which .NET would corrupt.
         using var process =
             Process.Start(InheritedBytes.PreserveIn(start)) ?? throw new Win32Exception("no process was started");
         try
         {
+            // Start reading before writing, or both processes could block on full pipes.
             var output = process.StandardOutput.ReadToEndAsync(stop);
             await WriteInputAsync(process.StandardInput, row);
             await process.WaitForExitAsync(stop);
@@ -84,7 +89,8 @@ internal sealed class Decider(CommandContext context, RaftClusterClient client, 
         }
         catch (OperationCanceledException)
         {
-            // The lock was lost or the user interrupted, so the program must not decide any more.
+            // The user interrupted, or raftctl lost the lock that makes it the only one to resolve this table's
+            // conflicts. So the program must not decide any more.
             process.Kill(entireProcessTree: true);
             throw;
         }

@@ -82,6 +82,7 @@ internal static class ImportCommand
                 result.AddError("--to requires --prefix, which it replaces.");
             }
 
+            // The listed options apply only to files, so they are errors with --from-etcd.
             if (etcd.Validate(result, file, [table, format, keep, leased]) is { } error)
             {
                 result.AddError(error);
@@ -126,6 +127,8 @@ internal static class ImportCommand
 
                     await using var source =
                         name == "-" ? terminal.In : await InputFile.OpenAsync(name, context.Cancellation);
+                    // A file that can be read twice is validated first, which also counts its rows. A pipe is written
+                    // as it arrives, and its total stays unknown.
                     long? total = null;
                     if (name != "-" && source.CanSeek)
                     {
@@ -161,6 +164,7 @@ internal static class ImportCommand
         await using var text = await InputText.Utf8Async(source, cancellation);
         await foreach (var row in new ImportReader(text, format).ReadAsync(cancellation))
         {
+            // Skip the rows outside the prefix, and those that had a lease and have no usable remaining time.
             if (!plan.Matches(row) || plan.LeavesOut(row))
             {
                 continue;

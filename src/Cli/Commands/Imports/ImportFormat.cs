@@ -40,18 +40,19 @@ internal sealed class FormatDetector(ImportFormat? specified)
     private (string Member, ImportFormat Format) _last = _telltaleProperties[0];
 
     // The evidence from bare rows, until one decides the format for all.
-    private ImportFormat? _bare;
+    private ImportFormat? _bareFormat;
     private bool _hasBare;
-    private bool _allKeysEncoded = true;
-    private bool _allReadable = true;
+    private bool _allKeysDecodeToText = true;
+    private bool _allValuesDecodeToText = true;
     private bool _isInArray;
 
-    // etcd leaves an empty value out, and with --keys-only all of them.
+    // Whether a row is from etcd, and whether such a row has a value. etcd omits an empty value, and with --keys-only
+    // all values, so a file without any value is ambiguous.
     private bool _hasEtcd;
     private bool _hasEtcdValue;
 
     /// <summary>Whether the rows seen so far determine the format.</summary>
-    internal bool IsCertain => (!_hasBare || _bare is not null) && (!_hasEtcd || _hasEtcdValue);
+    internal bool IsCertain => (!_hasBare || _bareFormat is not null) && (!_hasEtcd || _hasEtcdValue);
 
     /// <summary>Collects the evidence from one row.</summary>
     internal void Observe(in JsonRecord record)
@@ -68,7 +69,7 @@ internal sealed class FormatDetector(ImportFormat? specified)
                 _hasEtcd = true;
                 _hasEtcdValue |= row.TryGetProperty("value", out _);
                 break;
-            case null when _bare is null:
+            case null when _bareFormat is null:
                 ObserveBare(row, record.Container);
                 break;
         }
@@ -86,14 +87,15 @@ internal sealed class FormatDetector(ImportFormat? specified)
             );
         }
 
-        if (!_hasBare || _bare is not null)
+        if (!_hasBare || _bareFormat is not null)
         {
             return;
         }
 
-        // What 'consul kv import' takes is an array, and its flags may be left out.
-        _bare =
-            _isInArray && _allReadable && !_allKeysEncoded
+        // 'consul kv import' takes an array of plain keys and base64 values, and its flags may be left out. So bare
+        // rows of that shape are Consul's.
+        _bareFormat =
+            _isInArray && _allValuesDecodeToText && !_allKeysDecodeToText
                 ? ImportFormat.Consul
                 : throw new InvalidDataException(
                     "the rows have a key and a value alone, and every value can be text or base64: "
@@ -103,7 +105,7 @@ internal sealed class FormatDetector(ImportFormat? specified)
 
     /// <summary>Returns a row's format.</summary>
     internal ImportFormat Of(in JsonRecord record) =>
-        specified ?? FormatByProperties(record) ?? _bare ?? ImportFormat.Raftctl;
+        specified ?? FormatByProperties(record) ?? _bareFormat ?? ImportFormat.Raftctl;
 
     private ImportFormat? FormatByProperties(in JsonRecord record)
     {
@@ -131,15 +133,17 @@ internal sealed class FormatDetector(ImportFormat? specified)
 
     private void ObserveBare(JsonElement row, RecordContainer place)
     {
+        // A missing, null or empty value fits every format, so it is no evidence.
         if (!row.TryGetProperty("value", out var value) || value is { ValueKind: JsonValueKind.Null })
         {
             return;
         }
 
+        // Only raftctl's format has values that are not strings.
         if (value.ValueKind != JsonValueKind.String)
         {
             _hasBare = true;
-            _bare = ImportFormat.Raftctl;
+            _bareFormat = ImportFormat.Raftctl;
             return;
         }
 
@@ -153,12 +157,12 @@ internal sealed class FormatDetector(ImportFormat? specified)
         // A value that is not base64, or is an ordinary word, proves that the values are plain text.
         if (Decoded(value) is not { } bytes || (!IsReadable(bytes) && IsWord(value.GetString()!)))
         {
-            _bare = ImportFormat.Raftctl;
+            _bareFormat = ImportFormat.Raftctl;
             return;
         }
 
-        _allReadable &= IsReadable(bytes);
-        _allKeysEncoded &=
+        _allValuesDecodeToText &= IsReadable(bytes);
+        _allKeysDecodeToText &=
             row.TryGetProperty("key", out var key)
             && key.ValueKind == JsonValueKind.String
             && Decoded(key) is { } name
@@ -179,8 +183,8 @@ internal sealed class FormatDetector(ImportFormat? specified)
     }
 
     /// <summary>
-    /// Whether a string that happens to be valid base64 is probably plain text: a word such as <c>port</c> or
-    /// <c>8080</c>, or a hex hash.
+    /// Whether a string that happens to be valid base64 is probably plain text: it has no padding, and is a short word
+    /// such as <c>port</c> or <c>8080</c>, or a hex hash.
     /// </summary>
     private static bool IsWord(string text) =>
         !text.EndsWith('=') && (text.Length < 32 || text.All(char.IsAsciiHexDigit));

@@ -17,6 +17,9 @@ internal sealed class ImportReader(Stream file, ImportFormat? format)
     /// <summary>The maximum number of rows to buffer while the format is undetermined.</summary>
     private const int MaxUncertain = 1_000;
 
+    /// <summary>About 3,000 years, which still fits a <see cref="TimeSpan"/>.</summary>
+    private const double MaxTtlMs = 1e14;
+
     private readonly JsonRecords _records = new(file);
     private readonly FormatDetector _detector = new(format);
 
@@ -31,6 +34,8 @@ internal sealed class ImportReader(Stream file, ImportFormat? format)
     /// <exception cref="InvalidDataException">The file is malformed or ambiguous. The message says where.</exception>
     internal async IAsyncEnumerable<ImportedRow> ReadAsync([EnumeratorCancellation] CancellationToken cancellation)
     {
+        // Records wait in this list while the detector can't tell their format. It observes records until it is made
+        // to decide, which happens when the list is full or the file ends.
         var uncertain = new List<JsonRecord>();
         var isDecided = false;
         await foreach (var record in _records.ReadAsync(cancellation))
@@ -106,11 +111,12 @@ internal sealed class ImportReader(Stream file, ImportFormat? format)
         var imported = new ImportedRow(record.Line, key, default)
         {
             IsLeased = row.TryGetProperty("lease", out var lease) && lease.ValueKind == JsonValueKind.Number,
+            // Only a listing by raftctl or a node has revisions. It also has the time left of rows that expire.
             IsListed = row.TryGetProperty("revision", out _),
         };
         if (row.TryGetProperty("ttlMs", out var ttl) && ttl.ValueKind != JsonValueKind.Null)
         {
-            if (ttl.ValueKind != JsonValueKind.Number || !ttl.TryGetDouble(out var left) || left is < 0 or > 1e14)
+            if (ttl.ValueKind != JsonValueKind.Number || !ttl.TryGetDouble(out var left) || left is < 0 or > MaxTtlMs)
             {
                 return imported with { Error = "its ttlMs is not a number of milliseconds" };
             }
@@ -207,7 +213,7 @@ internal sealed class ImportReader(Stream file, ImportFormat? format)
             return Keyless(record);
         }
 
-        // A folder's value is null.
+        // Consul's HTTP API capitalizes the names, and 'consul kv export' does not.
         var name = row.TryGetProperty("Value", out _) ? "Value" : "value";
         var imported = new ImportedRow(record.Line, key, default)
         {
@@ -220,6 +226,7 @@ internal sealed class ImportReader(Stream file, ImportFormat? format)
             return imported with { Error = "it has no value" };
         }
 
+        // A folder's value is null. It becomes a row with an empty value.
         if (value.ValueKind == JsonValueKind.Null)
         {
             return imported;
@@ -248,6 +255,7 @@ internal sealed class ImportReader(Stream file, ImportFormat? format)
     private static string? Text(JsonElement row, string name) =>
         row.TryGetProperty(name, out var found) && found.ValueKind == JsonValueKind.String ? found.GetString() : null;
 
+    /// <summary>Decodes a member that is a base64 string; null when there is none, or it is not base64.</summary>
     private static byte[]? Bytes(JsonElement row, string name) =>
         row.TryGetProperty(name, out var found)
         && found.ValueKind == JsonValueKind.String

@@ -22,17 +22,22 @@ internal sealed record ImportPlan(
     bool SkipsRejected
 )
 {
+    /// <summary>The maximum time to live that nodes accept.</summary>
     private static readonly TimeSpan _maxTtl = TimeSpan.FromDays(365);
 
     internal bool HasColumns => Table is not null and not "kv";
 
     /// <summary>
-    /// Whether a row is skipped because it had a lease and the file has no usable remaining time for it.
+    /// Whether a row is skipped because it had a lease and the file has no usable remaining time for it: none at all,
+    /// or more than nodes accept. The comparison is negated so that a missing time counts too.
     /// </summary>
     internal bool LeavesOut(ImportedRow row) => row.IsLeased && !WithLeased && !(row.TimeLeft <= _maxTtl);
 
     /// <summary>Returns a row's time to live; null for no expiry.</summary>
-    /// <remarks>A node whose clock is behind may list slightly more than the maximum TTL that nodes accept.</remarks>
+    /// <remarks>
+    /// A listed row is one that raftctl or a node has exported. A node whose clock is behind may list slightly more
+    /// than the maximum TTL, so that is capped.
+    /// </remarks>
     internal TimeSpan? TimeToLiveOf(ImportedRow row)
     {
         if (row.IsLeased && WithLeased)
@@ -72,6 +77,8 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
     // Of two rows with the same key the later one wins, so it waits until the earlier one is written.
     private readonly ConcurrentDictionary<string, Task> _inFlight = new(StringComparer.Ordinal);
 
+    // Counts of rows. The expiring ones were written with a TTL, the expired ones were skipped because too little of it
+    // was left, the unknown ones may have been written, and the flagged ones had Consul's flags.
     private long _tried;
     private long _written;
     private long _alreadyExisting;
@@ -82,6 +89,8 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
     private long _unknown;
     private long _writtenButNotReplicated;
     private long _flagged;
+
+    // The failure that ends the import, with its row; null while there is none.
     private volatile Stop? _stop;
 
     /// <summary>Writes the rows and prints a summary.</summary>
@@ -212,6 +221,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
             var result = await _writer.PutAsync(write.Key, row, () => _stop is not null);
             if (result is PutResult.Refused)
             {
+                // The only condition of an import is that of --keep-existing, so the row exists.
                 _ = Interlocked.Increment(ref _alreadyExisting);
             }
             else
@@ -249,6 +259,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
         {
             ArgumentException => true,
             ClusterUnavailableException or OutcomeUnknownException => false,
+            // A final 4xx is about the row, unless the table or the token is missing, which fails every row.
             RaftClusterException
             {
                 Retryable: false,
@@ -317,11 +328,11 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
                 _written,
                 _alreadyExisting,
                 _skippedLeased,
-                _rejected > 0 ? _rejected : null,
-                reader.Formats.Count > 0 ? [.. reader.Formats.Select(NameOf)] : null,
-                reader.HasMore ? true : null,
-                _expiring > 0 ? _expiring : null,
-                _expired > 0 ? _expired : null
+                Refused: _rejected > 0 ? _rejected : null,
+                Formats: reader.Formats.Count > 0 ? [.. reader.Formats.Select(NameOf)] : null,
+                More: reader.HasMore ? true : null,
+                Expiring: _expiring > 0 ? _expiring : null,
+                Expired: _expired > 0 ? _expired : null
             );
             await context.Terminal.Out.WriteLineAsync(JsonSerializer.Serialize(line, CliJson.Default.ImportLine));
             return;
@@ -372,5 +383,6 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
 
     private sealed record Stop(ImportedRow Row, Exception Failure);
 
+    /// <summary>A row to write under a key. <c>End</c> completes when its write is over, whatever the result.</summary>
     private readonly record struct PendingWrite(ImportedRow Row, string Key, TaskCompletionSource End);
 }

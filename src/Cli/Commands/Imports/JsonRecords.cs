@@ -34,7 +34,10 @@ internal sealed class JsonRecords(Stream file)
 {
     private const int FirstBuffer = 64 << 10;
 
+    // The arrays and responses that are open at the current position, the innermost on top.
     private readonly Stack<Within> _within = new();
+
+    // The unparsed bytes are those from _begin up to _length. _line is the line at _begin.
     private byte[] _buffer = new byte[FirstBuffer];
     private int _begin;
     private int _length;
@@ -54,11 +57,15 @@ internal sealed class JsonRecords(Stream file)
     private enum Within
     {
         Array,
+
+        /// <summary>The array <c>kvs</c> of etcd's response.</summary>
         Etcd,
+
+        /// <summary>The array <c>items</c> of a node's response.</summary>
         Node,
 
         /// <summary>The members of a response.</summary>
-        Answer,
+        Response,
     }
 
     /// <summary>Whether a response indicates that it was truncated.</summary>
@@ -135,6 +142,7 @@ internal sealed class JsonRecords(Stream file)
                 var (isComplete, record) = IsAmongRows ? TakeRow(ref reader) : (TakeMember(ref reader), null);
                 if (!isComplete)
                 {
+                    // The value is not completely buffered. Go back to its start, and parse it again with more data.
                     SavePosition(before);
                     return null;
                 }
@@ -148,6 +156,7 @@ internal sealed class JsonRecords(Stream file)
         }
         catch (JsonException malformed)
         {
+            // An error at the very start suggests that the file is not JSON at all.
             var hint = malformed is { LineNumber: 0, BytePositionInLine: <= 1 }
                 ? """. Rows are read from JSON, as {"key":"a","value":"1"}: convert CSV, YAML and the like first"""
                 : "";
@@ -165,12 +174,18 @@ internal sealed class JsonRecords(Stream file)
             rest[..3].Fill((byte)' ');
         }
 
+        // The buffer may end with the first one or two of a mark's three bytes.
         return _isEnd || rest is not ([0xEF] or [0xEF, 0xBB]);
     }
 
-    private bool IsAmongRows => !_within.TryPeek(out var within) || within != Within.Answer;
+    /// <summary>Whether a row may come next, and not a property of a response.</summary>
+    private bool IsAmongRows => !_within.TryPeek(out var within) || within != Within.Response;
 
-    private (bool IsWhole, JsonRecord? Record) TakeRow(ref Utf8JsonReader reader)
+    /// <summary>
+    /// Handles a token where a row may be. It returns whether enough data was buffered, and the record, which is null
+    /// if the token only opens or closes a container.
+    /// </summary>
+    private (bool IsComplete, JsonRecord? Record) TakeRow(ref Utf8JsonReader reader)
     {
         switch (reader.TokenType)
         {
@@ -184,7 +199,7 @@ internal sealed class JsonRecords(Stream file)
                 var isResponse = IsResponse(reader);
                 if (isResponse is true)
                 {
-                    _within.Push(Within.Answer);
+                    _within.Push(Within.Response);
                     return (true, null);
                 }
 
@@ -197,7 +212,7 @@ internal sealed class JsonRecords(Stream file)
         }
     }
 
-    private (bool IsWhole, JsonRecord? Record) TakeObject(ref Utf8JsonReader reader)
+    private (bool IsComplete, JsonRecord? Record) TakeObject(ref Utf8JsonReader reader)
     {
         var begin = (int)reader.TokenStartIndex;
         var line = LineOf(reader);
@@ -212,13 +227,17 @@ internal sealed class JsonRecords(Stream file)
             throw new InvalidDataException(TextErrors.NotUtf8(bytes, line));
         }
 
-        var container =
-            !_within.TryPeek(out var within) ? RecordContainer.File
-            : within == Within.Etcd ? RecordContainer.Etcd
-            : within == Within.Node ? RecordContainer.Node
-            : RecordContainer.Array;
+        var container = _within.TryPeek(out var within) ? ContainerOf(within) : RecordContainer.File;
         return (true, new JsonRecord(value!.Value, line, container));
     }
+
+    private static RecordContainer ContainerOf(Within within) =>
+        within switch
+        {
+            Within.Etcd => RecordContainer.Etcd,
+            Within.Node => RecordContainer.Node,
+            _ => RecordContainer.Array,
+        };
 
     /// <summary>Skips a property of a response, or enters it if it contains the rows.</summary>
     /// <returns>Whether the property was completely buffered.</returns>
@@ -244,6 +263,7 @@ internal sealed class JsonRecords(Stream file)
             return true;
         }
 
+        // A truncated response has "more":true, or a page token in "next".
         HasMore |= saysMore && reader.TokenType is JsonTokenType.True or JsonTokenType.String;
         return reader.TrySkip();
     }

@@ -8,6 +8,10 @@ internal sealed class RowImport(CommandContext context, RaftClusterClient client
     /// <summary>Nodes accept URLs of up to 16 KiB, and each byte of a key takes up to three characters.</summary>
     private const int MaxAddressLength = 15 << 10;
 
+    /// <summary>A character of a key has up to three bytes of UTF-8, and so takes up to nine in a URL.</summary>
+    private const int MaxEncodedCharacterLength = 9;
+
+    /// <summary>The pause before a retry.</summary>
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(200);
 
     private readonly Lazy<Task<TableDefinition?>> _table = new(() =>
@@ -15,13 +19,17 @@ internal sealed class RowImport(CommandContext context, RaftClusterClient client
     );
 
     /// <summary>
-    /// Writes a row. An exported row may be too large for a plain put, or have a generated key, and is then resent as
-    /// an import.
+    /// Writes a row. An exported row may be too large for a plain put (<c>too-large</c>), or have a key that its table
+    /// generates (<c>absent</c>). It is then resent with the import flag, which allows both.
     /// </summary>
+    /// <param name="key">The row's key.</param>
+    /// <param name="row">The row. <c>IsListed</c> means that raftctl or a node has exported it.</param>
+    /// <param name="isStopped">Whether the import is ending, so that nothing is retried any more.</param>
     internal async Task<PutResult> PutAsync(string key, ImportedRow row, Func<bool> isStopped)
     {
         var timeLeft = plan.TimeToLiveOf(row);
-        // A row that had no expiry must not get the default TTL of its new table.
+        // A row that had no expiry must not get the default TTL of its new table. That is known of an exported row
+        // without a TTL, and of a leased row that is imported without its lease.
         var overridesTableTtl =
             timeLeft is null
             && (row.IsListed || row.IsLeased)
@@ -59,9 +67,13 @@ internal sealed class RowImport(CommandContext context, RaftClusterClient client
             return PutInTableAsync(key, row, options, isStopped);
         }
 
+        // A URL can't carry a NUL, or a very long key. A short key fits for certain, so its bytes are not counted.
         var fitsAddress =
             !key.Contains('\0', StringComparison.Ordinal)
-            && (key.Length <= MaxAddressLength / 9 || 3 * KeyText.ToBytes(key).Length <= MaxAddressLength);
+            && (
+                key.Length <= MaxAddressLength / MaxEncodedCharacterLength
+                || 3 * KeyText.ToBytes(key).Length <= MaxAddressLength
+            );
         return fitsAddress
             ? client.PutAsync(key, row.Value, options, context.Cancellation)
             : PutInTransactionAsync(key, row, options);
@@ -114,6 +126,7 @@ internal sealed class RowImport(CommandContext context, RaftClusterClient client
                 throw lastUnknown;
             }
 
+            // Too few replicas have acknowledged the put, so it may or may not have been applied.
             var isSafe = await IsRepeatSafeAsync();
             var timeLeft = context.Timeout - time.GetElapsedTime(began) - _pause;
             if (!isSafe || timeLeft < _pause || isStopped())
@@ -122,7 +135,12 @@ internal sealed class RowImport(CommandContext context, RaftClusterClient client
             }
 
             await Task.Delay(_pause, time, context.Cancellation);
-            options = options with { Patience = timeLeft, RepeatsAfter = time.GetElapsedTime(began) };
+            // RepeatsAfter tells the node how long ago the first attempt started, so that it can detect later writes.
+            options = options with
+            {
+                Patience = timeLeft,
+                RepeatsAfter = time.GetElapsedTime(began),
+            };
         }
     }
 

@@ -33,6 +33,7 @@ internal static class ElectCommand
             Leader(terminal, globals),
             Watch(terminal, globals),
         };
+        // Adds the options and the command line that "raftctl lock" has too.
         var hold = new HoldOptionsOf(command);
         command.SetAction(
             CommandContext.ClientAction(
@@ -40,6 +41,7 @@ internal static class ElectCommand
                 globals,
                 async (context, client) =>
                 {
+                    // Campaign until elected. LockWait warns meanwhile if no node is reachable.
                     var lead = await LockWait.RunAsync(
                         context,
                         client,
@@ -51,6 +53,7 @@ internal static class ElectCommand
                                 waitCancellation
                             )
                     );
+                    // Run the user's command while this process leads, and then resign.
                     return await HeldRun.RunAsync(
                         context,
                         new Hold("lead", lead.Fence, lead.ResignAsync, lead.Lost),
@@ -74,6 +77,7 @@ internal static class ElectCommand
                 {
                     var election = context.Parsed.GetRequiredValue(name);
                     var leader = await client.Elections.GetLeaderAsync(election, cancellation: context.Cancellation);
+                    // With --json, the lack of a leader is printed as a normal result, with the same exit code.
                     if (leader is null && !context.Json)
                     {
                         return context.Fail(ExitCodes.NotFound, "no-leader", $"nobody leads '{election}'");
@@ -117,6 +121,7 @@ internal static class ElectCommand
                                 client,
                                 async waitCancellation =>
                                 {
+                                    // The enumerator has its own token, so pass on a cancellation of this wait.
                                     using var ends = waitCancellation.Register(stop.Cancel);
                                     return await leaders.MoveNextAsync();
                                 }

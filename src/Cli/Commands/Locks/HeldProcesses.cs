@@ -19,6 +19,7 @@ internal sealed class HeldProcesses(int command, string mark)
 
     private static readonly TimeSpan _pollInterval = TimeSpan.FromMilliseconds(20);
 
+    // The marker as /proc/PID/environ has it, where a zero byte ends each variable.
     private readonly byte[] _mark = Encoding.UTF8.GetBytes($"{Variable}={mark}\0");
     private readonly HashSet<Entry> _signalled = [];
 
@@ -80,6 +81,9 @@ internal sealed class HeldProcesses(int command, string mark)
     private static bool IsAlive(Entry entry) =>
         OperatingSystem.IsLinux() ? Read(entry.Id) is { } found && found.Entry == entry : Posix.Exists(entry.Id);
 
+    /// <summary>
+    /// The command and its descendants, parents first, followed by the other processes that have the marker.
+    /// </summary>
     private List<Entry> Find()
     {
         var others = All();
@@ -127,7 +131,10 @@ internal sealed class HeldProcesses(int command, string mark)
                 .StandardOutput.ReadToEnd()
                 .Split('\n', StringSplitOptions.RemoveEmptyEntries)
                 .Select(line => line.Split(' ', StringSplitOptions.RemoveEmptyEntries))
-                .Select(fields => new ProcessInfo(new Entry((int)Number(fields[0]), 0), (int)Number(fields[1])))
+                .Select(fields => new ProcessInfo(
+                    new Entry((int)Number(fields[0]), Started: 0),
+                    Parent: (int)Number(fields[1])
+                ))
                 .Where(info => info.Entry.Id != list.Id && info.Entry.Id != Environment.ProcessId),
         ];
     }
@@ -158,7 +165,8 @@ internal sealed class HeldProcesses(int command, string mark)
         try
         {
             var text = File.ReadAllText($"/proc/{process}/stat");
-            // Its name, in brackets, may have spaces and brackets.
+            // The process's name, in parentheses, may contain spaces and parentheses, so split only what follows it.
+            // Field 0 is then the state (Z for a zombie, X for dead), 1 the parent's id, and 19 the start time.
             var fields = text[(text.LastIndexOf(')') + 2)..].Split(' ');
             return fields[0] is "Z" or "X"
                 ? null

@@ -60,9 +60,12 @@ internal static class HeldRun
         using var signals = new SignalForwarder(context.Terminal.Signals);
         context.Cancellation.ThrowIfCancellationRequested();
         var grace = options.Grace(context.Parsed);
+
+        // The command's processes inherit this mark in their environment, so they are found even if their parent is
+        // gone. The watchdog is a separate process that stops them if raftctl itself is killed.
         var mark = Guid.NewGuid().ToString("N");
         using var watchdog = Watchdog.Start(context.Terminal, options.GraceOfOrphan(context.Parsed), mark);
-        using var process = Process.Start(Start(context, hold, mark, options.Command(context.Parsed)))!;
+        using var process = Process.Start(StartInfoOf(context, hold, mark, options.Command(context.Parsed)))!;
         watchdog?.Watch(process.Id);
         // Always wait for the command to exit. Signals are forwarded, and the command decides what they mean.
         var exited = process.WaitForExitAsync(CancellationToken.None);
@@ -72,6 +75,8 @@ internal static class HeldRun
             context,
             new HoldLine("running", hold.Fence.Lock, hold.Fence.ToString(), hold.Owner, hold.Lease, process.Id)
         );
+
+        // This task ends only when the lock is lost.
         var lost = Task.Delay(Timeout.InfiniteTimeSpan, hold.Lost);
         if (await Task.WhenAny(exited, lost) == exited)
         {
@@ -89,7 +94,8 @@ internal static class HeldRun
 
     /// <summary>
     /// Stops the children of a command that a signal killed, so that they don't run alongside the next holder's. A
-    /// command that exits normally may leave processes running on purpose.
+    /// command that exits normally may leave processes running on purpose. <paramref name="signal"/> is the last one
+    /// that was forwarded; 0 for none.
     /// </summary>
     private static async Task StopChildrenAsync(
         Process process,
@@ -99,11 +105,13 @@ internal static class HeldRun
         TimeProvider time
     )
     {
+        // A process that a signal has killed exits with 128 plus the signal's number.
         if (signal != 0 && process.ExitCode == 128 + signal)
         {
             processes.Signal(Posix.SIGTERM);
         }
 
+        // Wait for all processes that got a signal, and kill those that outlast the grace period.
         if (signal != 0)
         {
             await processes.WaitOrKillAsync(grace, time);
@@ -130,6 +138,7 @@ internal static class HeldRun
         await exited;
     }
 
+    /// <summary>Releases the lock, and returns whether it was held until now.</summary>
     private static async Task<bool> ReleaseAsync(CommandContext context, Hold hold)
     {
         try
@@ -153,13 +162,15 @@ internal static class HeldRun
             ? context.Terminal.Error.WriteLineAsync(JsonSerializer.Serialize(line, CliJson.Readable.HoldLine))
             : Task.CompletedTask;
 
-    private static ProcessStartInfo Start(CommandContext context, Hold hold, string mark, string[] command)
+    private static ProcessStartInfo StartInfoOf(CommandContext context, Hold hold, string mark, string[] command)
     {
         var start = new ProcessStartInfo(command[0], command[1..]) { UseShellExecute = false };
         start.Environment["RAFT_LOCK"] = hold.Fence.Lock;
         start.Environment["RAFT_FENCE"] = hold.Fence.ToString();
         start.Environment["RAFT_ENDPOINTS"] = context.Endpoints;
         start.Environment[HeldProcesses.Variable] = mark;
+
+        // Pass environment variables that are not UTF-8 on unchanged, which the runtime would not do.
         return InheritedBytes.PreserveIn(start);
     }
 }

@@ -56,7 +56,9 @@ internal sealed class HoldOptionsOf
     internal TimeSpan Grace(ParseResult parsed) => parsed.GetValue(_grace);
 
     /// <summary>
-    /// The grace period after raftctl was killed. The lock then lasts for at least two thirds of its time to live.
+    /// The time between SIGTERM and SIGKILL for a command whose raftctl was killed. The lock is then no longer renewed,
+    /// but lasts for at least two thirds of its TTL. Waiting at most one third stops the command before the lock
+    /// expires.
     /// </summary>
     internal TimeSpan GraceOfOrphan(ParseResult parsed) =>
         TimeSpan.FromTicks(Math.Min(Grace(parsed).Ticks, parsed.GetValue(_ttl).Ticks / 3));

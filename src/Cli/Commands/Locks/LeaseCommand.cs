@@ -83,6 +83,7 @@ internal static class LeaseCommand
                         .Leases.ListAsync(context.Cancellation)
                         .OrderBy(static lease => lease.Id)
                         .ToListAsync(context.Cancellation);
+                    // A heading that starts with > marks a column of numbers.
                     var list = new ListOutput(context, "leases", ">id", ">left", ">ttl", "owner");
                     foreach (var lease in leases)
                     {
@@ -206,6 +207,7 @@ internal static class LeaseCommand
                     {
                         while (!context.Parsed.GetValue(once))
                         {
+                            // Renew three times in each TTL, so that one slow renewal does not lose the lease.
                             await Task.Delay(status.TimeToLive / 3, terminal.Time, context.Cancellation);
                             if (!await client.Leases.KeepAliveAsync(lease, context.Cancellation))
                             {

@@ -49,14 +49,15 @@ internal static class LockCommand
             Status(terminal, globals),
             Release(terminal, globals),
         };
-        var hold = new HoldOptionsOf(command);
+        // This adds the options that all commands which hold a lock share, such as --ttl and --wait.
+        var holdOptions = new HoldOptionsOf(command);
         command.SetAction(
             CommandContext.ClientAction(
                 terminal,
                 globals,
                 async (context, client) =>
                 {
-                    var options = hold.From(context.Parsed) with
+                    var options = holdOptions.From(context.Parsed) with
                     {
                         Guard =
                         [
@@ -66,6 +67,7 @@ internal static class LockCommand
                             )),
                         ],
                     };
+                    // Warn about the guards if needed, wait for the lock, and run the command while it is held.
                     await ScopeAdvice.OfGuardsAsync(context, client, options.Guard);
                     var held = await LockWait.RunAsync(
                         context,
@@ -75,12 +77,12 @@ internal static class LockCommand
                     );
                     return await HeldRun.RunAsync(
                         context,
-                        new Hold("lock", held.Fence, held.ReleaseAsync, held.Lost)
+                        new Hold(What: "lock", held.Fence, held.ReleaseAsync, held.Lost)
                         {
                             Owner = held.Owner,
                             Lease = held.Lease,
                         },
-                        hold
+                        holdOptions
                     );
                 }
             )
@@ -96,7 +98,7 @@ internal static class LockCommand
         parsed.CommandResult is { Command: RunningCommand { Name: "lock" }, Tokens: [{ Value: "list" }] }
         && parsed.Tokens.All(word => word.Type != TokenType.DoubleDash);
 
-    /// <summary>Rewrites the arguments to use the subcommand that lists locks.</summary>
+    /// <summary>Rewrites <c>lock list</c> to <c>lock status</c>, which lists all locks when it gets no name.</summary>
     internal static string[] ForList(string[] words)
     {
         var at = Array.IndexOf(words, "list", Array.IndexOf(words, "lock"));
@@ -168,6 +170,7 @@ internal static class LockCommand
 
     private static async Task<int> ListAsync(CommandContext context, RaftClusterClient client)
     {
+        // "locks" names what is listed, and the rest are the headings. ">" marks a column of numbers.
         var list = new ListOutput(context, "locks", "lock", ">fence", "owner", "since", "queue");
         await foreach (var found in client.Locks.ListAsync(cancellation: context.Cancellation))
         {
@@ -221,11 +224,11 @@ internal static class LockCommand
         };
         command.Validators.Add(result =>
         {
-            var ways =
+            var selectorCount =
                 (result.Given(owner) is null ? 0 : 1)
                 + (result.Given(fence) is null ? 0 : 1)
                 + (result.Given(force) ? 1 : 0);
-            if (ways != 1)
+            if (selectorCount != 1)
             {
                 result.AddError("Say whose hold ends: --owner, or --fence, or --force.");
             }

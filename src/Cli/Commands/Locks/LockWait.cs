@@ -9,6 +9,7 @@ namespace RaftCluster.Cli;
 /// </summary>
 internal static class LockWait
 {
+    // The delay before the first check, and also the timeout of each check.
     private static readonly TimeSpan _firstCheck = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan _maxCheckInterval = TimeSpan.FromSeconds(30);
 
@@ -55,6 +56,8 @@ internal static class LockWait
             if (context.IsTimeoutSpecified && time.GetElapsedTime(lastReachedAt) >= context.Timeout)
             {
                 await abandon.CancelAsync();
+
+                // Let the cancelled wait finish, but ignore its exception: the error below is the one to report.
                 await waiting.ContinueWith(static _ => { }, TaskScheduler.Default);
                 throw new ClusterUnavailableException(
                     $"No node could be reached: {why}.",

@@ -19,13 +19,19 @@ internal static partial class Posix
     private const int O_RDONLY = 0;
     private const int O_NOCTTY = 0x100;
 
-    /// <summary>The signals that programs give their own meaning: SIGQUIT, SIGUSR1, SIGUSR2 and SIGALRM.</summary>
+    /// <summary>
+    /// The signals that programs give their own meaning: SIGQUIT, SIGUSR1, SIGUSR2 and SIGALRM. .NET has no names for
+    /// the last three, so they are given by their numbers, which differ between macOS and Linux.
+    /// </summary>
     internal static PosixSignal[] SignalsOfPrograms { get; } =
         OperatingSystem.IsWindows() ? []
         : OperatingSystem.IsMacOS() ? [PosixSignal.SIGQUIT, (PosixSignal)30, (PosixSignal)31, (PosixSignal)14]
         : [PosixSignal.SIGQUIT, (PosixSignal)10, (PosixSignal)12, (PosixSignal)14];
 
-    /// <summary>The number of a signal that this program listens to.</summary>
+    /// <summary>
+    /// The operating system's number of a signal. .NET's named signals have negative values of their own, and a
+    /// positive value already is that number.
+    /// </summary>
     internal static int NumberOf(PosixSignal signal) =>
         signal switch
         {
@@ -40,8 +46,8 @@ internal static partial class Posix
     /// <summary>Sends a signal, ignoring a process that no longer exists.</summary>
     internal static void Send(int process, int signal) => _ = Kill(process, signal);
 
-    /// <summary>Whether there is a process of this id.</summary>
-    internal static bool Exists(int process) => Kill(process, 0) == 0;
+    /// <summary>Whether there is a process of this id. Signal 0 only checks that, and sends nothing.</summary>
+    internal static bool Exists(int process) => Kill(process, signal: 0) == 0;
 
     /// <summary>
     /// Whether this process is in a terminal's foreground. Ctrl-C then reaches its children directly, and forwarding it

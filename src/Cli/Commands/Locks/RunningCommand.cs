@@ -15,14 +15,18 @@ internal sealed class RunningCommand(string name, string description, string for
     /// <summary>Returns an error if the other program's arguments are not after the dashes; otherwise null.</summary>
     internal static string? Validate(ParseResult parsed)
     {
+        // Go up from the parsed command, which may be a subcommand of this one, as in "lock status".
         for (SymbolResult? at = parsed.CommandResult; at is not null; at = at.Parent)
         {
             if (at is CommandResult { Command: RunningCommand running } found)
             {
-                // A subcommand has its own words, and none before its name. Otherwise the first one is the name.
-                var words = found == parsed.CommandResult ? found.Tokens.Count - 1 : found.Tokens.Count;
-                var behind = found == parsed.CommandResult ? CountAfterDashes(parsed.Tokens) : 0;
-                return words > behind ? $"The command to run goes after '--': {running.Form}" : null;
+                // Only the first argument, the name, may come before the dashes. A subcommand allows no argument
+                // before it: in "lock jobs status", "status" was meant as the program to run.
+                var hasSubcommand = found != parsed.CommandResult;
+                var lacksDashes = hasSubcommand
+                    ? found.Tokens.Count > 0
+                    : found.Tokens.Count - 1 > CountAfterDashes(parsed.Tokens);
+                return lacksDashes ? $"The command to run goes after '--': {running.Form}" : null;
             }
         }
 

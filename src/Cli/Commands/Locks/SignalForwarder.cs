@@ -2,7 +2,10 @@ using System.Runtime.InteropServices;
 
 namespace RaftCluster.Cli;
 
-/// <summary>Forwards signals to a command. Signals that arrive before it starts are forwarded once it does.</summary>
+/// <summary>
+/// Forwards raftctl's signals to the command that it runs under a lock. Signals that arrive before the command starts
+/// are forwarded once it does.
+/// </summary>
 internal sealed class SignalForwarder : IDisposable
 {
     private readonly SignalRelay _relay;
@@ -15,8 +18,10 @@ internal sealed class SignalForwarder : IDisposable
     internal SignalForwarder(SignalRelay relay)
     {
         _relay = relay;
+        // The relay publishes the signals that raftctl already handles, such as SIGINT and SIGTERM.
         _relay.Received += On;
-        // By default these would kill raftctl, and leave the command running with a lock that expires.
+        // SIGQUIT, SIGUSR1, SIGUSR2 and SIGALRM are caught here. By default they would kill raftctl, and leave the
+        // command running with a lock that expires.
         _registrations =
         [
             .. Posix.SignalsOfPrograms.Select(signal =>
@@ -74,18 +79,22 @@ internal sealed class SignalForwarder : IDisposable
 
     private void Forward(PosixSignal signal)
     {
+        // After the command has exited, its process id may belong to another process.
         if (_exited is not { IsCompleted: false } || OperatingSystem.IsWindows())
         {
             return;
         }
 
         Last = Posix.NumberOf(signal);
-        // The terminal has already sent these signals to the command.
+        // In the foreground, the terminal has already sent Ctrl-C or Ctrl-\ to the command, which must not get it
+        // twice.
         if (signal is PosixSignal.SIGINT or PosixSignal.SIGQUIT && Posix.IsForeground())
         {
             return;
         }
 
+        // A signal to stop goes to the command and all its descendants. Any other goes only to the command, which
+        // decides what it means.
         if (signal is PosixSignal.SIGINT or PosixSignal.SIGQUIT or PosixSignal.SIGTERM)
         {
             _processes!.Signal(Last);

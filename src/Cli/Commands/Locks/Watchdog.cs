@@ -14,7 +14,9 @@ internal sealed class Watchdog : IDisposable
     /// <summary>The first argument of that run. It is not a command for users.</summary>
     internal const string Word = "--stop-held-command";
 
-    // It outlives the signals that a terminal or a supervisor sends to the whole group.
+    // The trap lets the shell outlive the signals that a terminal or a supervisor sends to the whole group. The shell
+    // then reads two lines: the command's process id, and the line that disarms it. If the second is missing, it runs
+    // its arguments, which start raftctl, followed by that id; -1 if it got none.
     private const string Script =
         "trap '' HUP INT QUIT TERM USR1 USR2 ALRM TSTP; exec >/dev/null 2>&1; "
         + "read id; read end || exec \"$@\" \"${id:--1}\"";
@@ -38,6 +40,7 @@ internal sealed class Watchdog : IDisposable
         try
         {
             var milliseconds = ((long)grace.TotalMilliseconds).ToString(CultureInfo.InvariantCulture);
+            // The word after the script is the shell's own name ($0), and the rest are its arguments.
             string[] words = ["-c", Script, "raftctl-watchdog", .. program, Word, milliseconds, mark];
             var start = new ProcessStartInfo("/bin/sh", words) { RedirectStandardInput = true };
             return new Watchdog(Process.Start(start)!);
@@ -50,15 +53,15 @@ internal sealed class Watchdog : IDisposable
 
     /// <summary>Stops the command of a raftctl that was killed.</summary>
     /// <param name="words">
-    /// The arguments after <see cref="Word"/>: the grace period, the marker, and the command's process id.
+    /// The arguments after <see cref="Word"/>: the grace period in ms, the marker, and the command's process id.
     /// </param>
     /// <param name="time">The clock.</param>
     internal static async Task<int> StopAsync(string[] words, TimeProvider time)
     {
         if (
-            words is not [var first, var mark, var last]
-            || !long.TryParse(first, CultureInfo.InvariantCulture, out var grace)
-            || !int.TryParse(last, CultureInfo.InvariantCulture, out var command)
+            words is not [var graceText, var mark, var commandText]
+            || !long.TryParse(graceText, CultureInfo.InvariantCulture, out var grace)
+            || !int.TryParse(commandText, CultureInfo.InvariantCulture, out var command)
         )
         {
             return ExitCodes.Usage;

@@ -24,6 +24,7 @@ internal sealed record MemberSnapshot(ListedMember Listed, ClusterStatus? Status
             { IncompleteCopies: > 0 } => $"the others have yet to fill {Id}'s replica of the tables without a leader",
             { Leader: null } => $"{Id} knows no leader",
             { LeaderUnreachable: { } why } => $"{Id} is not ready: {why}",
+            // An unknown lag (null) counts as too large.
             _ when Listed.Lag is not <= MaxLag =>
                 $"{Id} is {Listed.Lag?.ToString(System.Globalization.CultureInfo.InvariantCulture) ?? "?"} "
                     + $"entries behind",
@@ -31,7 +32,9 @@ internal sealed record MemberSnapshot(ListedMember Listed, ClusterStatus? Status
         };
 }
 
-/// <summary>The state of all members at one moment.</summary>
+/// <summary>
+/// The state of all members at one moment, by which a rolling restart decides whether it may stop a node.
+/// </summary>
 internal sealed record ClusterSnapshot(ImmutableArray<MemberSnapshot> Members, string? Leader)
 {
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(2);

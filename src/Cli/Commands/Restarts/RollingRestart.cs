@@ -86,6 +86,7 @@ internal sealed class RollingRestart(
 
     private string? Next(ClusterSnapshot snapshot) => Order(snapshot).FirstOrDefault();
 
+    /// <summary>Tells the user how to continue after a stop.</summary>
     private string Resumption() =>
         _done.Count == 0
             ? "No node was restarted."
@@ -174,6 +175,7 @@ internal sealed class RollingRestart(
         }
     }
 
+    /// <summary>Runs the restart command, or asks the operator to restart the node if there is none.</summary>
     private async Task OrderRestartAsync(MemberSnapshot node)
     {
         if (exec is null)
@@ -186,7 +188,7 @@ internal sealed class RollingRestart(
         }
 
         await ReportAsync(new RestartLine("restarting", node.Id), $"{node.Id}: restarting");
-        var (code, lastLines) = await RunAsync(
+        var (code, lastLine) = await RunShellAsync(
             exec.Replace("{node}", node.Id, StringComparison.Ordinal)
                 .Replace("{host}", node.Listed.Url!.Host, StringComparison.Ordinal)
                 .Replace(
@@ -200,7 +202,7 @@ internal sealed class RollingRestart(
             throw new RestartStoppedException(
                 ExitCodes.Local,
                 $"the command that restarts {node.Id} ended with exit code "
-                    + $"{code}{(lastLines.Length > 0 ? $": {lastLines}" : "")}",
+                    + $"{code}{(lastLine.Length > 0 ? $": {lastLine}" : "")}",
                 await UndrainIfStillRunningAsync(node)
                     ? $"{node.Id} runs on as before, and is drained no more. "
                     : $"{node.Id} is left drained: 'raftctl node undrain {node.Id}' when it is well. "
@@ -232,8 +234,8 @@ internal sealed class RollingRestart(
     }
 
     /// <summary>Runs a shell command, and sends its output to standard error.</summary>
-    /// <returns>Its exit code, and its last line.</returns>
-    private async Task<(int Code, string Said)> RunAsync(string command)
+    /// <returns>Its exit code, and the last line of its standard error, or else of its standard output.</returns>
+    private async Task<(int Code, string LastLine)> RunShellAsync(string command)
     {
         string[] shell = OperatingSystem.IsWindows() ? ["cmd.exe", "/c", command] : ["/bin/sh", "-c", command];
         using var process = Process.Start(
@@ -261,6 +263,10 @@ internal sealed class RollingRestart(
         return last;
     }
 
+    /// <summary>
+    /// Waits until the node is healthy and has been restarted, which a start time other than
+    /// <paramref name="startedBefore"/> shows.
+    /// </summary>
     private async Task AwaitReturnAsync(string id, DateTimeOffset? startedBefore)
     {
         var startedAt = context.Terminal.Time.GetTimestamp();
@@ -271,11 +277,13 @@ internal sealed class RollingRestart(
             {
                 var snapshot = await ClusterSnapshot.TakeAsync(client, context.Cancellation);
                 var node = snapshot.Find(id);
-                trouble =
-                    node is null ? $"{id} is a member no more"
-                    : node.Status is { } status && status.Started == startedBefore
-                        ? $"{id} was not restarted: it runs since {startedBefore:O}"
-                    : node.Trouble;
+                trouble = node switch
+                {
+                    null => $"{id} is a member no more",
+                    { Status: { } status } when status.Started == startedBefore =>
+                        $"{id} was not restarted: it runs since {startedBefore:O}",
+                    _ => node.Trouble,
+                };
                 if (trouble is null)
                 {
                     var took = context.Terminal.Time.GetElapsedTime(startedAt);

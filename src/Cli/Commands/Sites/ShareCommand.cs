@@ -79,6 +79,8 @@ internal static class ShareCommand
                     var rule =
                         context.Parsed.GetValue(conflicts) ?? (specifiedHomes.Length > 0 ? ConflictRule.Home : null);
                     var before = await FindAsync(client, table, context.Cancellation);
+                    // Rows from before the sharing may collide with those of another site, where sums would add up.
+                    // Sites is null while the table is not shared.
                     var risksRows =
                         before is { Sites: null }
                         && !context.Parsed.GetValue(addSums)
@@ -96,12 +98,14 @@ internal static class ShareCommand
                         found =>
                             found with
                             {
+                                // A table that is shared for the first time starts with this site.
                                 Sites = [.. (found.Sites ?? [sites.Name]).Union(others)],
                                 Conflicts = rule ?? found.Conflicts,
                                 Columns =
                                     sharing.DropsRules && found.Columns is { } columns
                                         ? [.. columns.Select(static column => column with { Merge = null })]
                                         : found.Columns,
+                                // The rule "home" needs homes. Without --home, this site is the home of all rows.
                                 Home =
                                     specifiedHomes.Length > 0 || (found.Home is null && rule == ConflictRule.Home)
                                         ? HomesOf(specifiedHomes, sites.Name)
@@ -146,6 +150,8 @@ internal static class ShareCommand
                     var table = context.Parsed.GetRequiredValue(name);
                     var before = await FindAsync(client, table, context.Cancellation);
                     await client.Sites.UnshareAsync(table, context.Parsed.GetValue(force), context.Cancellation);
+
+                    // Warn if unsharing has removed the columns' merge rules.
                     if (
                         RulesOf(before).Count > 0
                         && RulesOf(await FindAsync(client, table, context.Cancellation)).Count == 0
@@ -290,6 +296,7 @@ internal static class ShareCommand
             found => found.Name == table && found.Rows != 0
         );
 
+    /// <summary>Names the columns that have a merge rule other than the default, as in <c>stock (sum)</c>.</summary>
     private static List<string> RulesOf(TableDefinition? table) =>
         [
             .. (table?.Columns ?? [])
@@ -316,6 +323,7 @@ internal static class ShareCommand
         return homes;
     }
 
+    /// <summary>Parses <c>prefix=site</c>. A site alone has the empty prefix, which covers all keys.</summary>
     private static (string Prefix, string Site) HomeOf(string text) =>
         text.LastIndexOf('=') is >= 0 and var at ? (text[..at], text[(at + 1)..]) : ("", text);
 
@@ -347,7 +355,10 @@ internal static class ShareCommand
     /// </param>
     private sealed record Sharing(string Table, TableDefinition? Before, ConflictRule? Rule, bool RisksRows)
     {
-        /// <summary>Whether its columns lose their merge rules.</summary>
+        /// <summary>
+        /// Whether its columns lose their merge rules, because it is newly shared with a conflict rule other than
+        /// <c>merge</c>.
+        /// </summary>
         public bool DropsRules => Before?.Sites is null && Rule is not (null or ConflictRule.Merge);
     }
 }

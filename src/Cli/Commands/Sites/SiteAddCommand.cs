@@ -53,13 +53,10 @@ internal static class SiteAddCommand
                     var siteName = context.Parsed.GetRequiredValue(name);
                     var theirs = new List<Uri>();
                     var ours = new List<Uri>();
-                    if (
-                        (
-                            ParseUrls(context.Parsed.GetRequiredValue(urls), theirs)
-                            ?? ParseUrls(context.Parsed.GetValue(back) ?? [], ours)
-                        ) is
-                        { } invalidUrl
-                    )
+                    var invalidUrl =
+                        ParseUrls(context.Parsed.GetRequiredValue(urls), theirs)
+                        ?? ParseUrls(context.Parsed.GetValue(back) ?? [], ours);
+                    if (invalidUrl is not null)
                     {
                         return context.Fail(
                             ExitCodes.Usage,
@@ -96,14 +93,14 @@ internal static class SiteAddCommand
                             siteName,
                             theirs[0].GetLeftPart(UriPartial.Authority)
                         ) is
-                        { } rejected
+                        { } exitCode
                     )
                     {
-                        return rejected;
+                        return exitCode;
                     }
 
-                    // An address that is not a member's belongs to a proxy or gateway, and the members' addresses may
-                    // then be unreachable.
+                    // If all specified addresses are members', the link gets the other members' too. Any other address
+                    // belongs to a proxy or gateway, and the members' addresses may then be unreachable.
                     var members = await MembersAsync(other, context.Cancellation);
                     await client.Sites.AddAsync(
                         siteName,
@@ -146,6 +143,7 @@ internal static class SiteAddCommand
         };
     }
 
+    /// <summary>Adds the addresses to <paramref name="urls"/>. Each argument may have several, with commas.</summary>
     /// <returns>The first invalid address; null if all are valid.</returns>
     private static string? ParseUrls(string[] specified, List<Uri> urls)
     {
@@ -222,7 +220,8 @@ internal static class SiteAddCommand
         return CheckNameClash(context, localSites, remoteSites) ?? CheckNameClash(context, remoteSites, localSites);
     }
 
-    // Fails if a site is already linked with a different cluster (another lineage) of the other site's name.
+    // Fails if "one" is already linked with a different cluster that has the name of "other". The lineage is a site's
+    // first id. It is null for a site that has not responded yet, which counts as the same cluster.
     private static int? CheckNameClash(CommandContext context, SiteList one, SiteList other) =>
         one.Items.Any(site => site.Name == other.Name && (site.Lineage ?? other.Lineage) != other.Lineage)
             ? context.Fail(

@@ -52,6 +52,7 @@ internal static class SiteCommand
                         );
                     }
 
+                    // JSON output is for programs, which read the state from it and not from the exit code.
                     return context.Json ? ExitCodes.Ok : ExitCodeOf(sites);
                 }
             )
@@ -105,11 +106,10 @@ internal static class SiteCommand
                 async (context, client) =>
                 {
                     var siteName = context.Parsed.GetRequiredValue(name);
-                    return await (
-                        context.Parsed.GetValue(lost)
-                            ? client.Sites.RemoveLostAsync(siteName, context.Cancellation)
-                            : client.Sites.RemoveAsync(siteName, context.Cancellation)
-                    )
+                    var existed = context.Parsed.GetValue(lost)
+                        ? await client.Sites.RemoveLostAsync(siteName, context.Cancellation)
+                        : await client.Sites.RemoveAsync(siteName, context.Cancellation);
+                    return existed
                         ? ExitCodes.Ok
                         : context.Fail(ExitCodes.NotFound, "not-found", $"there is no site '{siteName}'");
                 }
@@ -118,6 +118,9 @@ internal static class SiteCommand
         return command;
     }
 
+    /// <summary>
+    /// The exit code for monitoring. A link that is stalled (<c>Waits</c> has the reason) outranks rows that differ.
+    /// </summary>
     internal static int ExitCodeOf(SiteList sites)
     {
         if (sites.Items.Any(static site => site.Waits is not null))
@@ -143,6 +146,10 @@ internal static class SiteCommand
         ];
     }
 
+    /// <summary>
+    /// Whether the last comparison found differing rows, or the other site does not share a table that this one shares
+    /// with it (<c>Refused</c>).
+    /// </summary>
     private static bool Differs(SiteInfo site) => site.Comparison?.Differing > 0 || site.Refused.Count > 0;
 
     private static string Summary(SiteList sites) =>
@@ -182,7 +189,9 @@ internal static class SiteCommand
             site.Backlog == 0
                 ? "0"
                 : string.Create(CultureInfo.InvariantCulture, $"{site.Backlog} ({Time(site.BacklogMs)})"),
-            site.ClockOffsetMs is { } offset
+            // The offset is shown in seconds, truncated to hundredths.
+            site.ClockOffsetMs
+                is { } offset
                 ? (offset / 10 / 100m).ToString("+0.00s;-0.00s;0.00s", CultureInfo.InvariantCulture)
                 : "?",
             site.Tables.Count.ToString(CultureInfo.InvariantCulture),
@@ -196,6 +205,7 @@ internal static class SiteCommand
             { Copying: { } table } => $"copies {table}",
             _ when Differs(site) => "differs",
             { Behind: > 0 } => "catches up",
+            // Round is the last comparison that has started here, and Here is the result of the last one that ended.
             { Comparison: { } now } when now.Round > (now.Here?.Round ?? 0) => "compares",
             _ => "up to date",
         };

@@ -67,6 +67,7 @@ internal static class SiteCompareCommand
                             )
                             : string.Join('\n', results.Select(static result => result.Line))
                     );
+                    // Success is 0, so any site that failed decides the exit code.
                     return results.Max(static result => result.ExitCode);
                 }
             )
@@ -86,6 +87,7 @@ internal static class SiteCompareCommand
             _ when skipped.Count > 0 => "not all tables were compared",
             _ => "the rows are the same",
         };
+        // IsMutual is false if the other site's version is too old to compare, so only this site has a result.
         var line = found.IsMutual
             ? string.Create(
                 CultureInfo.InvariantCulture,
@@ -110,6 +112,7 @@ internal static class SiteCompareCommand
             .DistinctBy(static one => one.Table)
             .Select(static one => $"{one.Table}, since {one.Why}")
             .ToList();
+        // A site names only the first ten tables, but counts all of them.
         var more = Math.Max(here.Skipped, there.Skipped) - named.Count;
         return more > 0 ? [.. named, $"{more} more"] : named;
     }
@@ -149,6 +152,8 @@ internal static class SiteCompareCommand
                 round = await client.Sites.CompareAsync(name, cancellation);
             }
 
+            // This site has all of the other site's changes, and copies no table, yet has seen no start there. That, or
+            // a link that waits (Waits has the reason), counts as a stall, and ends the command after the timeout.
             var isNotStartedThere = now.IsMutual && now.RoundThere < round && site is { Behind: 0, Copying: null };
             if (site.Waits is null && !isNotStartedThere)
             {

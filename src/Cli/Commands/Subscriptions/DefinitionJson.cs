@@ -38,7 +38,9 @@ internal static class DefinitionJson
     }
 
     /// <summary>
-    /// Normalizes each property to comparable text. Omits secrets and properties that apply only at creation.
+    /// Normalizes each property to comparable text, with the defaults filled in and those of <c>push</c> as
+    /// <c>push.NAME</c>. It omits what the stored definition does not show: the secret, the owner, and <c>from</c>,
+    /// which applies only at creation.
     /// </summary>
     private static Dictionary<string, string> Flatten(JsonObject definition)
     {
@@ -64,9 +66,12 @@ internal static class DefinitionJson
         value switch
         {
             null => "",
+            // The node never returns the values of headers, so only their names are compared.
             JsonObject headers => string.Join('\n', headers.Select(static one => one.Key.ToUpperInvariant()).Order()),
+            // The order of retries matters, and an empty list differs from none. All other lists are sets.
             JsonArray list when name == "retries" => $"[{string.Join('\n', list.Select(item => TextOf(name, item)))}]",
             JsonArray list => string.Join('\n', list.Select(item => TextOf(name, item)).Distinct().Order()),
+            // Times are compared by their values, so that 60s equals 1m.
             _ when name is "hold" or "claimFor" or "retries" or "push.timeout"
                     && Measures.TryReadTime(value.ToString(), out var time) => time.ToString(),
             _ => value.ToString(),

@@ -114,6 +114,7 @@ internal static class SubscriptionCommand
         };
         command.Validators.Add(result =>
         {
+            // Exactly one of the two options is required.
             if ((result.Given(from) is not null) == result.Given(dead))
             {
                 result.AddError("Give either --from or --dead.");
@@ -137,6 +138,7 @@ internal static class SubscriptionCommand
                     );
                 }
 
+                // This is null for "now", the only other text that the validator accepts.
                 var revision = RevisionOf(text);
                 var moved = await subscription.ReplayAsync(revision, context.Cancellation);
                 var position = revision switch
@@ -174,6 +176,7 @@ internal static class SubscriptionCommand
                     );
                 }
 
+                // A heading that starts with '>' is that of a column of numbers.
                 var list = new ListOutput(context, "dead letters", "id", "at", ">attempts", "change", "why");
                 await foreach (var letter in subscription.ListDeadLettersAsync(context.Cancellation))
                 {

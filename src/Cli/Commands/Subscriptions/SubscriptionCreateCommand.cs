@@ -26,8 +26,8 @@ internal static class SubscriptionCreateCommand
     }
 
     /// <summary>
-    /// The command-line options, each with the JSON property of the definition that it sets. Properties that start with
-    /// <c>push.</c> belong to the webhook.
+    /// The command-line options. <c>Value</c> is the placeholder in the help, and <c>Member</c> the JSON property of
+    /// the definition that the option sets. Properties that start with <c>push.</c> belong to the webhook.
     /// </summary>
     private static readonly (string Option, string Value, string Member, Shape Shape, string Help)[] _options =
     [
@@ -129,6 +129,8 @@ internal static class SubscriptionCreateCommand
                     }
                 }
 
+                // The subscription exists. Repeating its definition is a harmless retry, but a change needs
+                // --or-change.
                 if (await subscription.GetAsync(context.Cancellation) is { } status)
                 {
                     var stored = JsonNode.Parse(status.Json)!["definition"]!.AsObject();
@@ -144,6 +146,7 @@ internal static class SubscriptionCreateCommand
                         );
                     }
 
+                    // A complete definition replaces the stored one. Options alone change only what they specify.
                     if (context.Parsed.GetValue(file) is null)
                     {
                         definition = DefinitionJson.Merge(stored, definition);
@@ -157,6 +160,7 @@ internal static class SubscriptionCreateCommand
         );
     }
 
+    /// <summary>Sets a property, which may be nested one level, as <c>push.url</c> is.</summary>
     private static void Set(JsonObject definition, string member, JsonNode value)
     {
         if (member.Split('.') is not [var outer, var inner])

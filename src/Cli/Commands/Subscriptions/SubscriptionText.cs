@@ -10,8 +10,12 @@ internal static class SubscriptionText
     /// <summary>The maximum displayed length of a key. The JSON output has the complete key.</summary>
     private const int MaxKeyLength = 100;
 
+    /// <summary>The headings of a list of subscriptions. A '&gt;' marks a column of numbers.</summary>
     internal static readonly string[] Headings = ["subscription", "state", ">behind", ">lag", ">dead", "rows", "to"];
 
+    /// <summary>
+    /// One row of that list. Its last cell is the host of the webhook, or "workers" if they pull the events.
+    /// </summary>
     internal static string[] Cells(SubscriptionStatus status) =>
         [
             status.Name,
@@ -23,13 +27,16 @@ internal static class SubscriptionText
             status.Definition.Push?.Url.GetLeftPart(UriPartial.Authority) ?? "workers",
         ];
 
+    /// <summary>One row of a list of dead letters: id, time, attempts, change, and the reason of the failure.</summary>
     internal static string[] Cells(DeadLetter letter)
     {
         var change = letter.Event.Change;
         var key = RowText.ForDisplay(change.Key);
         if (key.Length > MaxKeyLength)
         {
-            key = $"{key[..(char.IsHighSurrogate(key[MaxKeyLength - 1]) ? MaxKeyLength - 1 : MaxKeyLength)]}…";
+            // Don't cut between the two halves of a surrogate pair.
+            var length = char.IsHighSurrogate(key[MaxKeyLength - 1]) ? MaxKeyLength - 1 : MaxKeyLength;
+            key = $"{key[..length]}…";
         }
 
         return
@@ -45,6 +52,9 @@ internal static class SubscriptionText
     internal static string Summary(SubscriptionStatus status) =>
         $"{status.Name} is {Word(status.State)}: {status.Lag.Revisions} revisions behind, {status.Dead} dead letters";
 
+    /// <summary>
+    /// The details of one subscription, as aligned lines of a name and a text. Lines without a text are left out.
+    /// </summary>
     internal static IEnumerable<string> Lines(SubscriptionStatus status)
     {
         using var json = JsonDocument.Parse(status.Json);

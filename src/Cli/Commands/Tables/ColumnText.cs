@@ -10,6 +10,7 @@ namespace RaftCluster.Cli;
 /// </summary>
 internal static class ColumnText
 {
+    /// <summary>Parses one column. For invalid text it records an error, and returns a placeholder.</summary>
     internal static Column Parse(ArgumentResult result, string text)
     {
         var (head, value) = text.Split('=', 2) is [var left, var right] ? (left, right) : (text, null);
@@ -30,7 +31,7 @@ internal static class ColumnText
         return value is null ? column : column.WithDefault(DefaultOf(type, value));
     }
 
-    /// <summary>All columns of a table, as <see cref="Parse"/> reads them.</summary>
+    /// <summary>All columns of a table, as <see cref="Parse"/> reads them; "-" for a table without columns.</summary>
     internal static string Of(TableDefinition table) =>
         table.Columns is { IsDefault: false } columns
             ? RowText.Printable(
@@ -52,14 +53,17 @@ internal static class ColumnText
         };
 
     /// <summary>
-    /// Converts a default to JSON. Valid JSON is used as it is, except in a string column, where <c>7</c> is a string
-    /// too.
+    /// Converts a default to JSON. Valid JSON is used as it is, and any other text becomes a string. In a string
+    /// column, <c>7</c> is a string too: only a quoted string, <c>null</c> and a constant count as JSON there.
     /// </summary>
     private static string DefaultOf(ColumnType type, string value) =>
         IsJson(value) && (type is not ColumnType.Text || value.StartsWith('"') || value == "null" || IsConstant(value))
             ? value
             : JsonSerializer.Serialize(value, CliJson.Readable.String);
 
+    /// <summary>
+    /// Whether it has the form <c>{"constant":"now"}</c>, which means the text itself and not a generated default.
+    /// </summary>
     private static bool IsConstant(string json) => json.StartsWith("{\"constant\":", StringComparison.Ordinal);
 
     private static bool IsJson(string text)

@@ -9,11 +9,13 @@ namespace RaftCluster.Cli;
 /// </summary>
 internal sealed class LeaderlessChange
 {
+    // For each setting that the value names, the function that applies it.
     private readonly Dictionary<string, Func<LeaderlessOptions, LeaderlessOptions>> _changes = [];
 
     /// <summary>
-    /// Whether the quorums are fully specified, by both numbers or by the bare option, which means majorities. Only
-    /// then is sloppy turned off implicitly, because a sloppy table would not guarantee those quorums.
+    /// Whether the quorums are fully specified: by both w and r, or by the option without a value, which means
+    /// majorities. Such a change also turns sloppy off unless it names it, because a sloppy table would not guarantee
+    /// those quorums.
     /// </summary>
     private bool SpecifiesQuorums => _changes.Count == 0 || (_changes.ContainsKey("w") && _changes.ContainsKey("r"));
 
@@ -44,20 +46,19 @@ internal sealed class LeaderlessChange
     /// <summary>Returns the table's settings after this change.</summary>
     internal LeaderlessOptions ApplyTo(LeaderlessOptions found)
     {
+        // Null restores a default: a majority for W and R, and off for Sloppy.
         var start = SpecifiesQuorums ? found with { W = null, R = null, Sloppy = null } : found;
         return _changes.Values.Aggregate(start, static (options, change) => change(options));
     }
 
     /// <summary>
-    /// Returns the quorum settings that a table keeps although this change specifies another one, in the option's
-    /// syntax.
+    /// For a change that names only some of w, r and sloppy, returns the others that the table keeps at a value other
+    /// than the default, such as <c>r=1</c>. The command reports them, because the user may not expect them to stay.
     /// </summary>
     internal IEnumerable<string> UnchangedQuorumsOf(LeaderlessOptions found)
     {
-        if (
-            SpecifiesQuorums
-            || !(_changes.ContainsKey("w") || _changes.ContainsKey("r") || _changes.ContainsKey("sloppy"))
-        )
+        var touchesQuorums = _changes.ContainsKey("w") || _changes.ContainsKey("r") || _changes.ContainsKey("sloppy");
+        if (SpecifiesQuorums || !touchesQuorums)
         {
             yield break;
         }
@@ -76,6 +77,7 @@ internal sealed class LeaderlessChange
         }
     }
 
+    /// <summary>Returns the function that applies one setting; null if the setting or its value is invalid.</summary>
     private static Func<LeaderlessOptions, LeaderlessOptions>? ChangeOf(string setting, string value)
     {
         var count = CountOf(value);
@@ -83,6 +85,7 @@ internal sealed class LeaderlessChange
         {
             "n" when count is not null => options => options with { N = count },
             "partitions" when count > 0 => options => options with { Partitions = count },
+            // For "majority" the count is null, which is how a majority is stored.
             "w" when count is not null || value == "majority" => options => options with { W = count },
             "r" when count is not null || value == "majority" => options => options with { R = count },
             "sloppy" when value is "" or "true" => options => options with { Sloppy = true },
@@ -93,6 +96,7 @@ internal sealed class LeaderlessChange
         };
     }
 
+    /// <summary>Parses a positive number or <c>all</c>; null for anything else.</summary>
     private static int? CountOf(string value)
     {
         if (value.Equals("all", StringComparison.OrdinalIgnoreCase))

@@ -8,6 +8,9 @@ internal sealed class MemberRemoval(CommandContext context, RaftClusterClient cl
 {
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(500);
 
+    /// <summary>
+    /// The result of the last poll; null if it failed, or the member is not leaving any placed table.
+    /// </summary>
     private volatile RemovalProgress? _progress;
 
     /// <summary>Whether to remove the member even if it does not respond.</summary>
@@ -25,7 +28,8 @@ internal sealed class MemberRemoval(CommandContext context, RaftClusterClient cl
                 && _progress is { WaitsFor: [_, ..] } blocked
             )
         {
-            // The leader is reachable, and the last attempt timed out waiting for these members.
+            // Polling worked, so the leader is reachable. The last attempt timed out because the removal waits for
+            // these members, which is more useful to report than the timeout.
             throw new RaftClusterException(
                 $"the removal of {id} waits for {string.Join(", ", blocked.WaitsFor)}: "
                     + string.Join("; ", blocked.Warnings),
@@ -40,7 +44,7 @@ internal sealed class MemberRemoval(CommandContext context, RaftClusterClient cl
                 && !context.Json
             )
         {
-            // The timeout hit during an attempt, so the error does not show the earlier rejections.
+            // The error says only that an attempt timed out. Tell the user how far the removal has come.
             await context.Terminal.Error.WriteLineAsync(
                 progress.Partitions == 0
                     ? $"raftctl: {id} still hands its last rows over; see 'raftctl table copies TABLE'."
@@ -77,6 +81,7 @@ internal sealed class MemberRemoval(CommandContext context, RaftClusterClient cl
             var removing = IsDead
                 ? client.Members.RemoveDeadAsync(id, context.Cancellation)
                 : client.Members.RemoveAsync(id, context.Cancellation);
+            // Poll the progress while the request is open, but stop waiting for a poll once the request ends.
             while (await Task.WhenAny(removing, Task.Delay(_pause)) != removing)
             {
                 await Task.WhenAny(removing, PollAsync());
@@ -94,7 +99,8 @@ internal sealed class MemberRemoval(CommandContext context, RaftClusterClient cl
                             or { Code: "change-in-progress" }
                 )
             {
-                // The client retries a rejected removal, so its last attempt may end in any of these ways.
+                // The leader rejects the removal until the member has handed off its rows, and the client retries until
+                // its timeout. Its last attempt may end in any of these ways. Start over unless the moves are stuck.
                 await PollAsync();
                 if (_progress is not { } now || now.IsStuckSince(before))
                 {
@@ -114,15 +120,16 @@ internal sealed class MemberRemoval(CommandContext context, RaftClusterClient cl
                     .Where(table => table.Leaderless?.Partitions is not null)
                     .Select(table => client.Tables.GetPlacementAsync(table.Name!, context.Cancellation))
             );
-            var drained = Array.FindAll(placed, table => Find(table, id) is { Weight: 0 });
+            // The leader starts a removal by setting the weight of the member to 0, which moves its partitions away.
+            var leaving = Array.FindAll(placed, table => Find(table, id) is { Weight: 0 });
             _progress =
-                drained.Length == 0
+                leaving.Length == 0
                     ? null
                     : new RemovalProgress(
-                        drained.Sum(table => Find(table, id)!.Partitions),
-                        Array.Exists(drained, table => table.Moving > 0 && Find(table, id)!.Partitions > 0),
-                        [.. drained.SelectMany(table => table.WaitsFor ?? []).Distinct()],
-                        [.. drained.SelectMany(table => table.Warnings).Distinct()]
+                        leaving.Sum(table => Find(table, id)!.Partitions),
+                        Array.Exists(leaving, table => table.Moving > 0 && Find(table, id)!.Partitions > 0),
+                        [.. leaving.SelectMany(table => table.WaitsFor ?? []).Distinct()],
+                        [.. leaving.SelectMany(table => table.Warnings).Distinct()]
                     );
         }
         catch (RaftClusterException)
@@ -133,7 +140,8 @@ internal sealed class MemberRemoval(CommandContext context, RaftClusterClient cl
     }
 
     /// <summary>
-    /// The progress of the removal: how many partitions the member still stores, and whether any are moving.
+    /// The progress of the removal: how many partitions the member still stores, whether any are moving, and which
+    /// members hold it up.
     /// </summary>
     private sealed record RemovalProgress(int Partitions, bool IsMoving, string[] WaitsFor, string[] Warnings)
     {

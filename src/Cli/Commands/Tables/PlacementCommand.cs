@@ -10,8 +10,8 @@ namespace RaftCluster.Cli;
 /// </summary>
 internal static class PlacementCommand
 {
-    private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(300);
-    private static readonly TimeSpan _betweenLines = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan _pollInterval = TimeSpan.FromMilliseconds(300);
+    private static readonly TimeSpan _reportInterval = TimeSpan.FromSeconds(5);
 
     internal static Command Create(Terminal terminal, GlobalOptions globals) =>
         new("placement", "Pauses and resumes the moves of partitions, in all placed tables.")
@@ -123,9 +123,12 @@ internal static class PlacementCommand
         var reportedAt = time.GetTimestamp();
         var progress = new ProgressLine(terminal);
         var warned = new HashSet<string>();
+        // Progress is measured against the most partitions that were left to move. Starting at 1 avoids a division by
+        // 0.
         var peakUnsettled = 1;
         try
         {
+            // Wait until all moves are done, or the rest are paused. The default timeout does not apply.
             while (
                 placement is not ({ Settled: true } or { Paused: true, Moving: 0 })
                 && !(context.IsTimeoutSpecified && time.GetElapsedTime(begun) > context.Timeout)
@@ -138,13 +141,13 @@ internal static class PlacementCommand
                 progress.Show(seconds =>
                     $"{percent, 3} %, {moving, 4} partitions move, {waiting, 4} wait, {(long)seconds} s"
                 );
-                if (time.GetElapsedTime(reportedAt) > _betweenLines && !context.Json)
+                if (time.GetElapsedTime(reportedAt) > _reportInterval && !context.Json)
                 {
                     reportedAt = time.GetTimestamp();
                     await ReportProgressAsync(terminal, progress, placement, warned);
                 }
 
-                await Task.Delay(_pause, time, context.Cancellation);
+                await Task.Delay(_pollInterval, time, context.Cancellation);
                 placement = await client.Tables.GetPlacementAsync(placement.Table, context.Cancellation);
             }
 
@@ -173,6 +176,7 @@ internal static class PlacementCommand
         }
         else if (placement.Warnings.FirstOrDefault(warned.Add) is { } warning)
         {
+            // Add is true only for a warning that was not shown yet.
             progress.End();
             await terminal.Error.WriteLineAsync($"raftctl: {warning}");
         }
@@ -188,6 +192,7 @@ internal static class PlacementCommand
             return;
         }
 
+        // A heading that starts with > is that of a right-aligned column of numbers.
         var list = new ListOutput(context, "members", "member", "zone", ">weight", ">partitions", ">incoming");
         foreach (var member in placement.Members)
         {

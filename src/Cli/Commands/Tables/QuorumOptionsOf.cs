@@ -23,6 +23,10 @@ internal sealed class QuorumOptionsOf
         HelpName = "context",
     };
 
+    /// <summary>Adds the options to a command.</summary>
+    /// <param name="command">The command.</param>
+    /// <param name="writes">Whether it writes, and so gets <c>--w</c> instead of <c>--r</c>.</param>
+    /// <param name="replaces">Whether it replaces a row's versions, and so also gets <c>--resolve</c>.</param>
     internal QuorumOptionsOf(Command command, bool writes, bool replaces = false)
     {
         _quorum = new Option<Quorum?>(writes ? "--w" : "--r")
@@ -57,6 +61,7 @@ internal sealed class QuorumOptionsOf
             Resolve = parsed.GetValue(_resolve),
         };
 
+    /// <summary>The value of <c>--sloppy</c>; null if it was not typed, so that the table's default applies.</summary>
     private bool? Sloppy(ParseResult parsed) =>
         parsed.GetResult(_sloppy) is { Implicit: false } ? parsed.GetValue(_sloppy) : null;
 

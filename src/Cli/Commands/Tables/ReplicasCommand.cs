@@ -13,6 +13,10 @@ internal static class ReplicasCommand
     /// <summary>How long to let writes in flight reach the replicas before checking again.</summary>
     private static readonly TimeSpan _settling = TimeSpan.FromSeconds(2);
 
+    /// <summary>
+    /// The command <c>copies</c>. If the replicas differ, it reads them a second time, to see whether they are still
+    /// changing.
+    /// </summary>
     internal static Command Show(Terminal terminal, GlobalOptions globals)
     {
         var name = Name();
@@ -59,6 +63,9 @@ internal static class ReplicasCommand
         return command;
     }
 
+    /// <summary>
+    /// The command <c>compare</c>. It fails unless the comparison with every other replica was finished (<c>Whole</c>).
+    /// </summary>
     internal static Command Compare(Terminal terminal, GlobalOptions globals)
     {
         var name = Name();
@@ -151,6 +158,7 @@ internal static class ReplicasCommand
         }
         else if (!Differ(now, static replica => replica.Rows) && Differ(now, static replica => replica.Deleted))
         {
+            // The replicas have the same number of rows, and differ in the number of tombstones.
             code = ExitCodes.Ok;
             why = "but tombstones that only some replicas still have may be the cause";
         }
@@ -168,6 +176,10 @@ internal static class ReplicasCommand
     private static bool Differ<T>(IReadOnlyList<TableCopy> replicas, Func<TableCopy, T> part) =>
         replicas.Where(static replica => replica is { Answers: true, Strays: null }).DistinctBy(part).Count() > 1;
 
+    /// <summary>
+    /// Describes a replica. <c>Answers</c> is whether its node has responded, and <c>Waiting</c> counts the rows that
+    /// the queried node has yet to deliver to it.
+    /// </summary>
     private static string Describe(TableCopy replica) =>
         replica.Answers
             ? string.Create(

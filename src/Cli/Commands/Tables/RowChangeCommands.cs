@@ -6,8 +6,8 @@ using RaftCluster.Client;
 namespace RaftCluster.Cli;
 
 /// <summary>
-/// <c>raftctl row add</c>, <c>add-element</c>, <c>remove-element</c> and <c>touch</c>: changes of a row without a
-/// leader.
+/// <c>raftctl row add</c>, <c>add-element</c>, <c>remove-element</c> and <c>touch</c>: changes of one row in a table
+/// without a leader.
 /// </summary>
 internal static class RowChangeCommands
 {
@@ -143,6 +143,8 @@ internal static class RowChangeCommands
                             ? rows.TouchAsync(name, options: options, cancellation: context.Cancellation)
                             : rows.ChangeAsync(name, [change(context.Parsed)], options, context.Cancellation)
                     );
+                    // Only an applied "add" has a sum, which is printed. Any other result is reported like that of a
+                    // put.
                     if (result is not PutResult.Written { Sums: [var sum] } written)
                     {
                         return await WriteReport.PutAsync(

@@ -4,7 +4,10 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
-/// <summary><c>raftctl row</c>: the JSON rows of a table.</summary>
+/// <summary>
+/// <c>raftctl row</c>: the JSON rows of a table. Each <c>…OptionsOf</c> object adds a shared group of options to a
+/// command, and later reads their values. Its argument <c>replaces</c> adds <c>--resolve</c>, for conflicts.
+/// </summary>
 internal static class RowCommand
 {
     internal static Command Create(Terminal terminal, GlobalOptions globals) =>
@@ -67,13 +70,14 @@ internal static class RowCommand
 
                     if (row is null)
                     {
+                        // The row may exist under a key that looks the same, but has another Unicode normalization.
                         var hint = await UnicodeKeyHint.FindAsync(
                             name,
-                            async form =>
+                            async otherKey =>
                                 (
                                     await Rows(context, client, table)
                                         .GetAsync(
-                                            form,
+                                            otherKey,
                                             quorum.ApplyTo(read.From(context.Parsed), context.Parsed),
                                             context.Cancellation
                                         )
@@ -85,6 +89,7 @@ internal static class RowCommand
 
                     await terminal.Out.WriteLineAsync(RowText.ForDisplay(terminal, row.Text));
                     await RowText.PrintExpiryAsync(terminal, row);
+                    // Conflicts counts the row's concurrent versions other than the one that is shown.
                     if (row.Conflicts > 0)
                     {
                         await terminal.Error.WriteLineAsync(
@@ -292,6 +297,7 @@ internal static class RowCommand
     private static TableClient Rows(CommandContext context, RaftClusterClient client, Argument<string> table) =>
         client.Table(context.Parsed.GetRequiredValue(table));
 
+    // Reads the JSON object of an argument. An omitted argument counts as "-", which is standard input.
     private static Task<byte[]> JsonAsync(CommandContext context, Argument<string?> value, string what) =>
         InputValue.ReadObjectAsync(context.Terminal, context.Parsed.GetValue(value) ?? "-", what, context.Cancellation);
 

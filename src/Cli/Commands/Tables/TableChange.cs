@@ -36,6 +36,7 @@ internal static class TableChange
             var revision = found?.Revision;
             if (!Holds(options.When, revision))
             {
+                // Refused means that a precondition does not hold. This one is the caller's, so a retry can't help.
                 return new DefineResult.Refused(revision);
             }
 
@@ -50,6 +51,7 @@ internal static class TableChange
                 unchanged,
                 cancellation
             );
+            // Here Refused means that another client has changed the definition since it was read.
             if (result is not DefineResult.Refused || tries == MaxTries)
             {
                 return result;

@@ -16,7 +16,7 @@ internal static class TableCommand
     internal static Command Create(Terminal terminal, GlobalOptions globals) =>
         new("table", "Makes, shows and drops tables.")
         {
-            Make(terminal, globals),
+            CreateTable(terminal, globals),
             Get(terminal, globals),
             TableListCommand.Create(terminal, globals),
             Drop(terminal, globals),
@@ -30,7 +30,7 @@ internal static class TableCommand
             ShareCommand.Home(terminal, globals),
         };
 
-    private static Command Make(Terminal terminal, GlobalOptions globals)
+    private static Command CreateTable(Terminal terminal, GlobalOptions globals)
     {
         var name = Name();
         var columns = new Option<Column[]>("--column", "-c")
@@ -112,21 +112,12 @@ internal static class TableCommand
             definition,
             change,
         };
+        // This adds the options that all writes have, such as --if-match and --if-none-match.
         var write = new WriteOptionsOf(command);
         command.Validators.Add(result =>
         {
-            if (
-                result.GetResult(definition) is not null
-                && (
-                    result.GetResult(columns)
-                    ?? result.GetResult(key)
-                    ?? result.GetResult(maxRows)
-                    ?? result.GetResult(maxBytes)
-                    ?? result.GetResult(leaderless)
-                    ?? result.GetResult(conflicts)
-                )
-                    is not null
-            )
+            Option[] parts = [columns, key, maxRows, maxBytes, leaderless, conflicts];
+            if (result.GetResult(definition) is not null && parts.Any(part => result.GetResult(part) is not null))
             {
                 result.AddError(
                     "--definition is the complete definition: --column, --key, --max-rows, --max-bytes, "
@@ -146,11 +137,17 @@ internal static class TableCommand
                     var options = write.From(context);
                     if (options.When == Precondition.None && !context.Parsed.GetValue(change))
                     {
-                        options = options with { When = Precondition.Absent };
+                        // Without --or-change or a precondition, an existing table must not be overwritten.
+                        options = options with
+                        {
+                            When = Precondition.Absent,
+                        };
                     }
 
                     if (context.Parsed.GetValue(definition) is { } json)
                     {
+                        // The value is read from standard input for "-", from a file for "@path", and otherwise taken
+                        // as JSON text. The bare path of an existing file is accepted too.
                         var source = File.Exists(json) && json is not ("-" or ['@' or '{', ..]) ? $"@{json}" : json;
                         var completeDefinition = WithoutReport(
                             await InputValue.ReadObjectAsync(terminal, source, "the definition", context.Cancellation)
@@ -162,6 +159,7 @@ internal static class TableCommand
                         );
                     }
 
+                    // --leaderless without a value is an empty change. Null means that the option is omitted.
                     var leaderlessChange = context.Parsed.GetResult(leaderless) is { Implicit: false }
                         ? context.Parsed.GetValue(leaderless) ?? new LeaderlessChange()
                         : null;
@@ -172,14 +170,13 @@ internal static class TableCommand
                                 ? [.. specified.Select(column => WithExistingSettings(column, found))]
                                 : found.Columns,
                             Key = context.Parsed.GetValue(key) ?? found.Key,
-                            MaxRows = context.Parsed.GetValue(maxRows) is { } rows ? rows.LimitOption : found.MaxRows,
-                            MaxBytes = context.Parsed.GetValue(maxBytes) is { } bytes
-                                ? bytes.LimitOption
-                                : found.MaxBytes,
+                            MaxRows = context.Parsed.GetValue(maxRows) is { } rows ? rows.Max : found.MaxRows,
+                            MaxBytes = context.Parsed.GetValue(maxBytes) is { } bytes ? bytes.Max : found.MaxBytes,
                             Leaderless = leaderlessChange?.ApplyTo(found.Leaderless ?? new()) ?? found.Leaderless,
                             Conflicts = context.Parsed.GetValue(conflicts) ?? found.Conflicts,
                         };
 
+                    // IsForNew means --if-none-match. A new table starts from an empty definition.
                     if (write.IsForNew(context.Parsed) || options.When == Precondition.Absent)
                     {
                         return await ReportAsync(
@@ -196,6 +193,8 @@ internal static class TableCommand
 
                     // The request depends on the current definition, so no single idempotency key identifies it.
                     context.IdempotencyKey = null;
+                    // Change, below, collects the quorum settings that the table keeps although --leaderless sets
+                    // another one, such as r when only w is given. The user is told about them.
                     string[] unchangedQuorums = [];
                     var changed = await TableChange.ApplyAsync(client, table, Change, options, context.Cancellation);
                     if (changed is DefineResult.Defined && unchangedQuorums.Length > 0)
@@ -206,7 +205,7 @@ internal static class TableCommand
                         );
                     }
 
-                    return await ReportAsync(context, table, changed, "its definition has changed");
+                    return await ReportAsync(context, table, changed, rejectionReason: "its definition has changed");
 
                     TableDefinition Change(TableDefinition found)
                     {
@@ -329,7 +328,7 @@ internal static class TableCommand
         CommandContext context,
         string table,
         DefineResult result,
-        string why = AlreadyExists
+        string rejectionReason = AlreadyExists
     ) =>
         result switch
         {
@@ -338,7 +337,7 @@ internal static class TableCommand
                 context,
                 table,
                 rejected.CurrentRevision,
-                why,
+                rejectionReason,
                 result.Replayed
             ),
             _ => throw new InvalidOperationException($"no such result: {result}"),
@@ -366,6 +365,7 @@ internal static class TableCommand
                 "its definition has changed",
                 result.Replayed
             ),
+            // The remaining result is that there was no such table.
             _ when context.Json => DoneAsync(
                 context,
                 new TableLine(table, "not-found"),
@@ -386,12 +386,20 @@ internal static class TableCommand
         return await DoneAsync(context, line, ExitCodes.Ok, done.Replayed);
     }
 
+    /// <summary>
+    /// Prints the result of a write, and returns the exit code. <paramref name="replayed"/> means that the result is
+    /// the stored one of an earlier attempt with the same idempotency key.
+    /// </summary>
     private static async Task<int> DoneAsync(CommandContext context, TableLine line, int exitCode, bool replayed)
     {
         context.Outcome = exitCode == ExitCodes.Ok ? Outcome.Applied : Outcome.NotApplied;
         if (context.Json)
         {
-            line = line with { Replayed = replayed ? true : null };
+            // Null leaves the property out of the JSON.
+            line = line with
+            {
+                Replayed = replayed ? true : null,
+            };
             await context.Terminal.Out.WriteLineAsync(JsonSerializer.Serialize(line, CliJson.Readable.TableLine));
         }
         else
@@ -432,6 +440,9 @@ internal static class TableCommand
                 )
             );
 
-    /// <summary>A limit from the command line; its value is null for "none".</summary>
-    private readonly record struct Limit(long? LimitOption);
+    /// <summary>
+    /// A limit from the command line. <c>Max</c> is null for "none", which removes a limit. An omitted option is a null
+    /// <c>Limit</c> instead, which keeps it.
+    /// </summary>
+    private readonly record struct Limit(long? Max);
 }

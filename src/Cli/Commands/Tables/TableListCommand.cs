@@ -21,7 +21,8 @@ internal static class TableListCommand
                 globals,
                 async (context, client) =>
                 {
-                    var list = new ListOutput(context, "tables", "table", "kind", ">rows", ">size", "columns");
+                    // The headings follow the name of what is listed. A '>' marks a column of numbers.
+                    var list = new ListOutput(context, things: "tables", "table", "kind", ">rows", ">size", "columns");
                     var tables = await client.Tables.ListAsync(cancellation: context.Cancellation);
                     foreach (var table in tables)
                     {
@@ -35,9 +36,10 @@ internal static class TableListCommand
 
                         var rows = table.Rows?.ToString("N0", CultureInfo.InvariantCulture) ?? "-";
                         var size = table.Bytes is { } bytes ? Bytes.Format(bytes) : "-";
+                        // A terminal gets the cells, and a pipe gets the line.
                         list.Add(
-                            [table.Name ?? "", KindOf(table), rows, size, ColumnText.Of(table)],
-                            string.Join('\t', table.Name, Numbers.Format(table.Revision), ColumnText.Of(table))
+                            cells: [table.Name ?? "", KindOf(table), rows, size, ColumnText.Of(table)],
+                            line: string.Join('\t', table.Name, Numbers.Format(table.Revision), ColumnText.Of(table))
                         );
                     }
 

@@ -36,6 +36,9 @@ internal sealed class LocalDisk : IDisk
             }
         );
 
+    /// <summary>
+    /// Creates a folder and its missing parents. Each one's parent is synced, so that it survives a crash.
+    /// </summary>
     public void CreateFolder(string folder)
     {
         var full = Path.GetFullPath(folder);
@@ -71,6 +74,7 @@ internal sealed class LocalDisk : IDisk
 
     public void Delete(string path) => Guard("deleting", path, () => File.Delete(path));
 
+    /// <summary>Makes the names in a folder durable: those of files that were created, renamed or deleted.</summary>
     public void SyncFolder(string folder)
     {
         if (OperatingSystem.IsWindows())
@@ -78,7 +82,8 @@ internal sealed class LocalDisk : IDisk
             return; // NTFS journals names itself, and gives no handle of a folder to flush.
         }
 
-        var handle = LibC.Open(folder, 0);
+        // .NET can't open a folder, so call libc. The flags 0 are O_RDONLY.
+        var handle = LibC.Open(folder, flags: 0);
         if (handle < 0)
         {
             throw DiskException.FromErrno("opening", folder, offset: null, Marshal.GetLastPInvokeError());
@@ -97,6 +102,9 @@ internal sealed class LocalDisk : IDisk
         }
     }
 
+    /// <summary>
+    /// Runs a disk call, and turns its failure into a <see cref="DiskException"/> that names the operation and path.
+    /// </summary>
     internal static T Guard<T>(string operation, string path, Func<T> action)
     {
         try

@@ -10,6 +10,7 @@ internal sealed class LocalFile(string path, SafeFileHandle handle) : IDiskFile
 
     public long Length => LocalDisk.Guard("measuring", Path, () => RandomAccess.GetLength(handle));
 
+    /// <summary>Fills the buffer, unless the file ends first. Returns the number of bytes read.</summary>
     public int Read(long offset, Span<byte> buffer)
     {
         try
@@ -50,6 +51,7 @@ internal sealed class LocalFile(string path, SafeFileHandle handle) : IDiskFile
     {
         if (OperatingSystem.IsWindows())
         {
+            // Windows has no errno. Guard turns the exception into a DiskException.
             LocalDisk.Guard("sync", Path, () => FileSync.Sync(handle, Path));
             return;
         }
@@ -61,17 +63,20 @@ internal sealed class LocalFile(string path, SafeFileHandle handle) : IDiskFile
         }
     }
 
+    /// <summary>
+    /// Makes the file at least this long. On Linux it also reserves the disk blocks, so that later writes find space.
+    /// </summary>
     public void Allocate(long length)
     {
         if (OperatingSystem.IsLinux())
         {
-            var error = LibC.PosixFAllocate(handle, 0, length);
+            var error = LibC.PosixFAllocate(handle, offset: 0, length);
             if (error == 0)
             {
                 return;
             }
 
-            // EINVAL and EOPNOTSUPP say that this file system can't reserve: then a length alone must do.
+            // EINVAL and EOPNOTSUPP mean that this file system can't reserve blocks. Then only the length is set.
             if (error != LibC.InvalidArgument && error != LibC.NotSupported)
             {
                 throw DiskException.FromErrno("allocation", Path, length, error);

@@ -24,10 +24,11 @@ internal sealed class CallerAccount(string name, CallerAccounts owner, TimeProvi
     private readonly Lock _gate = new();
     private readonly UsageWindow _usage = new(time);
 
-    // Indexed by Limit; null for a rate that has no limit.
+    // Indexed by Limit; null for a rate that has no limit. The rates are the limits before Limit.Open.
     private readonly TokenBucket?[] _balances = new TokenBucket?[(int)Limit.Open];
 
-    // The balance of exempt requests; null if requests have no limit.
+    // The balance of exempt requests; null if requests have no limit. Exempt requests renew or release what the caller
+    // holds, so the ordinary limits must not stop them.
     private TokenBucket? _exempt;
     private CallerLimits _limits = CallerLimits.None;
     private long _refreshedAt = time.GetTimestamp();
@@ -66,7 +67,8 @@ internal sealed class CallerAccount(string name, CallerAccounts owner, TimeProvi
         {
             var rejection = kind switch
             {
-                // Renewals have slots and a balance of their own, so that other requests can't crowd them out.
+                // Exempt requests have a balance of their own, and may use twice the open slots, so that other requests
+                // can't crowd them out. A limit that is not set is null, so a comparison with it is false.
                 RequestKind.Exempt when _open >= 2 * _limits.Open => Reject(Limit.Open, TimeSpan.Zero),
                 RequestKind.Exempt => _exempt?.TryTake(1) == false ? Reject(Limit.Requests, TimeSpan.Zero) : null,
                 _ when _open >= _limits.Open => Reject(Limit.Open, TimeSpan.Zero),
@@ -102,7 +104,8 @@ internal sealed class CallerAccount(string name, CallerAccounts owner, TimeProvi
     {
         lock (_gate)
         {
-            // It is charged already, so a balance of zero is enough.
+            // It is charged already, so a balance of zero is enough, and only a debt rejects it. Check the requests
+            // first, and then the written bytes.
             var rate = DebtOf(Limit.Requests) > TimeSpan.Zero ? Limit.Requests : Limit.WriteBytes;
             return DebtOf(rate) is { Ticks: > 0 } debt ? Reject(rate, debt) : null;
         }
@@ -162,18 +165,18 @@ internal sealed class CallerAccount(string name, CallerAccounts owner, TimeProvi
             _usage.Add(
                 rate switch
                 {
-                    Limit.Requests => new(amount, 0, 0, 0),
-                    Limit.WriteBytes => new(0, amount, 0, 0),
-                    _ => new(0, 0, amount, 0),
+                    Limit.Requests => new(Requests: amount, WriteBytes: 0, ReadBytes: 0, Rejected: 0),
+                    Limit.WriteBytes => new(Requests: 0, WriteBytes: amount, ReadBytes: 0, Rejected: 0),
+                    _ => new(Requests: 0, WriteBytes: 0, ReadBytes: amount, Rejected: 0),
                 }
             );
         }
     }
 
-    /// <summary>How long the balance of a rate stays negative.</summary>
+    /// <summary>How long the balance of a rate stays negative. Charging 0 only queries that.</summary>
     public TimeSpan DebtOf(Limit rate) => Volatile.Read(ref _balances[(int)rate])?.Charge(0) ?? TimeSpan.Zero;
 
-    /// <summary>Whether the limits should be looked up again. It is true for one asker in each interval.</summary>
+    /// <summary>Whether the limits should be looked up again. It is true for one caller in each interval.</summary>
     public bool TryBeginRefresh()
     {
         var last = Volatile.Read(ref _refreshedAt);
@@ -195,6 +198,7 @@ internal sealed class CallerAccount(string name, CallerAccounts owner, TimeProvi
             {
                 if (limits[rate] != _limits[rate])
                 {
+                    // A caller may save up one second's worth of each rate.
                     _balances[(int)rate] = limits[rate] is { } value ? TokenBucket.PerSecond(value, value, time) : null;
                 }
             }
@@ -217,7 +221,10 @@ internal sealed class CallerAccount(string name, CallerAccounts owner, TimeProvi
         }
     }
 
-    /// <summary>Marks the account as removed, if a new one would treat the caller in the same way.</summary>
+    /// <summary>
+    /// Marks the account as removed, if a new one would treat the caller in the same way: nothing is open, and all its
+    /// balances are full.
+    /// </summary>
     /// <param name="evenIfRecent">Whether its usage of the last minute may be lost.</param>
     public bool TryRemove(bool evenIfRecent)
     {
@@ -243,7 +250,7 @@ internal sealed class CallerAccount(string name, CallerAccounts owner, TimeProvi
 
     private Problem Reject(Limit limit, TimeSpan debt)
     {
-        _usage.Add(new(0, 0, 0, Rejected: 1));
+        _usage.Add(new(Requests: 0, WriteBytes: 0, ReadBytes: 0, Rejected: 1));
         owner.CountRejection(limit);
         var word = CallerLimits.Names[(int)limit];
         var unit = limit == Limit.Open ? "at a time" : "a second";

@@ -4,8 +4,9 @@ using RaftCluster.Node.Operations.Metrics;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// The accounts of this node's callers, by name. A renewed JWT has the same name, and so the same balances. Callers
-/// without limits have accounts too, so that an operator sees who causes load.
+/// The accounts of this node's callers, by name. An account tracks a caller's usage against its rate limits. A renewed
+/// JWT has the same name, and so the same account. Callers without limits have accounts too, so that an operator sees
+/// who causes load.
 /// </summary>
 /// <param name="capacity">How many accounts it holds before new users of an issuer share one.</param>
 /// <param name="time">The clock.</param>
@@ -17,7 +18,10 @@ internal sealed class CallerAccounts(int capacity, TimeProvider time) : ICollect
     /// <summary>How many callers are reported.</summary>
     public const int MaxReported = 20;
 
-    /// <summary>An account takes less than 1 KiB, so a full table takes less than a sixteenth of the heap.</summary>
+    /// <summary>
+    /// The bytes of heap that allow one account. An account takes less than 1 KiB, so a full table takes less than a
+    /// sixteenth of the heap.
+    /// </summary>
     private const int HeapPerAccount = 16 << 10;
 
     private static readonly TimeSpan _sweepInterval = TimeSpan.FromMinutes(1);
@@ -40,6 +44,7 @@ internal sealed class CallerAccounts(int capacity, TimeProvider time) : ICollect
     public Problem? Enter(Caller caller, RequestKind kind, out CallerAccount? account)
     {
         Problem? rejection;
+        // TryEnter returns false only if a sweep has just removed the account. Then look it up again.
         do
         {
             account = _accounts.GetValueOrDefault(caller.Name) ?? Add(caller);
@@ -83,7 +88,8 @@ internal sealed class CallerAccounts(int capacity, TimeProvider time) : ICollect
                 return account;
             }
 
-            // Only administrators make tokens, but anybody may be able to register at an issuer.
+            // Only administrators make tokens, but anybody may be able to register at an issuer (an identity provider).
+            // So when the table is full, its new users share one account, which bounds the memory.
             var name = _count >= capacity && caller.Issuer is { } issuer ? $"{issuer}:*" : caller.Name;
             if (!_accounts.TryGetValue(name, out account))
             {
@@ -107,6 +113,8 @@ internal sealed class CallerAccounts(int capacity, TimeProvider time) : ICollect
         _sweptAt = time.GetTimestamp();
         foreach (var (name, account) in _accounts)
         {
+            // An account agrees to its removal only if a new one would treat its caller in the same way. In a full
+            // table, that may lose its usage of the last minute.
             if (account.TryRemove(evenIfRecent: isFull) && _accounts.TryRemove(name, out _))
             {
                 _count--;

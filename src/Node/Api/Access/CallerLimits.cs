@@ -33,7 +33,8 @@ internal sealed record CallerLimits(long? Requests, long? WriteBytes, long? Read
     public static CallerLimits None { get; } = new(null, null, null, null);
 
     /// <summary>The defaults for a signed-in user whose rights are limited to some rows.</summary>
-    public static CallerLimits OfSignedInUser { get; } = new(200, 1 << 20, 16 << 20, 64);
+    public static CallerLimits OfSignedInUser { get; } =
+        new(Requests: 200, WriteBytes: 1 << 20, ReadBytes: 16 << 20, Open: 64);
 
     /// <summary>Whether it limits nothing.</summary>
     public bool IsEmpty => this is { Requests: null, WriteBytes: null, ReadBytes: null, Open: null };
@@ -52,7 +53,7 @@ internal sealed record CallerLimits(long? Requests, long? WriteBytes, long? Read
     public static CallerLimits Read(ObjectReader reader) => None.Patch(reader);
 
     /// <summary>Applies the member <c>limits</c> of an object as a merge patch, in which null removes.</summary>
-    public CallerLimits Patch(ObjectReader reader) => reader.Parse("limits", Merge, this);
+    public CallerLimits Patch(ObjectReader reader) => reader.Parse("limits", Merge, absent: this);
 
     /// <summary>These limits, with a default for each one that is not set.</summary>
     public CallerLimits Or(CallerLimits defaults) =>
@@ -92,16 +93,16 @@ internal sealed record CallerLimits(long? Requests, long? WriteBytes, long? Read
         }
 
         var reader = new ObjectReader(json);
-        merged = new(Next(Limit.Requests), Next(Limit.WriteBytes), Next(Limit.ReadBytes), Next(Limit.Open));
+        merged = new(Patched(Limit.Requests), Patched(Limit.WriteBytes), Patched(Limit.ReadBytes), Patched(Limit.Open));
         reader.End();
         return reader.Fault;
 
-        long? Next(Limit limit)
+        long? Patched(Limit limit)
         {
             var name = Names[(int)limit];
             if (reader.Kind(name) != JsonValueKind.Null)
             {
-                return reader.Integer(name, 1, MaxValue) ?? this[limit];
+                return reader.Integer(name, min: 1, MaxValue) ?? this[limit];
             }
 
             // An explicit null removes the limit. Reading the member keeps End from reporting it as unknown.

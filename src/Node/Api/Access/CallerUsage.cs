@@ -30,6 +30,8 @@ internal sealed class UsageWindow(TimeProvider time)
 
     private readonly CallerUsage[] _slots = new CallerUsage[6];
     private readonly long _slotLength = SlotSeconds * time.TimestampFrequency;
+
+    // The number of the last ten-second period that was used. Period n has the slot n modulo the number of slots.
     private long _newest;
 
     /// <summary>Adds usage to the present.</summary>

@@ -21,26 +21,33 @@ internal enum LeaseUse
 }
 
 /// <summary>
-/// Decides what a limited token may do with a lease. The decision depends on who created the lease, and on whether the
-/// token has access to all rows that are attached to it.
+/// Decides what a limited token (one with access to only some tables or key prefixes, its scopes) may do with a lease.
+/// The decision depends on who created the lease, and on whether the token has access to all rows that are attached to
+/// it.
 /// </summary>
 internal sealed class LeaseScopes
 {
     private const int MaximumRowsWithoutCache = 1000;
     private const int MaximumVerdicts = 1000;
+
+    /// <summary>Marks a creator that is recorded by its name, as in <c>$tokens/ada</c>, and not by scopes.</summary>
     private const string CreatorPrefix = $"{SystemTables.Tokens}/";
+
     private static readonly TimeSpan _verdictLifetime = TimeSpan.FromSeconds(2);
 
     private readonly Lock _gate = new();
+
+    // The cache of CoversManyRows: whether a token covers all rows of a lease, and the timestamp of that check.
     private readonly Dictionary<(string Token, Right Right, long Lease), (bool Covers, long At)> _verdicts = [];
 
     /// <summary>
     /// What a new lease records about its creator: the scopes, or the name if the creator has roles, because roles can
-    /// change.
+    /// change. It is empty for a token without limits, and while names can't be recorded.
     /// </summary>
     public static ImmutableArray<string> DescribeCreator(RequestContext request) =>
         request.Caller switch
         {
+            // WithoutRoles is null for a caller that has no roles. On lists a caller's scopes.
             { IsLimited: true, WithoutRoles: null } limited => [.. limited.On.Select(scope => scope.ToString())],
             { WithoutRoles: not null } user when CanRecordUserNames(request.Node) => [CreatorPrefix + user.Name],
             _ => [],
@@ -64,6 +71,7 @@ internal sealed class LeaseScopes
         // the lease.
         if (!creator.IsEmpty && !IsUser(creator))
         {
+            // Scope.Read returns an error, so null means that the text is a valid scope.
             isCreator = creator.All(text => Scope.Read(text, out var scope) is null && caller.Covers(scope));
             if (!isCreator)
             {
@@ -71,11 +79,13 @@ internal sealed class LeaseScopes
             }
         }
 
+        // Only its creator may end a lease, with one exception for users with roles.
         if (use == LeaseUse.End && !isCreator && !MayEndAsInEtcd(node, caller, rows, lease, record))
         {
             return false;
         }
 
+        // The creator may always attach a row. Anything else needs access to all of the lease's rows.
         return (isCreator && use == LeaseUse.Attach) || CoversRows(node.Time, caller, rows, lease, use);
     }
 
@@ -88,21 +98,26 @@ internal sealed class LeaseScopes
         creator is [var only] && only.StartsWith(CreatorPrefix, StringComparison.Ordinal);
 
     /// <summary>
-    /// A user with roles may end another user's lease if that has keys. The user could attach a key itself, so this
-    /// applies only to leases of etcd's API, whose random ids can't be guessed, and to leases that end with their last
-    /// row anyway.
+    /// Whether a caller may end a lease that it did not create. As in etcd, a user with roles may do so if the lease
+    /// has rows (the caller of this method then checks the access to them). A user could attach a row just to gain that
+    /// right. So this applies only to leases of etcd's API, whose random ids can't be guessed, and to implicit leases,
+    /// which end with their last row anyway.
     /// </summary>
     private static bool MayEndAsInEtcd(NodeServices node, Caller caller, IRowReader rows, long id, LeaseRecord lease)
     {
-        if (caller.WithoutRoles is null)
+        var hasRoles = caller.WithoutRoles is not null;
+        if (!hasRoles)
         {
             return false;
         }
 
+        // Only etcd's API creates large leases.
         var isOfEtcd = lease.IsLarge;
+        // While names can't be recorded, any lease may be this user's own.
         return !CanRecordUserNames(node) || ((isOfEtcd || lease.Implicit) && rows.RowsOfLease(id).Any());
     }
 
+    /// <summary>Whether the caller has access to every row of a lease.</summary>
     private bool CoversRows(TimeProvider time, Caller caller, IRowReader rows, long lease, LeaseUse use)
     {
         var count = 0;
@@ -146,6 +161,7 @@ internal sealed class LeaseScopes
                 _verdicts.Clear();
             }
 
+            // The scan runs under the lock, so that concurrent requests wait for its result instead of repeating it.
             var covers = rows.RowsOfLease(lease).All(row => caller.Covers(row.Table, row.Key));
             _verdicts[key] = (covers, time.GetTimestamp());
             return covers;

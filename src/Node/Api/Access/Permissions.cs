@@ -10,7 +10,10 @@ internal static class Permissions
     /// <summary>Probes, static files, and logging in.</summary>
     public const Right Public = Right.None;
 
-    /// <summary>The caller's own name and rights. It needs valid credentials, even ones that give no right.</summary>
+    /// <summary>
+    /// The caller's own name and rights. It needs valid credentials, even ones that give no access to anything, so this
+    /// is the lowest right above none.
+    /// </summary>
     public const Right Identify = Right.Site;
 
     /// <summary>The state of nodes and members, alarms, metrics, and the caller's own roles.</summary>
@@ -29,7 +32,10 @@ internal static class Permissions
     /// </summary>
     public const Right Administer = Right.Admin;
 
-    /// <summary>Rejects a caller that has this right for no rows at all, by its token or by any role.</summary>
+    /// <summary>
+    /// Rejects a caller that has this right for no rows at all, by its token or by any role. Roles can give it
+    /// different rights as a reader and as a writer, and either suffices here.
+    /// </summary>
     public static Problem? Check(Caller caller, Right needed) =>
         caller.AsReader().Right >= needed || caller.AsWriter().Right >= needed ? null : caller.Require(needed);
 }

@@ -8,9 +8,14 @@ namespace RaftCluster.Node.Api;
 /// Checks that the caller's token allows a parsed request, by the keys and leases that the request touches. Each check
 /// returns the error to respond with, or null if the request is allowed.
 /// </summary>
+/// <remarks>
+/// A request without a caller needs no token, and passes every check. A limited caller has access only to its scopes,
+/// which are tables or key prefixes. Roles can let a caller read some rows and write others: <c>AsReader</c> has those
+/// that it may read, <c>AsWriter</c> those that it may write, and the plain caller only those for which it may do both.
+/// </remarks>
 internal static class RequestAccess
 {
-    /// <summary>Checks any parsed read or write.</summary>
+    /// <summary>Checks any parsed read or write. An administrator may do everything.</summary>
     public static Problem? Check(RequestContext request, IAuthorizable parsed) =>
         request.Caller is { Right: < Right.Admin } caller ? parsed.Authorize(request, caller) : null;
 
@@ -37,7 +42,7 @@ internal static class RequestAccess
     /// <summary>Checks keys that are read or written.</summary>
     public static Problem? CheckKeys(RequestContext request, TouchedKeys keys) => request.Caller?.Require(keys);
 
-    /// <summary>Checks a range that is read.</summary>
+    /// <summary>Checks a range that is read. The table of tokens is allowed if its hashes are hidden.</summary>
     public static Problem? CheckRead(RequestContext request, string table, KeyRange keys) =>
         request.Caller?.AsReader() is { } caller && !HidesPasswords(request, table)
             ? caller.Require(Right.Read) ?? caller.Require(table, keys)
@@ -51,7 +56,10 @@ internal static class RequestAccess
         table == SystemTables.Tokens
         && request.Caller?.AsReader() is { IsLimited: false, Right: Right.Read or Right.Write };
 
-    /// <summary>Checks the keys and leases of a transaction, and the right to write if it writes.</summary>
+    /// <summary>
+    /// Checks the keys and leases of a transaction, and the right to write if it writes. An unlimited writer needs no
+    /// check, unless it names the table of tokens, which has the hashes of passwords.
+    /// </summary>
     public static Problem? CheckTransaction(RequestContext request, TransactionInput transaction) =>
         request.Caller is null or { Right: Right.Admin }
         || (request.Caller is { Right: Right.Write, IsLimited: false } && !transaction.NamesTokens())
@@ -66,6 +74,7 @@ internal static class RequestAccess
             return null;
         }
 
+        // An unlimited caller has access to every key outside the table of tokens, so only its right is checked.
         if (!caller.IsLimited && !Array.Exists(items, static item => item.Input.NamesTokens()))
         {
             return caller.Require(Right.Write);
@@ -84,7 +93,8 @@ internal static class RequestAccess
             return null;
         }
 
-        // Lease ids are easy to guess, and an empty lease has no rows to show whose it is.
+        // Lease ids are easy to guess, and an empty lease has no rows to show whose it is. So a caller that may not use
+        // leases gets no existing one. A negative id, which etcd's clients can send, never names a lease.
         if (lease > 0 && caller.Require(Capability.Leases) is { } forbidden)
         {
             return forbidden;
@@ -172,6 +182,7 @@ internal static class RequestAccess
     public static Problem? CheckFeed(Caller caller, string? table, byte[]? prefix) =>
         (caller.IsLimited, table) switch
         {
+            // Only administrators may follow the identity providers.
             (_, SystemTables.Issuers) => caller.Require(Right.Admin),
             (false, _) => null,
             (_, null) => caller.OutOfScope("all tables: state table, and prefix"),

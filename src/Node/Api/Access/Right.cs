@@ -8,7 +8,7 @@ internal enum Right : byte
     /// <summary>What anyone may do without a token.</summary>
     None,
 
-    /// <summary>Nothing but the tables that are shared with the site of the token's name.</summary>
+    /// <summary>Only the tables that are shared with another site. The token has the name of that site.</summary>
     Site,
 
     /// <summary>See the state of the nodes and the cluster.</summary>
@@ -27,6 +27,7 @@ internal enum Right : byte
 /// <summary>Converts rights to and from their names.</summary>
 internal static class Rights
 {
+    /// <summary>The rights in the order of <see cref="Names"/>. <see cref="Right.None"/> has no name.</summary>
     private static readonly ImmutableArray<Right> _rights =
     [
         Right.Monitor,

@@ -10,7 +10,8 @@ internal static class RoleRights
     /// <summary>
     /// Builds the caller for a token with roles. The result covers the rows that it may both read and write. Its
     /// <see cref="Caller.Reader"/> and <see cref="Caller.Writer"/> cover the rows that it may read, and those that it
-    /// may write.
+    /// may write. For example, with roles that read <c>a/</c> and write <c>a/b/</c>, the reader covers <c>a/</c>, and
+    /// the writer and the result cover <c>a/b/</c>. If no row allows both, the result is the reader.
     /// </summary>
     /// <param name="token">The token without its roles.</param>
     /// <param name="permissions">The permissions of all its roles.</param>
@@ -22,6 +23,8 @@ internal static class RoleRights
             return token;
         }
 
+        // Rights are ordered, and each includes the lesser ones. token.On lists the scopes that the token is limited
+        // to. It is empty for a token that may read everything, so that case needs a flag.
         var readsAll = token is { Right: Right.Read, IsLimited: false };
         var readable = Union(token.Right >= Right.Read ? token.On : [], permissions.Where(static one => one.Reads));
         var writable = Union(token.Right >= Right.Write ? token.On : [], permissions.Where(static one => one.Writes));
@@ -32,15 +35,16 @@ internal static class RoleRights
         {
             WithoutRoles = token,
         };
-        var reader = readable.IsEmpty ? withoutRows : withoutRows.LimitedTo(Right.Read, readable);
-        reader = readsAll ? token with { WithoutRoles = token } : reader;
+        var limitedReader = readable.IsEmpty ? withoutRows : withoutRows.LimitedTo(Right.Read, readable);
+        var reader = readsAll ? token with { WithoutRoles = token } : limitedReader;
         var writer = writable.IsEmpty ? withoutRows : withoutRows.LimitedTo(Right.Write, writable);
         var readWriter = both.IsEmpty ? reader : withoutRows.LimitedTo(Right.Write, both);
         return readWriter with { Reader = reader, Writer = writer };
     }
 
     /// <summary>
-    /// Joins ranges of <c>kv</c> that overlap or touch, so that one scope covers what several permit together.
+    /// Joins ranges of <c>kv</c> that overlap or touch, so that one scope covers what several permit together. Roles
+    /// apply only to <c>kv</c>, so the scopes of other tables stay as they are.
     /// </summary>
     private static ImmutableArray<Scope> Union(ImmutableArray<Scope> scopes, IEnumerable<KeyPermission> permissions)
     {
@@ -53,6 +57,7 @@ internal static class RoleRights
         var united = new List<KeyRange>();
         foreach (var range in ranges)
         {
+            // Start a new range at a gap, and otherwise extend the last one. An empty end means no upper bound.
             if (
                 united is not [.., var last]
                 || (!last.End.IsEmpty && last.End.Span.SequenceCompareTo(range.Start.Span) < 0)

@@ -14,6 +14,7 @@ internal sealed record KeyPermission(byte[] Key, byte[]? End, bool Reads, bool W
 {
     /// <summary>
     /// The range of keys. No key sorts below the zero byte, so a range from there starts at the beginning of the table.
+    /// A single key ends at its successor, which is the key with a zero byte appended.
     /// </summary>
     public KeyRange Keys => new(Key is [0] ? [] : Key, End ?? [.. Key, 0]);
 

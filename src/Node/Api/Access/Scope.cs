@@ -50,7 +50,7 @@ internal sealed record Scope(string Table, string Prefix)
     /// <summary>Whether it contains a row.</summary>
     public bool Covers(string table, ReadOnlySpan<byte> key) => table == Table && Keys.Contains(key);
 
-    /// <summary>Whether it contains a whole range.</summary>
+    /// <summary>Whether it contains a whole range. An empty end means that a range has no upper bound.</summary>
     public bool Covers(string table, KeyRange keys) =>
         table == Table
         && keys.Start.Span.SequenceCompareTo(Keys.Start.Span) >= 0

@@ -24,6 +24,7 @@ internal sealed class TokenChange(string name, byte[] patch) : Write
 
         // The state machine merges, so a concurrent change of the secret or of another limit is not undone.
         var merge = Transaction.Of(new Operation.Patch(SystemTables.Tokens, _key, patch, MustExist: true));
+        // The format keeps the entry from being proposed while a member does not know limits.
         return Plan.Propose(EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfCallerLimits, merge));
     }
 
@@ -31,6 +32,8 @@ internal sealed class TokenChange(string name, byte[] patch) : Write
     public override Result Conclude(RequestContext request, Outcome outcome)
     {
         using var rows = request.Node.Store.Read();
+
+        // Return the token as this change left it, or at the oldest readable revision if that one has been compacted.
         return
             outcome is Outcome.Transacted { Results: [OperationResult.Patched { Found: true }] }
             && rows.Get(SystemTables.Tokens, _key, Math.Max(outcome.Revision, rows.OldestRevision)) is { } row

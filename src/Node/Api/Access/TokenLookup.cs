@@ -27,6 +27,7 @@ internal sealed class TokenListing : Lookup
 /// <summary>A token with its name, and the revision that made it.</summary>
 internal sealed record NamedToken(string Name, TokenRow Token, long Revision)
 {
+    /// <summary>Reads a token's row, and leaves out the roles that have been deleted since they were granted.</summary>
     public static NamedToken Of(Row row, IRowReader view)
     {
         var token = TokenRow.Read(row.Value);

@@ -18,7 +18,7 @@ internal sealed record TokenRow(Right Right, ImmutableArray<Scope> On, Immutable
 {
     private const int SecretBytes = 32;
 
-    /// <summary>The defined roles that it was granted. Some may have been deleted since.</summary>
+    /// <summary>The roles of etcd's API that it was granted. Some may have been deleted since.</summary>
     public ImmutableArray<RoleGrant> Roles { get; init; } = [];
 
     /// <summary>When it expires; null for never.</summary>
@@ -34,7 +34,8 @@ internal sealed record TokenRow(Right Right, ImmutableArray<Scope> On, Immutable
     public PasswordSalt? Password { get; init; }
 
     /// <summary>
-    /// The oldest entry format whose readers understand it. An older node exits when it reads a role that it does not
+    /// The oldest entry format whose readers understand it, which is that of the newest feature that it uses. It must
+    /// not be stored before all members have that format: an older node exits when it reads a role that it does not
     /// know.
     /// </summary>
     public byte Format =>
@@ -81,7 +82,9 @@ internal sealed record TokenRow(Right Right, ImmutableArray<Scope> On, Immutable
         var on = root.TryGetProperty("on", out var list)
             ? list.EnumerateArray()
                 .Select(item =>
-                    Scope.Read(item.GetString()!, out var scope) is null
+                    // Read returns an error, or null.
+                    Scope.Read(item.GetString()!, out var scope)
+                        is null
                         ? scope
                         : throw new InvariantException("a stored token is for tables")
                 )
@@ -124,6 +127,7 @@ internal sealed record TokenRow(Right Right, ImmutableArray<Scope> On, Immutable
                 json.WriteStartObject("roles");
                 foreach (var role in Roles)
                 {
+                    // The revision that created the role tells it from a later role of the same name.
                     json.WriteNumber(role.Name, role.Created);
                 }
 

@@ -39,8 +39,10 @@ internal sealed class TokenSweep : IAsyncDisposable
             .Where((token, newerCount) => newerCount >= MaximumRetained || now - token.Expires >= _retention);
         foreach (var chunk in due.Chunk(Transaction.MaximumOperations))
         {
+            // If one token was replaced, the chunk's other tokens stay too, until the next sweep.
             var removal = new Transaction(
-                [],
+                Requires: [],
+                If:
                 [
                     .. chunk.Select(static token =>
                         Condition.OnNumber(
@@ -52,8 +54,8 @@ internal sealed class TokenSweep : IAsyncDisposable
                         )
                     ),
                 ],
-                [.. chunk.Select(static token => new Operation.Delete(SystemTables.Tokens, token.Key))],
-                []
+                Then: [.. chunk.Select(static token => new Operation.Delete(SystemTables.Tokens, token.Key))],
+                Else: []
             );
             var entry = EntryCodec.EncodeTransaction(removal);
             if (await node.Consensus.ProposeAsync(entry, Durability.Quorum, cancellation) is not Proposal.Done)
@@ -87,6 +89,7 @@ internal sealed class TokenSweep : IAsyncDisposable
     )
     {
         using var rows = node.Store.Read();
+        // A long scan continues in time slices on other threads, so that it does not hold up the thread pool.
         var pace = new Pace(node.LongReads);
         var expired = new List<Expired>();
         foreach (var row in rows.Range(SystemTables.Tokens, KeyRange.All, rows.Position.Revision))

@@ -10,11 +10,12 @@ namespace RaftCluster.Node.Api;
 /// <param name="secret">Its secret, if this node generated it; null if the caller did, and sent its hash.</param>
 internal sealed class TokenWrite(string name, TokenRow row, string? secret) : PlainWrite(Encode(name, row))
 {
-    /// <inheritdoc/>
+    /// <summary>Builds the response from the outcome of the applied transaction.</summary>
     public override Result Conclude(RequestContext request, Outcome outcome) =>
         outcome switch
         {
-            // The secret is returned only once. If the response is lost, the client must create the token again.
+            // Only the first response has the secret. A retry that gets the stored outcome (a replay) did not store the
+            // secret that it generated. So if the response is lost, the client must create the token again.
             Outcome.Transacted { Results: [OperationResult.Written written] } => new Result.TokenCreated(
                 outcome.Revision,
                 written.Version,
@@ -29,8 +30,10 @@ internal sealed class TokenWrite(string name, TokenRow row, string? secret) : Pl
     /// Rejects a scope that ends in <c>*</c>, which was surely meant as a wildcard but would match literally. A token
     /// that already has such a scope may be replaced with it.
     /// </summary>
+    /// <returns>The error; null if the scopes are accepted.</returns>
     public static Problem? CheckScopes(RequestContext request, string name, TokenRow row)
     {
+        // A token's scopes (On) are the tables and key prefixes that it may access.
         var at = row.On.Select(scope => scope.ToString()).ToList().FindIndex(scope => scope.EndsWith('*'));
         if (at < 0)
         {
@@ -39,9 +42,10 @@ internal sealed class TokenWrite(string name, TokenRow row, string? secret) : Pl
 
         var text = row.On[at].ToString();
         using var rows = request.Node.Store.Read();
-        return
+        var hasScopeAlready =
             rows.Get(SystemTables.Tokens, Encoding.UTF8.GetBytes(name), rows.Position.Revision) is { } existing
-            && TokenRow.Read(existing.Value).On.Any(scope => scope.ToString() == text)
+            && TokenRow.Read(existing.Value).On.Any(scope => scope.ToString() == text);
+        return hasScopeAlready
             ? null
             : Problem.Malformed(
                 JsonPaths.Item("on", at),
@@ -54,6 +58,9 @@ internal sealed class TokenWrite(string name, TokenRow row, string? secret) : Pl
         var put = Transaction.Of(
             new Operation.Put(SystemTables.Tokens, Encoding.UTF8.GetBytes(name), row.ToJson(), SystemTables.ContentType)
         );
+
+        // Use the oldest entry format that supports both the token's settings and its name. The entry is then proposed
+        // only if all members can read such a token.
         return EntryCodec.EncodeTransactionWithFormat(Math.Max(row.Format, TokenName.FormatOf(name)), put);
     }
 }

@@ -45,6 +45,8 @@ internal sealed class BatchItem : Change
     {
         get
         {
+            // A state version is the number of an entry format. The item needs the newest format that any of its
+            // conditions and operations needs. Every version supports the format of plain transactions.
             var ofConditions = _input.If.Any(condition => condition.ComparesAmount) ? EntryFormats.OfAmounts : (byte)0;
             var format = _input.Else.Aggregate(_input.Then.Aggregate(ofConditions, Later), Later);
             return format > EntryFormats.OfTransactions ? format : (byte)0;
@@ -59,6 +61,7 @@ internal sealed class BatchItem : Change
     /// <param name="path">The item's path in the request body, for errors.</param>
     /// <param name="maxValueLength">The maximum length of a value, in bytes.</param>
     /// <param name="item">The parsed result.</param>
+    /// <returns>What is wrong with the item; null if it is valid.</returns>
     public static ValidationError? Read(JsonElement json, string path, int maxValueLength, out BatchItem item)
     {
         item = null!;
@@ -92,6 +95,7 @@ internal sealed class BatchItem : Change
                 );
             }
 
+            // A single operation becomes a transaction without conditions and without an else branch.
             input = new TransactionInput([], [singleOperation], []) { Path = path };
         }
         else if (TransactionInput.Read(reader, maxValueLength, out input, path) is { } fault)
@@ -115,20 +119,23 @@ internal sealed class BatchItem : Change
         return null;
     }
 
-    /// <inheritdoc/>
+    /// <summary>Whether it may remove any number of rows, each of which uses disk space as history.</summary>
     public override bool RemovesMany => TransactionWrite.DeletesRange(_input);
 
-    /// <inheritdoc/>
+    /// <summary>Whether it may attach rows to an existing lease, whose end then removes them all at once.</summary>
     public override bool PutsOnLease => TransactionWrite.NamesLease(_input);
 
-    /// <inheritdoc/>
+    /// <summary>Builds the transaction to propose, on the leader.</summary>
     public override Plan Prepare(RequestContext request) => PreparePlain() ?? TransactionWrite.Prepare(request, _input);
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Builds the transaction on a follower, which then forwards only that. Only a plain put or delete can be built
+    /// there. For any other item the result is empty, and the leader gets the request itself.
+    /// </summary>
     public override ReadOnlyMemory<byte> PrepareOnFollower(RequestContext request) =>
         request.Node.WriteMemoryLimits.TransactionIfForwardable(request, PreparePlain()?.Transaction ?? default);
 
-    /// <inheritdoc/>
+    /// <summary>The path of the failed operation in the request body; null when it has none.</summary>
     public override string? FieldOf(Outcome.Failed failed) => TransactionWrite.FieldOf(failed, _input);
 
     /// <summary>
@@ -169,6 +176,7 @@ internal sealed class BatchItem : Change
                 ResultWriter.WriteSingle(json, transacted, _singleOperation);
                 break;
             case Outcome.Transacted transacted:
+                // The callback writes the rows that were read. It is never called, because an item only writes.
                 ResultWriter.WriteAll(
                     json,
                     transacted,

@@ -15,6 +15,7 @@ internal static class BatchWrite
     public const int MaximumItems = 1024;
 
     /// <summary>Parses the items from JSON that was already checked to be strict.</summary>
+    /// <returns>The first error; null if all items are valid.</returns>
     public static ValidationError? Read(JsonElement json, int maxValueLength, out BatchItem[] items)
     {
         items = [];
@@ -62,6 +63,7 @@ internal static class BatchWrite
     /// </summary>
     public static async Task<Decision[]> DecideAsync(RequestContext request, BatchItem[] items, Deadline deadline)
     {
+        // Some items may need a newer state version (0: any will do). AllowAsync checks that, and raises it if it can.
         if (items.Max(item => item.OldestVersion) is > 0 and var needed)
         {
             // The result is ignored here, because each item that needs the version gets its own error.
@@ -69,13 +71,16 @@ internal static class BatchWrite
         }
 
         var decisions = new Task<Decision>[items.Length];
+        // A merged row may have MaxItems elements, and each takes at least a byte. So this many unapplied bytes add at
+        // most a quarter of that limit.
         var growth = new PendingGrowth(request.Node, SharedLimits.MaxItems / 4);
         for (var at = 0; at < items.Length; at++)
         {
             // A large removal gets an entry of its own, between the items before it and those after it. A patch also
             // waits for the earlier items if they add too much to its row (see PendingGrowth).
             var isLarge = IsLargeRemoval(request, items[at]);
-            if (growth.Add(items[at]) || isLarge)
+            var mustWaitForEarlierItems = growth.Add(items[at]) || isLarge;
+            if (mustWaitForEarlierItems)
             {
                 request.Node.Consensus.ProposeDeferred();
                 await Task.WhenAll(decisions[..at]);
@@ -143,6 +148,7 @@ internal static class BatchWrite
                 var decisions = WriteThrottle.IsNeeded(request, body.Length)
                     ? await DecideThrottledAsync(request, items, body.Length, deadline)
                     : await DecideAsync(request, items, deadline);
+                // The batch may be forwarded only if this node lost its leadership before it accepted any item.
                 if (Array.Exists(decisions, decision => decision.Proposal is not Proposal.NotLeader))
                 {
                     await RespondAsync(request, items, decisions);
@@ -150,6 +156,7 @@ internal static class BatchWrite
                 }
             }
 
+            // TryWriteAsync returns null if the batch must be tried again.
             if (
                 await Forwarding.TryWriteAsync(
                     request,
@@ -187,6 +194,9 @@ internal static class BatchWrite
         return (problem, outcome, done is Outcome.Replayed);
     }
 
+    /// <summary>
+    /// Proposes the items once the write throttle admits them. If it does not in time, all are rejected as overloaded.
+    /// </summary>
     private static ValueTask<Decision[]> DecideThrottledAsync(
         RequestContext request,
         BatchItem[] items,
@@ -197,7 +207,7 @@ internal static class BatchWrite
             request,
             bytes,
             () => DecideAsync(request, items, deadline),
-            () => Array.ConvertAll(items, static _ => new Decision(new Proposal.Overloaded(), null)),
+            () => Array.ConvertAll(items, static _ => new Decision(new Proposal.Overloaded(), Rejection: null)),
             deadline
         );
 
@@ -208,6 +218,7 @@ internal static class BatchWrite
 
     private static ValueTask RespondAsync(RequestContext request, BatchItem[] items, Decision[] decisions)
     {
+        // An item that went through the log proves that the response is not stale.
         request.IsFresh = Array.Exists(decisions, decision => decision.Proposal is Proposal.Done);
         return request.RespondAsync(
             new Result.Batched(LatestRevision(decisions) ?? request.Node.Store.Applied.Revision, items, decisions)
@@ -224,6 +235,7 @@ internal static class BatchWrite
             var transactions = new ReadOnlyMemory<byte>[items.Length];
             for (var at = 0; at < items.Length; at++)
             {
+                // An item that depends on the leader's rows has no transaction here. Null then forwards the request.
                 if (items[at].PrepareOnFollower(request) is not { IsEmpty: false } transaction)
                 {
                     return null;
@@ -236,6 +248,10 @@ internal static class BatchWrite
         }
 
         protected override ValueTask RespondAsync(RequestContext request, Proposal[] responses) =>
-            BatchWrite.RespondAsync(request, items, [.. responses.Select(response => new Decision(response, null))]);
+            BatchWrite.RespondAsync(
+                request,
+                items,
+                [.. responses.Select(response => new Decision(response, Rejection: null))]
+            );
     }
 }

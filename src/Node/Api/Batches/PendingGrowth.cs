@@ -11,6 +11,7 @@ namespace RaftCluster.Node.Api;
 /// <param name="maximumBytes">How many bytes of such items may be unapplied before a patch.</param>
 internal sealed class PendingGrowth(NodeServices node, long maximumBytes)
 {
+    // For each row, the length of the unapplied items that touch it. The key is in hex, so that it compares by value.
     private readonly Dictionary<(string Table, string Key), long> _bytes = [];
     private readonly Dictionary<string, bool> _isBounded = new(StringComparer.Ordinal);
 
@@ -33,6 +34,7 @@ internal sealed class PendingGrowth(NodeServices node, long maximumBytes)
             && rows.Exists(row => _bytes.GetValueOrDefault(row) > maximumBytes);
         if (mustWait)
         {
+            // The caller now waits for all earlier items, so none of them is pending any more.
             _bytes.Clear();
         }
 

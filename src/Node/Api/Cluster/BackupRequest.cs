@@ -46,11 +46,13 @@ internal static class BackupRequest
 
         try
         {
-            await PrepareAsync(
+            // These options concern the tables without a leader. With IsLocal, their rows may come from fewer replicas
+            // than a majority.
+            await PrepareAndRespondAsync(
                 request,
                 since,
                 new CopyBackupOptions(
-                    request.Options.Consistency == ReadConsistency.Local,
+                    IsLocal: request.Options.Consistency == ReadConsistency.Local,
                     AsFile: !supportsNewestFormat
                 )
             );
@@ -61,7 +63,11 @@ internal static class BackupRequest
         }
     }
 
-    private static async ValueTask PrepareAsync(RequestContext request, long? since, CopyBackupOptions options)
+    private static async ValueTask PrepareAndRespondAsync(
+        RequestContext request,
+        long? since,
+        CopyBackupOptions options
+    )
     {
         Problem? problem;
         PreparedBackup? backup;
@@ -126,6 +132,7 @@ internal static class BackupRequest
         };
     }
 
+    /// <summary>Waits until this replica is as fresh as the caller requires. Returns the error, or null.</summary>
     private static async ValueTask<Problem?> WaitUntilFreshAsync(RequestContext request)
     {
         var node = request.Node;

@@ -34,17 +34,19 @@ internal static class ClusterRequests
             async (request, cancellation) =>
                 (change is null ? null : await request.Node.Consensus.ChangeMembersAsync(change, cancellation)) switch
                 {
+                    // No change was requested.
                     null => new Result.MembersListed(Members(request.Node), IsAdded: false),
                     MembershipResponse.Done done => new Result.MembersListed(
                         Members(request.Node) with
                         {
                             Warning = done.Warning,
                         },
-                        done.Changed && change is MemberChange.Add
+                        IsAdded: done.Changed && change is MemberChange.Add
                     ),
+                    // A null result makes LeaderPath find the leader, and forward the request.
                     MembershipResponse.NotLeader => null,
-                    // An operator must restart the older members first, so a client's retry would only delay the
-                    // message.
+                    // The state version can't be raised until an operator has upgraded the older members, so a client's
+                    // retries would only delay this error.
                     MembershipResponse.Rejected { Reason: MembershipRejection.MembersTooOld } old
                         when change is MemberChange.Raise => new Result.Rejected(
                         ProblemOf(old) with
@@ -72,7 +74,8 @@ internal static class ClusterRequests
             status.IsConfigurationCommitted,
             [.. status.Members.Select(member => WithPlacement(MemberBody.Of(member, status.LastIndex)))],
             status.StateVersion,
-            (node.History.ClusterId ^ status.Origin).ToString("x16", CultureInfo.InvariantCulture)
+            // The origin is a random number, which tells clusters apart that were created with the same id.
+            HistoryId: (node.History.ClusterId ^ status.Origin).ToString("x16", CultureInfo.InvariantCulture)
         );
 
         MemberBody WithPlacement(MemberBody member) =>

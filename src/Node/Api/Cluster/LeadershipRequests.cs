@@ -78,12 +78,14 @@ internal static class LeadershipRequests
     )
     {
         var node = request.Node;
+        // A request is forwarded only once. NotLeader makes the node that forwarded it look for the leader again.
         if (request.Options.IsForwarded && node.Consensus.Leadership.Role != Role.Leader)
         {
             return new Result.NotLeader();
         }
 
         var leader = await node.Consensus.WaitForLeaderAsync(deadline.Token);
+        // The requested node leads already.
         if (leader.Id == to)
         {
             return ResultOf(node, new LeadershipResult.Done(leader));
@@ -103,6 +105,7 @@ internal static class LeadershipRequests
             return ResultOf(node, result);
         }
 
+        // The leader did not respond, or this node has just stopped leading. Wait briefly for a new leader.
         await node.Consensus.WaitForChangeAsync(leader, _retryInterval, deadline.Token);
         return null;
     }

@@ -7,7 +7,10 @@ using RaftCluster.Node.Replication.Leaderless;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Parses and validates the body of a request that adds or changes a member.</summary>
+/// <summary>
+/// Parses and validates the body of a request that adds or changes a member. Each method that reads returns the first
+/// error, or null.
+/// </summary>
 internal static class MemberInput
 {
     private static readonly string[] _fields = ["id", "url", "peer", "role", "promote", "zone", "weight"];
@@ -24,12 +27,14 @@ internal static class MemberInput
                 name => name,
                 name => name == "weight" ? reader.Optional(name)?.GetRawText() : reader.Text(name)
             );
+            // This records an error for any unknown or duplicate field.
             reader.End();
             if (reader.Fault is { } fault)
             {
                 return Rejections.OfInput(fault);
             }
 
+            // Keep only the fields that the body has.
             fields = json.RootElement.EnumerateObject().ToDictionary(field => field.Name, field => values[field.Name]!);
             return null;
         }
@@ -147,12 +152,8 @@ internal static class MemberInput
         zone = fields.GetValueOrDefault("zone");
         weight = null;
         // Besides zone and weight, the body may only repeat the member's id.
-        if (
-            fields.Keys.FirstOrDefault(name =>
-                name is not ("zone" or "weight") && (name, fields[name]) != ("id", id)
-            ) is
-            { } other
-        )
+        bool IsAllowed(string name) => name is "zone" or "weight" || (name == "id" && fields[name] == id);
+        if (fields.Keys.FirstOrDefault(name => !IsAllowed(name)) is { } other)
         {
             return Problem.Malformed(other, $"{other} can't change together with zone and weight: send two requests");
         }
@@ -194,6 +195,7 @@ internal static class MemberInput
             return null;
         }
 
+        // The enum starts at 1, so its default value stands for an unknown word.
         promotion = MemberWords.Promotion(text) ?? default;
         return promotion == default
             ? Problem.Malformed("promote", $"promote is 'auto', 'manual' or 'never', not '{text}'")

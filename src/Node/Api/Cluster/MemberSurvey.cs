@@ -31,13 +31,7 @@ internal sealed class MemberSurvey
     {
         lock (_gate)
         {
-            if (
-                _newest is null
-                || (
-                    _newest.IsCompleted
-                    && (!_newest.IsCompletedSuccessfully || node.Time.GetElapsedTime(_startedAt) >= _cacheLifetime)
-                )
-            )
+            if (_newest is null || HasFailedOrExpired(_newest, node.Time))
             {
                 _startedAt = node.Time.GetTimestamp();
                 _newest = SurveyAsync(node, fetch);
@@ -46,6 +40,10 @@ internal sealed class MemberSurvey
             return _newest;
         }
     }
+
+    /// <summary>Whether a survey must be replaced. One that is still running is shared, however old it is.</summary>
+    private bool HasFailedOrExpired(Task survey, TimeProvider time) =>
+        survey.IsCompleted && (!survey.IsCompletedSuccessfully || time.GetElapsedTime(_startedAt) >= _cacheLifetime);
 
     private static async Task<(DateTimeOffset At, MemberReply[] Replies)> SurveyAsync(
         NodeServices node,

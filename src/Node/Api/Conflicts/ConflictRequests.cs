@@ -6,7 +6,8 @@ namespace RaftCluster.Node.Api;
 
 /// <summary>
 /// Serves the requests that read conflicts: versions of one row whose writers did not know of each other. Shared tables
-/// and tables without a leader have them. Only this node's replica is read.
+/// and tables without a leader have them. A shared table is read from this node's rows, and one without a leader from
+/// all replicas that respond.
 /// </summary>
 internal static class ConflictRequests
 {
@@ -31,7 +32,7 @@ internal static class ConflictRequests
         var table = RequestRouter.Find(request.Node, name);
         if (CheckTable(request, name, table) is not null)
         {
-            // The table may have been made or shared a moment ago.
+            // The table may have been made or shared a moment ago, so look it up again in the newest definitions.
             table = await RequestRouter.FindNewestAsync(request, name);
         }
 
@@ -95,6 +96,7 @@ internal static class ConflictRequests
             ? ReadShared()
             : await LeaderlessConflicts.ListAsync(request, table, start, limit + 1);
         var found = read.TakeWhile(row => row.Key.AsSpan().StartsWith(prefix)).ToList();
+        // The page ends at the limit, or after the row that brings it to MaxBytes.
         var count = 0;
         var bytes = 0L;
         while (count < Math.Min(found.Count, limit) && bytes < MaxBytes)
@@ -129,6 +131,7 @@ internal static class ConflictRequests
         );
     }
 
+    /// <summary>Returns an error if the table is missing or can't have conflicts; otherwise null.</summary>
     private static Problem? CheckTable(RequestContext request, string name, Table? table)
     {
         if (table is null)

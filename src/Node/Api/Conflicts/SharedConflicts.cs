@@ -39,19 +39,24 @@ internal static class SharedConflicts
                 key = null;
                 lost = [];
                 bytes += found[^1].Length;
+
+                // The page is full. Its last item has only the next row's key, without a context or versions.
                 if (found.Count + 1 == max || bytes >= ConflictRequests.MaxBytes)
                 {
-                    return [.. found, new ConflictView(record.Key.ToArray(), "", [])];
+                    return [.. found, new ConflictView(record.Key.ToArray(), Context: "", Versions: [])];
                 }
             }
 
             key ??= record.Key.ToArray();
+
+            // The entry of a lost version holds that version. The entry of an open conflict holds none.
             if (record.Versions.Newest is { } version)
             {
                 lost.Add(ToView(version, VersionState.Lost, sites));
             }
         }
 
+        // The last row is still being collected, unless there was no entry at all.
         return key is null ? found : [.. found, Read(rows, table, key, sites, lost)];
     }
 
@@ -82,6 +87,7 @@ internal static class SharedConflicts
             ContextToken.Write(versions.Seen, SharedRows.RecordKeyOf(table.Name, key)),
             [
                 .. live.Select(version => ToView(version, isOpen ? VersionState.Open : VersionState.Current, sites)),
+                // They were collected oldest first, and are listed newest first.
                 .. Enumerable.Reverse(lost ?? []),
             ]
         );

@@ -9,9 +9,10 @@ namespace RaftCluster.Node.Api;
 /// Forwards a write to a member that owns the row's partition, for placed tables that keep concurrent versions.
 /// </summary>
 /// <remarks>
-/// A stamp claims that its origin (the writer's id) has all its earlier writes of the row. A node that is no owner
-/// deletes its replica once it has handed the row to the owners, so its next write needs a new origin. A row can record
-/// only a limited number of origins, and would run out of them.
+/// A node may reuse its origin (its id as a writer) for a row only while it stores its earlier writes of that row,
+/// because a version vector takes a write to cover all earlier ones of its origin. A node that is no owner deletes the
+/// row once it has handed it to the owners, so each of its writes would need a new origin. A row can record only a
+/// limited number of origins, and would run out of them.
 /// </remarks>
 internal static class OwnerForwarding
 {
@@ -23,7 +24,7 @@ internal static class OwnerForwarding
         var needsOwner = table.Definition.Conflicts != ConflictRule.Newest && Partitions.IsPlaced(table);
         if (key is null || !needsOwner || request.Options.IsForwarded)
         {
-            return default;
+            return ValueTask.FromResult(false);
         }
 
         return ForwardAsync(request, table, key, body);
@@ -37,6 +38,8 @@ internal static class OwnerForwarding
     )
     {
         using var deadline = request.StartDeadline();
+
+        // FindWriterAsync names an owner that responds. It returns null if this node is an owner, or none responds.
         if (
             await request.Node.Leaderless!.Placement.FindWriterAsync(table, key, deadline.Token) is not { } name
             || ClusterRequests.MemberOf(request.Node, name) is not { } owner
@@ -45,6 +48,7 @@ internal static class OwnerForwarding
             return false;
         }
 
+        // The client has asked to be redirected rather than have its request forwarded.
         if (request.Options.NeverForward)
         {
             await request.RespondAsync(new Result.Redirect(owner));
@@ -52,6 +56,7 @@ internal static class OwnerForwarding
         }
 
         var forwarded = await request.ForwardAsync(owner, body, deadline);
+        // The owner has certainly not applied the write, so this node may do it.
         if (forwarded == Forwarded.NothingDone)
         {
             return false;

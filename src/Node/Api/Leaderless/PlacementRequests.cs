@@ -34,6 +34,7 @@ internal static class PlacementRequests
     {
         var problem = RequestAccess.CheckKeys(request, TouchedKeys.Row(name, key, writes: false));
         var table = problem is null
+            // Query the leader only if this node does not know the table, which may have just been created.
             ? RequestRouter.Leaderless(request.Node, name) ?? await RequestRouter.FindNewestAsync(request, name)
             : null;
         problem ??= CheckPlaced(name, table);
@@ -165,7 +166,8 @@ internal static class PlacementRequests
             : LeaderPath.RunAsync(
                 request,
                 async (_, cancellation) =>
-                    // A new leader may not yet have applied what its predecessor acknowledged.
+                    // A new leader may not yet have applied what its predecessor acknowledged, so first wait as for a
+                    // linearizable read.
                     await request.Node.Gate.ConfirmAsync(cancellation) == ReadGateResult.Open
                         ? await decide(request.Node.Leaderless!.Placement, cancellation)
                         : null,
@@ -173,7 +175,7 @@ internal static class PlacementRequests
             );
     }
 
-    // A null proposal means that nothing had to be written.
+    // A null proposal means that nothing had to be written. A null result has the request sent to the new leader.
     private static Result? ResultOfProposal(Proposal? proposal, Result done) =>
         proposal switch
         {

@@ -50,6 +50,7 @@ internal sealed class ReplicaOptions(string first)
         }
         else if (r is null && options.Consistency == ReadConsistency.Local)
         {
+            // A local read accepts whatever a single replica has.
             r = 1;
         }
 
@@ -130,13 +131,15 @@ internal sealed class ReplicaOptions(string first)
     }
 
     /// <summary>
-    /// Returns a majority, or null (the table's default) if that default is already at least a majority.
+    /// Returns the quorum size for a strict request: a majority, or null (use the table's default) if that default is
+    /// already at least a majority.
     /// </summary>
     private static int? AtLeastMajority(RequestContext request, Table table, int? tableDefault)
     {
         var node = request.Node.Leaderless!;
         var replicas = Partitions.IsPlaced(table) ? node.Placement.MaxReplicasOf(table) : node.Replicas;
-        // A table without a default (null) uses a majority anyway.
+        // All is a marker, not a count. A table without a default (null) uses a majority anyway, and null compares as
+        // false.
         var isBelowMajority = tableDefault != RowOptions.All && tableDefault <= replicas / 2;
         return isBelowMajority ? RowOptions.Majority : null;
     }

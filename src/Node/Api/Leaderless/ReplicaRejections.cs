@@ -9,6 +9,10 @@ namespace RaftCluster.Node.Api;
 internal static class ReplicaRejections
 {
     /// <summary>Converts an unsuccessful outcome to the error for the client.</summary>
+    /// <remarks>
+    /// <c>Retryable</c> marks the errors after which nothing was done, and the same request may succeed later. The
+    /// outcome is <c>Unknown</c> where this attempt or an earlier one may have been applied.
+    /// </remarks>
     public static Problem Of(RowOutcome outcome) =>
         outcome switch
         {
@@ -136,6 +140,8 @@ internal static class ReplicaRejections
             {
                 Retryable = true,
             },
+            // A row remembers a limited number of origins (writer ids), and stand-ins may fill only half of them. At
+            // the full limit, no node can add itself. At the stand-ins' limit (the next case), an owner still can.
             RowOutcome.TooManyWriters { Max: ReplicaRecord.MaxOrigins } many => new Problem(
                 ProblemCode.TooLarge,
                 $"the row was written through {many.Max} disks and stand-ins, and has no slot for another; nothing was "

@@ -28,6 +28,7 @@ internal static partial class ReplicaRowRequests
             RequestAccess.CheckKeys(request, TouchedKeys.Row(table.Name, key, writes: true))
             // An explicit 0 means "never". A 0 from the table means that it has no default.
             ?? (ttlMs is null && ttl == 0 ? ReplicaRejections.NoTtl(table) : null)
+            // A context (Raft-Resolve) names versions to replace, and this request replaces none.
             ?? ReplicaRejections.OfContext(request);
         var earlyResponse = problem is not null
             ? new Result.Rejected(problem)
@@ -58,22 +59,27 @@ internal static partial class ReplicaRowRequests
     /// </returns>
     private static async ValueTask<Result?> RaiseStateVersionAsync(RequestContext request, Deadline deadline)
     {
+        // OfMovedExpiry is the first state version whose nodes can read a changed expiry.
         if (request.Node.Consensus.StateVersion >= EntryFormats.OfMovedExpiry)
         {
             return null;
         }
 
-        var noOp = Transaction.Of(new Operation.Range(SystemTables.Tables, default, default, Limit: 1, KeysOnly: true));
+        var noOp = Transaction.Of(
+            new Operation.Range(SystemTables.Tables, Start: default, End: default, Limit: 1, KeysOnly: true)
+        );
         var entry = EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfMovedExpiry, noOp);
         return await ProposalPath.RunAsync<Result?>(request, entry, removesMany: false, deadline, ConcludeRaise);
     }
 
-    // Without a proposal there is a response already: the request was rejected, or the leader has served it.
+    // Turns the outcome of the no-op into the response; null once the state version is raised. Without a proposal there
+    // is a response already: the request was rejected, or the leader has served it.
     private static Result? ConcludeRaise(RequestContext request, Proposal? proposal, Result? result) =>
         proposal switch
         {
             null => result,
             Proposal.Done => null,
+            // An older node is still a member.
             Proposal.TooNew => new Result.Rejected(Rejections.OfProposal(proposal, isRetryable: true)!),
             _ => new Result.Rejected(
                 new Problem(

@@ -51,7 +51,9 @@ internal static partial class ReplicaRowRequests
         }
     }
 
-    /// <summary>Writes a row. If there is no key, it generates one.</summary>
+    /// <summary>
+    /// Writes a row. If there is no key, it generates one; a retry is then rejected, because it could add a second row.
+    /// </summary>
     public static ValueTask PutAsync(
         RequestContext request,
         Table table,
@@ -68,7 +70,8 @@ internal static partial class ReplicaRowRequests
             return request.RejectAsync(ReplicaRejections.RetryWithGeneratedKey());
         }
 
-        // With a context, a put adds its difference to each sum column, so a duplicate would count twice.
+        // With a context (the header Raft-Resolve), a put adds its difference to each sum column, so a duplicate would
+        // count twice.
         var addsToSums =
             request.Options.Replicas?.Resolve is not null
             && table.Definition.Forms.Values.Any(static form => form.Rule == ColumnRule.Sum);
@@ -83,7 +86,7 @@ internal static partial class ReplicaRowRequests
             return request.RejectAsync(Rejections.OfInput(inputError));
         }
 
-        // Escapes may be all that makes the row too long.
+        // The JSON writer escapes an emoji as 12 bytes. Stored as 4 bytes of UTF-8, the row may still fit.
         if (row.Length > request.Node.Options.MaxValue)
         {
             row = JsonText.WithoutEscapedPairs(row);
@@ -143,7 +146,7 @@ internal static partial class ReplicaRowRequests
         return WriteAndRespondAsync(request, table, key, write, options);
     }
 
-    /// <summary>Removes a row.</summary>
+    /// <summary>Removes a row, by a write that has neither a value nor steps.</summary>
     public static ValueTask DeleteAsync(
         RequestContext request,
         Table table,
@@ -152,7 +155,10 @@ internal static partial class ReplicaRowRequests
         RowOptions options
     ) => WriteAndRespondAsync(request, table, key, new RequestedWrite { Retry = retry }, options);
 
-    /// <summary>Returns the error for options that can't be combined with these steps; null if there is none.</summary>
+    /// <summary>
+    /// Returns the error for options that can't be combined with these steps; null if there is none. An addition to a
+    /// sum can't rely on an idempotency key, and no step takes a context.
+    /// </summary>
     public static Problem? CheckSteps(RequestContext request, List<RowStep> steps, RetryInfo? retry) =>
         (steps.Exists(static step => step.Kind == StepKind.Add) ? CheckIdempotencyKey(request, retry) : null)
         ?? ReplicaRejections.OfContext(request);
@@ -201,13 +207,19 @@ internal static partial class ReplicaRowRequests
     )
     {
         var node = request.Node;
-        var prepared = write with { ArrivedAt = node.Time.GetTimestamp() };
+        // Record the time before the wait, because the age of a retry's first attempt must include it.
+        var prepared = write with
+        {
+            ArrivedAt = node.Time.GetTimestamp(),
+        };
         return node.LeaderlessThrottle.RunAsync(
             request,
             prepared.Length,
             () => node.Leaderless!.Rows.WriteAsync(table, key, prepared, options, deadline.Token).AsTask(),
+            // The outcome if no permit arrives in time.
             static () => new RowOutcome.Busy(),
             deadline,
+            // A specified w may exceed a majority. Such writes queue apart, being slow while a replica is down.
             waitsForAll: options.WithDefaultsOf(table).W is not null
         );
     }
@@ -227,7 +239,7 @@ internal static partial class ReplicaRowRequests
                     + "Leave the key out, and send the request once"
             );
 
-    // Identifies the attempt by its idempotency key, so that one which its own retry has overtaken does nothing.
+    // Identifies this attempt of the write by its idempotency key, so that it does nothing once its client has retried.
     private static RowOptions WithAttempt(
         RequestContext request,
         Table table,
@@ -242,6 +254,7 @@ internal static partial class ReplicaRowRequests
         write with
         {
             Context = request.Options.Replicas?.Resolve,
+            // Signals that the client has abandoned this attempt. One with a key may retry at another node.
             Abandoned = request.Options.IdempotencyKey is null ? default : request.Aborted,
             MayUseBranches =
                 table.Definition.Conflicts == ConflictRule.Merge
@@ -272,6 +285,7 @@ internal static partial class ReplicaRowRequests
         {
             RowOutcome.Written written => new Result.ReplicaRowWritten(table.Name, generatedKey, written),
             RowOutcome.Removed removed => new Result.ReplicaRowRemoved(removed),
+            // An earlier attempt may have found the row, and removed it, so the outcome is unknown.
             RowOutcome.Absent when retry is { MayBeRetry: true } => new Result.Rejected(
                 ReplicaRejections.AbsentAfterAttempt()
             ),

@@ -65,7 +65,9 @@ internal sealed class ReplicaScan(
         using var deadline = request.StartDeadline();
         (_page, var rejection) = await request.Node.Leaderless!.Pages.ReadAsync(
             table,
-            _page?.Rest ?? query.Rest,
+            // Rest is the key range that is left: after the previous page, or at first after the client's token.
+            _page?.Rest
+                ?? query.Rest,
             query.Descending,
             options,
             deadline.Token
@@ -75,6 +77,8 @@ internal sealed class ReplicaScan(
     }
 
     /// <summary>Counts the page's rows that match the filter, and writes them if there is an output.</summary>
+    /// <param name="output">Where the rows go; null if the request only counts them.</param>
+    /// <param name="revision">The revision to put into <see cref="Next"/>.</param>
     /// <returns>Whether another page must be fetched.</returns>
     public bool ConsumePage(RangeWriter? output, long revision)
     {
@@ -142,6 +146,7 @@ internal sealed class ReplicaScan(
         };
     }
 
+    /// <summary>What a page costs of the caller's read limit. Each deleted or expired row counts as one key.</summary>
     private static long BytesOf(RowPage page)
     {
         var bytes = (long)page.Skipped * ReadMeter.BytesPerKey;

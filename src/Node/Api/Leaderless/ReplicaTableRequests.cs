@@ -40,6 +40,8 @@ internal static class ReplicaTableRequests
             Right.Admin,
             name,
             async (node, table) =>
+                // The table may turn out to be placed only now, if this node did not know it above. It is then only
+                // compared.
                 new Result.ReplicasCompared(
                     name,
                     await (
@@ -51,6 +53,9 @@ internal static class ReplicaTableRequests
         );
     }
 
+    /// <summary>
+    /// Checks the caller's right, finds the table, and responds with the result of <paramref name="act"/>.
+    /// </summary>
     private static async ValueTask RunAsync(
         RequestContext request,
         Right right,
@@ -64,6 +69,8 @@ internal static class ReplicaTableRequests
             return;
         }
 
+        // If this node knows no such table without a leader, it may have just been created. So catch up with the
+        // leader, and look again.
         await request.RespondAsync(
             (RequestRouter.Leaderless(request.Node, name) ?? await RequestRouter.FindNewestAsync(request, name)) switch
             {

@@ -55,6 +55,7 @@ internal static class ReplicaTransaction
             return;
         }
 
+        // In a placed table, a node that does not own the row hands the request to an owner, which then responds.
         if (await OwnerForwarding.TryAsync(request, table, adds[0].Key.ToArray(), body))
         {
             return;
@@ -62,6 +63,7 @@ internal static class ReplicaTransaction
 
         var write = ReplicaRowRequests.BuildWrite(request, table, steps) with { Retry = retry };
         var outcome = await ReplicaRowRequests.WriteAsync(request, table, adds[0].Key.ToArray(), write, options);
+        // Sums has the new value of the column after each addition.
         await request.RespondAsync(
             outcome is RowOutcome.Written { Sums: { } sums, Row.Version: var version }
                 ? new Result.Transacted(

@@ -29,7 +29,7 @@ internal static class RowSteps
         if (json.ValueKind != JsonValueKind.Array)
         {
             var error = PatchInput.Read(definition, json, out var patch);
-            steps.Add(new RowStep(StepKind.Patch, "", patch));
+            steps.Add(new RowStep(StepKind.Patch, Column: "", patch));
             return error;
         }
 
@@ -58,6 +58,7 @@ internal static class RowSteps
     public static ValidationError? Check(TableDefinition definition, RowStep step)
     {
         var rule = step.Kind == StepKind.Add ? ColumnRule.Sum : ColumnRule.Set;
+        // A free table declares no columns, so no name is unknown in it.
         if (!definition.IsFree && definition.IndexOf(step.Column) < 0)
         {
             return definition.UnknownColumn(step.Column) with { Path = "column" };
@@ -86,6 +87,7 @@ internal static class RowSteps
         DefaultsContext moment
     )
     {
+        // Only an addition creates a missing row. A patch or a removal needs an existing one.
         if (!steps.Exists(static step => step.Kind is StepKind.Add or StepKind.AddElement))
         {
             return null;

@@ -52,7 +52,7 @@ internal static class LeaseChecks
             "id"
         );
 
-    /// <summary>The error for a lock that another owner holds.</summary>
+    /// <summary>The error for a lock that another owner holds, since a time in microseconds since 1970.</summary>
     public static Problem Held(string owner, long fence, long since, long revision, string detail) =>
         new(ProblemCode.Held, detail) { Holder = (owner, fence, since), Revision = revision };
 }

@@ -5,13 +5,17 @@ namespace RaftCluster.Node.Api;
 /// <summary>Ends a lease, with its rows and locks.</summary>
 internal sealed class LeaseEnd(long id) : Write
 {
-    /// <inheritdoc/>
+    /// <summary>True, because any number of rows may be on the lease.</summary>
     public override bool RemovesMany => true;
 
     /// <inheritdoc/>
     public override Problem? Authorize(RequestContext request, Caller caller) => caller.Require(Permissions.Write);
 
-    /// <summary>Checks access to the lease here, because the leader catches up before it rejects a write.</summary>
+    /// <summary>
+    /// Builds the transaction. Access to the lease is checked here and not in <see cref="Authorize"/>, because it
+    /// depends on rows: a leader whose rows were stale catches up and calls this again before it rejects the write. The
+    /// term 0 means a revocation, which applies in any Raft term, unlike an expiry.
+    /// </summary>
     public override Plan Prepare(RequestContext request) =>
         RequestAccess.CheckLeaseEnd(request, id) is { } problem
             ? Plan.Reject(problem)
@@ -21,6 +25,7 @@ internal sealed class LeaseEnd(long id) : Write
     public override Result Conclude(RequestContext request, Outcome outcome) =>
         outcome switch
         {
+            // No lease was ended, so it did not exist.
             Outcome.Transacted { Results: [OperationResult.LeasesEnded { Leases: 0 }] } => new Result.Rejected(
                 LeaseChecks.Absent(id) with
                 {

@@ -13,15 +13,20 @@ internal sealed class LeaseGrant(Operation.GrantLease grant) : Write
     /// <inheritdoc/>
     public override Problem? Authorize(RequestContext request, Caller caller) => caller.Require(Right.Write);
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Proposes the lease, unless leases have used up their memory. <c>On</c> records the rows that the creator's token
+    /// is limited to, which the older format can't hold.
+    /// </summary>
     public override Plan Prepare(RequestContext request) =>
-        request.Node.WriteMemoryLimits.RejectLease(request) is { } full
-            ? Plan.Reject(full)
+        request.Node.WriteMemoryLimits.RejectLease(request) is { } noMemory
+            ? Plan.Reject(noMemory)
             : Plan.Propose(
                 EntryCodec.EncodeTransaction(Transaction.Of(_usesOlderFormat ? grant with { On = [] } : grant))
             );
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Called when some member can't apply the entry. True means that it is prepared again, without the creator.
+    /// </summary>
     public override bool TryUseOlderFormat()
     {
         if (_usesOlderFormat)

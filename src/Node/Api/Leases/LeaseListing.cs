@@ -55,9 +55,11 @@ internal static class LeaseListing
             return null;
         }
 
+        // The leadership is confirmed, so the response reports a staleness of zero.
         request.IsFresh = true;
         using var view = request.Node.Store.Read();
         var range = start is { } first ? KeyRange.All with { Start = LeaseRecord.KeyOf(first) } : KeyRange.All;
+        // Read one lease more, whose id is the start of the next page.
         var rows = view.Range(SystemTables.Leases, range, view.Position.Revision).Take(limit + 1).ToList();
         return new Result.LeasesListed(
             view.Position.Revision,
@@ -66,6 +68,10 @@ internal static class LeaseListing
         );
     }
 
+    /// <summary>
+    /// Checks the caller's rights, and runs <paramref name="decide"/> on the leader. That returns null if the node
+    /// turns out not to lead. A token that is limited to some rows may not list leases.
+    /// </summary>
     private static ValueTask RunAsync(
         RequestContext request,
         Func<RequestContext, CancellationToken, ValueTask<Result?>> decide

@@ -8,6 +8,8 @@ namespace RaftCluster.Node.Api;
 
 /// <summary>
 /// Renews and reads single leases. These requests run on the leader, because only it tracks the remaining time.
+/// The methods that run there return a null result if this node turns out not to lead, and the request is then sent to
+/// the leader.
 /// </summary>
 internal static class LeaseRequests
 {
@@ -37,7 +39,8 @@ internal static class LeaseRequests
     public static async ValueTask<LeaseResponse> RenewAsync(NodeServices node, long id, CancellationToken cancellation)
     {
         var response = await node.Leases.KeepAliveAsync(id, cancellation);
-        // In a site, the renewal may write shared rows, which needs the site's name to be settled on this leader.
+        // In a site, the renewal may write shared rows. After a restore or a restart, that must wait until the site
+        // knows the origin for its stamps. If that takes too long, NotLeader has the request tried again.
         if (
             response is LeaseResponse.Alive
             && node.Sites is { } sites
@@ -47,6 +50,7 @@ internal static class LeaseRequests
             return new LeaseResponse.NotLeader();
         }
 
+        // Only an implicit lease with shared rows needs a log entry. Any other renewal is done in the leader's memory.
         if (
             response is not LeaseResponse.Alive
             || SharedLeases.RenewalOf(node.Store, node.Definitions, id) is not { } entry
@@ -59,6 +63,7 @@ internal static class LeaseRequests
         {
             Proposal.Done => response,
             Proposal.NoSpace full => new LeaseResponse.NoSpace(DiskSpaceChecks.RejectionOf(full).Detail),
+            // The entry may not be committed. A renewal can be repeated safely, so have it tried again.
             _ => new LeaseResponse.NotLeader(),
         };
     }
@@ -75,6 +80,7 @@ internal static class LeaseRequests
 
     private static Result? KeepAliveResult(RequestContext request, long id, LeaseResponse response)
     {
+        // A confirmed leader has decided, so the response reports no staleness.
         request.IsFresh = response is not LeaseResponse.NotLeader;
         return response switch
         {
@@ -104,7 +110,7 @@ internal static class LeaseRequests
         using var view = request.Node.Store.Read();
         var position = view.Position;
         var key = LeaseRecord.KeyOf(id);
-        // A lease whose end is only proposed is still there.
+        // A lease whose end is only proposed (Ending) is still reported, with no time remaining.
         if (response is LeaseResponse.Absent || view.Get(SystemTables.Leases, key, position.Revision) is not { } row)
         {
             return new Result.Rejected(LeaseChecks.Absent(id) with { Revision = position.Revision });
@@ -121,7 +127,7 @@ internal static class LeaseRequests
             LeaseRecord.Read(row.Value.Span),
             remaining,
             [.. rows.Take(MaxRows)],
-            rows.Count > MaxRows
+            HasMore: rows.Count > MaxRows
         );
     }
 }

@@ -28,6 +28,7 @@ internal sealed class LeaseTimes
     private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan _staleReadTimeout = TimeSpan.FromMilliseconds(250);
 
+    // By lease id: the remaining milliseconds that the leader reported, and the timestamp at which it was queried.
     private readonly ConcurrentDictionary<long, (long Ms, long At)> _cache = new();
     private volatile FailedQuery? _lastFailure;
 
@@ -56,6 +57,7 @@ internal sealed class LeaseTimes
         var mayBeStale = request.Options.Consistency != ReadConsistency.Linearizable;
         if (mayBeStale)
         {
+            // Use the cached times, and leave only the other leases for the leader.
             needed.RemoveWhere(id => FindCached(node.Time, id) is { } left && times.TryAdd(id, left));
         }
 
@@ -131,7 +133,8 @@ internal sealed class LeaseTimes
         return new Result.LeasesListed(json.RootElement.GetProperty("revision").GetInt64(), [.. items], Next: null);
     }
 
-    private async Task<(long[] Asked, Result.LeasesListed Answer)[]> QueryLeaderAsync(
+    // Queries the leases in chunks, and returns each chunk with its response; nothing if any query fails.
+    private async Task<(long[] Requested, Result.LeasesListed Response)[]> QueryLeaderAsync(
         TimeProvider time,
         Member leader,
         HashSet<long> ids,
@@ -167,6 +170,7 @@ internal sealed class LeaseTimes
     private bool FailedRecently(TimeProvider time, Member leader) =>
         _lastFailure is { } last && last.Leader == leader.Id && time.GetElapsedTime(last.At) < _cacheLifetime;
 
+    // The cached time less its age; null if there is none, it is too old, or it has run out.
     private long? FindCached(TimeProvider time, long id) =>
         _cache.TryGetValue(id, out var cached)
         && time.GetElapsedTime(cached.At) is var age

@@ -11,12 +11,18 @@ internal sealed class LockAcquisition : Write, IDisposable
 {
     private readonly RequestContext _request;
     private readonly Operation.AcquireLock _acquire;
+
+    // How long the owner wants to wait in the queue, and the timeout of the request with all its attempts.
     private readonly TimeSpan _wait;
     private readonly TimeSpan _timeLimit;
     private readonly long _startedAt;
 
     // This request's registration with LockVisits, which cleans up after owners whose clients have disconnected.
+    // Responded() tells it that there is nothing to clean up. Abandoned(lease) makes it end that lease, and so the
+    // owner's grant or position in the queue, unless the owner retries soon.
     private LockVisits.Visit? _visit;
+
+    // The applied revision before this attempt was proposed. A lease that was created after it is new.
     private long _revisionAtPrepare;
 
     public LockAcquisition(RequestContext request, Operation.AcquireLock acquire, TimeSpan wait)
@@ -47,6 +53,7 @@ internal sealed class LockAcquisition : Write, IDisposable
         var remaining = Remaining;
         NeedsAnotherAttempt = false;
         _request.IsReplayed = false;
+        // Options.Wait is the timeout of the attempt, not the time in the queue.
         _request.Options.Wait = remaining;
     }
 
@@ -54,7 +61,7 @@ internal sealed class LockAcquisition : Write, IDisposable
     public override Problem? Authorize(RequestContext request, Caller caller) =>
         caller.Require(Right.Write) ?? RequestAccess.CheckLock(caller, _acquire.Name, _acquire.Guards);
 
-    /// <inheritdoc/>
+    /// <summary>Registers the request with <c>LockVisits</c>, and proposes it on the leader.</summary>
     public override async ValueTask<Decision> DecideAsync(
         RequestContext request,
         IdempotencyOptions? key,
@@ -62,14 +69,17 @@ internal sealed class LockAcquisition : Write, IDisposable
     )
     {
         _visit ??= Node.LockVisits.Enter(_acquire.Name, _acquire.Owner, GuardBytes);
+        // If an abandoned lease of this owner is being ended, wait for that. Otherwise the owner could be told that it
+        // holds the lock by that lease.
         await _visit.Admitted;
         // After a pause of the node, the client may have disconnected long ago.
         request.Aborted.ThrowIfCancellationRequested();
+        // Work is the number of bytes that the write costs. Joining the queue rewrites the lock's row with all waiters.
         request.Work = _acquire.Queue ? Node.LockVisits.BytesOfQueue(_acquire.Name) : 0;
         return await base.DecideAsync(request, key, deadline);
     }
 
-    /// <inheritdoc/>
+    /// <summary>Builds the transaction, unless the memory for guards or for leases is used up.</summary>
     public override Plan Prepare(RequestContext request)
     {
         _revisionAtPrepare = Node.Store.Applied.Revision;
@@ -79,7 +89,10 @@ internal sealed class LockAcquisition : Write, IDisposable
             : Plan.Propose(EntryCodec.EncodeTransaction(Transaction.Of(_acquire)));
     }
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Whether a retry runs again instead of getting the outcome that is stored under its idempotency key. It does,
+    /// unless the first attempt got the lock.
+    /// </summary>
     /// <remarks>
     /// Trying again is safe, because an owner acquires a lock only once. An owner that was rejected, or whose wait
     /// timed out, may get the lock now.
@@ -87,7 +100,10 @@ internal sealed class LockAcquisition : Write, IDisposable
     protected override bool IgnoresReplay(Outcome first) =>
         first is not Outcome.Transacted { Results: [OperationResult.LockHeld] };
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Turns the outcome into the result: this owner holds the lock (<c>LockHeld</c>), another owner holds it
+    /// (<c>LockTaken</c>), or this owner waits in its queue (<c>LockQueued</c>).
+    /// </summary>
     public override Result Conclude(RequestContext request, Outcome outcome)
     {
         Invariant.Holds(outcome is Outcome.Transacted { Results.Length: 1 }, "a lock is taken by one operation");
@@ -118,7 +134,7 @@ internal sealed class LockAcquisition : Write, IDisposable
         }
     }
 
-    /// <inheritdoc/>
+    /// <summary>The parameter to blame for a failure. Only the number of guards can be out of range.</summary>
     public override string? FieldOf(Outcome.Failed failed) => failed.Kind == FailureKind.OutOfRange ? "guard" : null;
 
     /// <inheritdoc/>
@@ -127,7 +143,8 @@ internal sealed class LockAcquisition : Write, IDisposable
     // Waits in the lock's queue until the owner holds the lock, loses its position, or the leader changes.
     private async Task<Result> WaitAsync(OperationResult.LockQueued queued)
     {
-        // Reserve some time to leave the queue and respond before the request times out.
+        // Reserve some time to leave the queue and respond before the request times out: half a second, or a quarter of
+        // a short timeout.
         var reserve = TimeSpan.FromTicks(Math.Min(TimeSpan.TicksPerSecond / 2, _request.Options.Wait.Ticks / 4));
         var waitLeft = _wait - Elapsed;
         var requestLeft = _request.Options.Wait - reserve;
@@ -145,6 +162,7 @@ internal sealed class LockAcquisition : Write, IDisposable
                 case LockWaitResult.Holds granted when _request.Aborted.IsCancellationRequested:
                     return Abandon(granted.Lease);
                 case LockWaitResult.Holds granted:
+                    // The leader has just decided this, so the response reports no staleness.
                     _request.IsFresh = true;
                     return Held(
                         new OperationResult.LockHeld(granted.Fence, granted.Lease, granted.Since),
@@ -163,6 +181,7 @@ internal sealed class LockAcquisition : Write, IDisposable
                         )
                     );
                 default:
+                    // This node no longer leads.
                     return RetryOnNewLeader();
             }
         }
@@ -180,9 +199,11 @@ internal sealed class LockAcquisition : Write, IDisposable
     {
         if (_request.Options.IsForwarded)
         {
+            // The node that forwarded the request sends it to the new leader.
             return new Result.NotLeader();
         }
 
+        // The log already has this request, so a later failure must not be reported as "not applied".
         _request.MayBeApplied = true;
         return Retry();
     }
@@ -219,6 +240,7 @@ internal sealed class LockAcquisition : Write, IDisposable
             );
         }
 
+        // The time is up. Leaving the queue is a write of its own, with the node's default timeout.
         using var deadline = Deadline.Start(Node.Options.Wait, Node.Time);
         switch (await Node.LockExits.LeaveAsync(_acquire.Name, _acquire.Owner, deadline.Token))
         {
@@ -265,8 +287,9 @@ internal sealed class LockAcquisition : Write, IDisposable
     private async Task<Result> ConfirmAsync(OperationResult.LockHeld held, long revision)
     {
         // A lease's id is the revision that created it. A stored outcome of an earlier request does not prove that the
-        // lease is alive, not even on a leader that is behind.
-        if (!_request.IsReplayed && held.Lease == revision && held.Lease > _revisionAtPrepare)
+        // lease is alive, even if it is newer than the rows that this leader had when it prepared the attempt.
+        var isNewLease = !_request.IsReplayed && held.Lease == revision && held.Lease > _revisionAtPrepare;
+        if (isNewLease)
         {
             return _request.Aborted.IsCancellationRequested
                 ? Abandon(held.Lease)
@@ -304,16 +327,19 @@ internal sealed class LockAcquisition : Write, IDisposable
             case LeaseResponse.NotLeader:
                 return RetryOnNewLeader();
             default:
+                // The lease has ended, and the grant with it, so request the lock again.
                 return Retry();
         }
     }
 
+    /// <summary>Ends a request whose client is gone, and leaves its lease to the cleanup.</summary>
     private Result.Abandoned Abandon(long lease)
     {
         _visit?.Abandoned(lease);
         return new Result.Abandoned();
     }
 
+    /// <summary>The result for an owner that holds the lock.</summary>
     private Result Held(OperationResult.LockHeld held, TimeSpan ttl, long revision)
     {
         if (!_request.IsStillAuthorized)

@@ -9,7 +9,7 @@ internal sealed class LockLookup(string name) : Lookup
 {
     /// <inheritdoc/>
     public override Problem? Authorize(RequestContext request, Caller caller) =>
-        caller.Require(Right.Read) ?? RequestAccess.CheckLock(caller, name, []);
+        caller.Require(Right.Read) ?? RequestAccess.CheckLock(caller, name, guards: []);
 
     /// <inheritdoc/>
     protected override Result Find(RequestContext request, IRowReader view, long revision) =>
@@ -42,9 +42,10 @@ internal sealed class LockListing(byte[] prefix, byte[] start, int limit) : Look
             var name = Encoding.UTF8.GetString(row.Key.Span);
             if (items.Count == limit)
             {
-                return new Result.LocksListed(revision, items, name);
+                return new Result.LocksListed(revision, items, Next: name);
             }
 
+            // A listing shows only how many wait for each lock, and not who.
             var found = LockRow.Read(row.Value.Span);
             items.Add((name, found with { Waiters = [] }, found.Waiters.Length));
         }

@@ -39,6 +39,8 @@ internal sealed class LockRelease(Operation.ReleaseLock release)
                         Revision = outcome.Revision,
                     }
                 );
+            // LockTaken means that the lock is held, but not as the request specifies. If the request's owner waits in
+            // the queue, the release ends that wait. Otherwise it is rejected.
             case Outcome.Transacted { Results: [OperationResult.LockTaken] }
                 when FindWaiterAt(request, outcome.Revision) is { } queued:
                 return new Result.Pending(LeaveAsync(request, queued));
@@ -67,7 +69,11 @@ internal sealed class LockRelease(Operation.ReleaseLock release)
     private async Task<Result> LeaveAsync(RequestContext request, LockWaiter queued)
     {
         using var deadline = request.StartDeadline();
+
+        // The term 0 means a revocation, which applies in any Raft term, unlike an expiry.
         var end = EntryCodec.EncodeTransaction(Transaction.Of(new Operation.EndLeases([queued.Lease], Term: 0)));
+
+        // Every node rewrites the lock's row with its whole queue, so the write throttle charges that length too.
         request.Work = request.Node.LockVisits.BytesOfQueue(release.Name);
         if (await request.Node.WriteThrottle.ProposeAsync(request, end, deadline) is Proposal.Done done)
         {
@@ -88,6 +94,8 @@ internal sealed class LockRelease(Operation.ReleaseLock release)
     /// </summary>
     private LockWaiter? FindWaiterAt(RequestContext request, long revision)
     {
+        // Only a plain release by owner can mean leaving the queue. One that names a fence (0 is none) or drops the
+        // guard is about the holder.
         if (release is not { Owner: { } owner, Fence: 0, DropGuard: false })
         {
             return null;

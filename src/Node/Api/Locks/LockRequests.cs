@@ -13,6 +13,7 @@ internal static class LockRequests
     /// <summary>Acquires a lock, or waits for it.</summary>
     public static async ValueTask AcquireAsync(RequestContext request, Operation.AcquireLock acquire, TimeSpan wait)
     {
+        // An owner acquires a lock only once, so the request may be sent again when its outcome is unknown.
         request.IsIdempotent = true;
         using var write = new LockAcquisition(request, acquire, wait);
         do
@@ -25,6 +26,7 @@ internal static class LockRequests
     /// <summary>
     /// Validates the guards of a lock and builds them from key prefixes in a table; a null table means <c>kv</c>.
     /// </summary>
+    /// <returns>The error; null if the guards are valid.</returns>
     public static Problem? BindGuards(
         NodeServices node,
         string name,
@@ -54,6 +56,7 @@ internal static class LockRequests
             return Problem.Malformed("guard", $"guard is specified more than {MaxGuards} times");
         }
 
+        // A trailing * was most likely meant as a wildcard, and such a guard would not cover the intended keys.
         if (
             prefixes.FirstOrDefault(prefix => prefix.EndsWith('*')) is { } starred
             && !IsGuarded(node, name, table ?? TableNames.KeyValue, starred)

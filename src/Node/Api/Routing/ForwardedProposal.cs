@@ -17,7 +17,10 @@ internal abstract class ForwardedProposal
     /// </summary>
     protected virtual bool IsTraced => true;
 
-    /// <summary>Whether the request is one <see cref="Write"/>, which its idempotency key covers completely.</summary>
+    /// <summary>
+    /// Whether the request is one <see cref="Write"/>, which its idempotency key covers completely. Only such a request
+    /// may be forwarded again when its outcome is unknown.
+    /// </summary>
     public virtual bool IsSingleWrite => false;
 
     /// <summary>Forwards the transactions and responds, if that is possible.</summary>
@@ -27,8 +30,8 @@ internal abstract class ForwardedProposal
     /// </returns>
     public async ValueTask<Forwarded?> TryAsync(RequestContext request, Member leader, Deadline deadline)
     {
-        // A node without any writes can neither check the request's session token, nor make one for the leader's
-        // revision.
+        // Session tokens depend on SessionOrigin, which a follower knows only once it has a write. Without it, this
+        // node can neither check the request's token, nor make one for the leader's revision.
         if (request.Node.Consensus.SessionOrigin is null)
         {
             return null;
@@ -48,6 +51,7 @@ internal abstract class ForwardedProposal
         switch (responses)
         {
             case null:
+                // The transactions can't be forwarded like this, and nothing was proposed.
                 return null;
             case var none when Array.TrueForAll(none, response => response is Proposal.NotLeader):
                 return Forwarded.NothingDone;

@@ -60,8 +60,8 @@ internal static class Forwarding
     {
         var node = request.Node;
 
-        // A waiting request is not forwarded once its client is gone, so without this check it would be retried until
-        // its deadline.
+        // An idempotent request, such as a wait for a lock, is not forwarded once its client is gone. Without this
+        // check it would be retried until its deadline. Ending is cancelled when this node is about to exit.
         var isAbandoned = request.IsIdempotent && request.Aborted.IsCancellationRequested;
         if (tries > 0 && (isAbandoned || node.Health.Ending.IsCancellationRequested))
         {
@@ -93,11 +93,13 @@ internal static class Forwarding
                 return new Result.Rejected(TimedOut(request));
             }
 
+            // Try to forward only the transactions. If that gives null, forward the request itself.
             var proposed = proposal is null ? null : await proposal.TryAsync(request, leader, deadline);
             var forwarded = proposed ?? await ForwardAsync(request, leader, body, deadline);
             node.Diagnosis.Metrics.Reads.Forwarded(forwarded);
             return forwarded switch
             {
+                // The leader's response has already been passed to the client.
                 Forwarded.Answered => _responded,
                 Forwarded.NothingDone => await BackOffAsync(request, leader, tries, deadline),
                 // In the remaining cases no response came, so the request is retried only if that is harmless.
@@ -157,7 +159,8 @@ internal static class Forwarding
     }
 
     /// <summary>
-    /// Whether a write with an idempotency key may be sent once more. See <see cref="Write.IsInDoubt"/>.
+    /// Whether a single write with an idempotency key (<c>IsRetryable</c>) may be sent again after no response came.
+    /// The key keeps it from being applied twice. Only one such retry is made, which sets <c>MayBeApplied</c>.
     /// </summary>
     private static bool MayRetryWithKey(RequestContext request, ForwardedProposal? proposal, Deadline deadline) =>
         proposal is { IsSingleWrite: true }
@@ -166,9 +169,16 @@ internal static class Forwarding
         && !deadline.IsExpired
         && !request.Aborted.IsCancellationRequested;
 
+    /// <summary>
+    /// Returns null, so that the caller tries again here, if this node leads or has just been elected. Otherwise it
+    /// reports to the forwarding node that this one is not the leader.
+    /// </summary>
     private static async ValueTask<Result?> RejectUnlessElectedAsync(RequestContext request, Deadline deadline) =>
         await request.Node.Consensus.LeadsSoonAsync(deadline.Token) ? null : new Result.NotLeader();
 
+    /// <summary>
+    /// Backs off, and records that the write may have been applied, so that no later error says "not applied".
+    /// </summary>
     private static ValueTask<Result?> RetryInDoubtAsync(
         RequestContext request,
         Member triedLeader,

@@ -28,6 +28,9 @@ internal static class LeaderPath
         {
             var leads = request.Node.Consensus.Leadership.Role == Role.Leader;
             var result = leads ? await decide(request, deadline.Token) : null;
+            // A request is forwarded only once: NotLeader makes the node that forwarded it look for the leader again.
+            // TryAsync returns null if it got no response from a leader, and then this loop tries again. At the
+            // deadline it returns a rejection.
             result ??= request.Options.IsForwarded
                 ? new Result.NotLeader()
                 : await Forwarding.TryAsync(request, body, deadline, tries, isRejectedHere: leads);

@@ -28,18 +28,21 @@ internal static class ProposalPath
     )
     {
         var node = request.Node;
+        // Check that the node has memory for the write. A removal is large if it must not share a log entry with other
+        // large ones, because all keys of an entry are in memory together.
         var (_, tooLarge, isLarge) = removesMany
             ? await ExamineRemovalAsync(request, Plan.Propose(transaction), deadline)
             : new ExaminedWrite(
-                default,
+                Plan: default,
                 node.WriteMemoryLimits.Reject(request, transaction.Span, mayRemove: true),
-                false
+                IsLarge: false
             );
         if (tooLarge is not null)
         {
             return conclude(request, null, new Result.Rejected(tooLarge));
         }
 
+        // Propose here if this node leads, and otherwise forward. Repeat while the leadership changes.
         for (var tries = 0; ; tries++)
         {
             var leads = node.Consensus.Leadership.Role == Role.Leader;
@@ -71,7 +74,10 @@ internal static class ProposalPath
                 }
             }
 
+            // A removal of many rows is forwarded as the original request (null here), so that the leader examines it.
             var forwarded = new ForwardedTransaction(removesMany ? null : [transaction]);
+
+            // Null means that this node should try again.
             if (
                 await Forwarding.TryWriteAsync(
                     request,
@@ -96,11 +102,12 @@ internal static class ProposalPath
             deadline
         );
 
-    /// <summary>Forwards a transaction to the leader without its request.</summary>
+    /// <summary>Forwards a transaction to the leader without its request, and stores the leader's response.</summary>
     private sealed class ForwardedTransaction(ReadOnlyMemory<byte>[]? transactions) : ForwardedProposal
     {
         public Proposal? Response { get; private set; }
 
+        // Otherwise the request itself would be forwarded whenever tracing is on.
         protected override bool IsTraced => false;
 
         protected override IReadOnlyList<ReadOnlyMemory<byte>>? Transactions(RequestContext request) => transactions;

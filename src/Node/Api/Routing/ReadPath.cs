@@ -20,12 +20,13 @@ internal static class ReadPath
             return request.RejectAsync(forbidden);
         }
 
+        // A read is forwarded only once. If this node does not lead, the sender must find the new leader.
         if (request.Options.IsForwarded && request.Node.Consensus.Leadership.Role != Role.Leader)
         {
             return request.RespondAsync(new Result.NotLeader());
         }
 
-        // The common case needs no deadline, and no state machine of its own.
+        // A read that has nothing to wait for needs no deadline, and avoids the cost of an async method.
         return ReadAdmission.TryAdmitImmediately(request, read)
             ? read.RespondAsync(request, request.Node.Store.Read())
             : WaitAndRunAsync(request, read);
@@ -40,11 +41,12 @@ internal static class ReadPath
         var left = options.Wait;
         for (var tries = 0; ; tries++)
         {
-            var isFollower = mayForward && node.Consensus.Leadership.Role != Role.Leader;
+            // A follower that may forward waits at most half of the remaining time, and leaves the rest for the leader.
+            var canForwardNow = mayForward && node.Consensus.Leadership.Role != Role.Leader;
             var gateResult = await ReadAdmission.OpenAsync(
                 request,
                 read,
-                isFollower ? Shorter(left / 2, _localWaitLimit) : left
+                canForwardNow ? Shorter(left / 2, _localWaitLimit) : left
             );
             if (gateResult == ReadGateResult.Open)
             {
@@ -66,7 +68,7 @@ internal static class ReadPath
             // The deadline is created only now, because the gate has its own timer and most reads need no second one.
             using var deadline = Deadline.Start(left, node.Time);
             if (
-                await Forwarding.TryAsync(request, read.Body, deadline, tries, isRejectedHere: !isFollower) is
+                await Forwarding.TryAsync(request, read.Body, deadline, tries, isRejectedHere: !canForwardNow) is
                 { } result
             )
             {
@@ -79,6 +81,7 @@ internal static class ReadPath
                 return;
             }
 
+            // Forwarding has not settled the read, as when the leader has changed. Start again at the local gate.
             left = deadline.Remaining;
         }
     }

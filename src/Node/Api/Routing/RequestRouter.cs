@@ -32,13 +32,14 @@ internal static class RequestRouter
     public static async ValueTask<Table?> FindNewestAsync(RequestContext request, string table)
     {
         using var deadline = request.StartDeadline();
+        // Wait until this node has applied every acknowledged write.
         _ = await request.Node.Gate.ConfirmAsync(deadline.Token);
         return Find(request.Node, table);
     }
 
     /// <summary>
     /// Whether the request may have to be routed by the home of its rows. That applies to writes, to reads that request
-    /// it, and to requests from another site.
+    /// it, and to requests from another site (<c>Options.From</c> names that site).
     /// </summary>
     public static bool MayRouteToHome(RequestContext request) =>
         request.Options.From is not null
@@ -86,12 +87,14 @@ internal static class RequestRouter
             return rejected;
         }
 
+        // There is no common home if some table has no homes (a null route), or if the homes differ.
         if (routes.Count == 0 || routes.Exists(route => route is null || route.Site?.Name != routes[0]?.Site?.Name))
         {
             return null;
         }
 
-        // Each item of a batch is decided by itself, so one row that has no home must not reject the others.
+        // Each item of a batch is decided by itself, so one rejected row must not reject the others. If only some rows
+        // are rejected, the request runs here. Otherwise the first route represents all.
         var rejections = routes.FindAll(static route => route!.Rejection is not null);
         return rejections.Count == 0 || rejections.Count == routes.Count ? routes[0] : null;
 
@@ -105,7 +108,7 @@ internal static class RequestRouter
     private static HomeRoute? RouteOf(RequestContext request, IRowReader rows, string table, byte[] key)
     {
         var found = request.Node.Definitions.Find(rows, table, rows.Position.Revision);
-        var route = new HomeRoute(table, key, found?.Revision ?? 0);
+        var route = new HomeRoute(table, key, DefinitionRevision: found?.Revision ?? 0);
         if (request.Options.From is { Site: var sender } && found?.Definition.Sites.Contains(sender) != true)
         {
             return route with
@@ -125,7 +128,8 @@ internal static class RequestRouter
         var local = OwnSite.Read(rows);
         if (home == local?.Name)
         {
-            // After a restore, a site blocks writes to its own rows from the moment that it leads.
+            // IsHeld means that this site must hear from all others before it writes its rows. A stored cluster id that
+            // is not this node's means a restore, which blocks the writes even before IsHeld is stored.
             var isBlocked = definition.Sharing.IsHeld || local.Cluster != request.Node.Options.ClusterId;
             return !isBlocked
                 ? route
@@ -156,7 +160,8 @@ internal static class RequestRouter
         }
 
         var site = SiteRow.Read(rows, home);
-        // A restored site has no working links until an operator resumes them.
+        // A restored site has no working links until an operator resumes them. It has either not stored its new cluster
+        // id yet, or has suspended its links.
         if (local is not null && (local.Cluster != request.Node.Options.ClusterId || site is { IsSuspended: true }))
         {
             var why = $"the row is written at the site {home}; nothing was done: {ShareAdvice.OfRestored(local.Name)}";
@@ -194,6 +199,7 @@ internal static class RequestRouter
         && transaction.If.All(static condition => !condition.ComparesHistory)
         && transaction
             .Then.Concat(transaction.Else)
+            // Only writes of single rows with known keys qualify.
             .All(static operation =>
                 operation.Head.Form.Effect == OperationEffect.WritesRow && !operation.GeneratesKey
             );

@@ -27,7 +27,8 @@ internal static class WritePath
             if (leads)
             {
                 var decision = await write.DecideAsync(request, KeyOf(request, body.Span), deadline);
-                // The outcome stored under the key does not count for this write, so run it again without the key.
+                // Some stored outcomes say nothing about the present, such as a failed attempt to acquire a lock. A
+                // retry that got one runs again without its idempotency key.
                 if (write.IgnoresReplay(decision))
                 {
                     decision = await Proposals.DecideAsync(request, write, key: null, deadline);
@@ -40,17 +41,16 @@ internal static class WritePath
                 }
             }
 
-            if (
-                await Forwarding.TryWriteAsync(
-                    request,
-                    body,
-                    deadline,
-                    tries,
-                    isRejectedHere: leads,
-                    new ForwardedWrite(write, body)
-                ) is
-                { } result
-            )
+            // This node does not lead, or no longer. A null result means that the write is to be tried again.
+            var result = await Forwarding.TryWriteAsync(
+                request,
+                body,
+                deadline,
+                tries,
+                isRejectedHere: leads,
+                new ForwardedWrite(write, body)
+            );
+            if (result is not null)
             {
                 await request.RespondAsync(result);
                 return;
@@ -59,7 +59,8 @@ internal static class WritePath
     }
 
     /// <summary>
-    /// Responds with a final result, waits for a pending one, and sends nothing if the write is to be run again.
+    /// Responds with a final result, or waits for a pending one. For <see cref="Result.Retry"/> it sends nothing,
+    /// because the caller of <see cref="RunAsync"/> then runs the write again.
     /// </summary>
     private static ValueTask FinishAsync(RequestContext request, Result result) =>
         result switch
@@ -78,17 +79,25 @@ internal static class WritePath
     private static IdempotencyOptions? KeyOf(RequestContext request, ReadOnlySpan<byte> body) =>
         request.Options.IdempotencyKey is { } key ? Proposals.KeyOf(request, key, request.HashOf(body)) : null;
 
-    /// <summary>Forwards one write to the leader without its request.</summary>
+    /// <summary>
+    /// Forwards only a write's encoded transaction to the leader, instead of the whole request. This node then builds
+    /// the response from the outcome.
+    /// </summary>
     private sealed class ForwardedWrite(Write write, ReadOnlyMemory<byte> body) : ForwardedProposal
     {
         public override bool IsSingleWrite => true;
 
+        /// <summary>
+        /// The transaction with its idempotency key; null if the leader needs the whole request. It does if only it can
+        /// build the transaction, or if the write must be rejected unless an outcome is stored under its key.
+        /// </summary>
         protected override IReadOnlyList<ReadOnlyMemory<byte>>? Transactions(RequestContext request) =>
             request.RejectionUnlessReplayed is null
             && write.PrepareOnFollower(request) is { IsEmpty: false } transaction
                 ? [Proposals.Frame(KeyOf(request, body.Span), request.Options, transaction)]
                 : null;
 
+        /// <summary>Whether this node can build the response. If not, the whole request is forwarded.</summary>
         protected override ValueTask<bool> CanConcludeAsync(
             RequestContext request,
             Proposal[] responses,
@@ -96,6 +105,6 @@ internal static class WritePath
         ) => responses[0] is Proposal.Done done ? write.CanConcludeAsync(request, done.Outcome, deadline) : new(true);
 
         protected override ValueTask RespondAsync(RequestContext request, Proposal[] responses) =>
-            request.RespondAsync(write.ResultOf(request, new Decision(responses[0], null)));
+            request.RespondAsync(write.ResultOf(request, new Decision(responses[0], Rejection: null)));
     }
 }

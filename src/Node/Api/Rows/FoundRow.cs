@@ -31,6 +31,7 @@ internal readonly record struct FoundRow(Problem? Problem, Table? Table = null, 
         if (found.Definition.Leaderless is not null)
         {
             // The table was created while this request was on its way, or had no leader at that revision.
+            // A read of the newest row continues at the replicas. One at an earlier revision is rejected.
             return new(query.Revision is null ? null : ReplicaRejections.NoHistory(), found);
         }
 
@@ -38,13 +39,16 @@ internal readonly record struct FoundRow(Problem? Problem, Table? Table = null, 
         var problem = row is null
             ? new Problem(ProblemCode.Absent, "there is no row of this key") { Revision = revision }
             : Rejections.OfIfMatch(request.Options, row.Revision, revision);
-        return new(problem, found, row, found.Definition.Sites.IsEmpty ? 0 : CountOtherVersions(view, found, key, at));
+        var isShared = !found.Definition.Sites.IsEmpty;
+        return new(problem, found, row, Conflicts: isShared ? CountOtherVersions(view, found, key, at) : 0);
     }
 
     /// <summary>Counts the concurrent versions of a shared row besides the one that is returned.</summary>
     public static int CountOtherVersions(IRowReader rows, Table table, ReadOnlySpan<byte> key, long revision)
     {
         var recordKey = SharedRows.RecordKeyOf(table.Name, key);
+
+        // Only a row that is listed in $conflicts can have several versions. Its record in $versions has them all.
         return
             rows.Get(SystemTables.Conflicts, recordKey, revision) is null
             || rows.Get(SystemTables.Versions, recordKey, revision) is not { } record

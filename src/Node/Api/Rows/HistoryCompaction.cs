@@ -14,16 +14,18 @@ namespace RaftCluster.Node.Api;
 /// <param name="isForced">Whether to also drop history that subscriptions hold.</param>
 internal sealed class HistoryCompaction(long revision, TimeSpan? age, bool raises, bool isForced) : Write
 {
+    // The members of the request's JSON body.
     public const string Force = "force";
     public const string RevisionMember = "revision";
     public const string Raise = "raise";
     public const string Age = "olderThan";
 
+    // The subscriptions that have limited the compaction. Prepare finds them, and the response lists them.
     private IReadOnlyList<string> _heldBy = [];
 
     /// <summary>
-    /// Lowers the requested oldest revision so that the history which subscriptions hold stays. Other sites do not hold
-    /// history against a client's request.
+    /// Lowers the floor, the requested oldest revision, so that the history which subscriptions hold stays. Other sites
+    /// do not hold history against a client's request, and nothing does on a low disk.
     /// </summary>
     public static HeldHistory LimitByHolds(NodeServices node, IRowReader rows, long floor) =>
         HeldHistory.Of(
@@ -35,7 +37,7 @@ internal sealed class HistoryCompaction(long revision, TimeSpan? age, bool raise
         );
 
     /// <summary>
-    /// Saves the positions of all readers, so that <see cref="LimitByHolds"/> sees how far they have read.
+    /// Saves the positions of all subscriptions, so that <see cref="LimitByHolds"/> sees how far they have read.
     /// </summary>
     public static Task SavePositionsAsync(NodeServices node, CancellationToken cancellation) =>
         Task.WhenAll(node.HistoryHolders.Select(holder => holder.SavePositionsAsync(cancellation)));
@@ -83,8 +85,10 @@ internal sealed class HistoryCompaction(long revision, TimeSpan? age, bool raise
 
         using var rows = request.Node.Store.Read();
         var now = request.Node.Consensus.Clock.GetUtcNow();
-        var floor = age is null ? revision : HeldHistory.FloorOf(rows, new RetentionPolicy(age, null), now);
-        if (!isForced && floor > rows.Position.Revision && ReaderNames(request.Node, rows) is [_, ..] names)
+        var floor = age is null ? revision : HeldHistory.FloorOf(rows, new RetentionPolicy(age, Revisions: null), now);
+
+        // A floor in the future raises the revision, which drops all history. Subscriptions can't survive that.
+        if (!isForced && floor > rows.Position.Revision && SubscriptionNames(request.Node, rows) is [_, ..] names)
         {
             return Plan.Reject(
                 new Problem(
@@ -97,7 +101,9 @@ internal sealed class HistoryCompaction(long revision, TimeSpan? age, bool raise
             );
         }
 
-        (floor, _heldBy) = isForced ? new HeldHistory(floor, []) : LimitByHolds(request.Node, rows, floor);
+        (floor, _heldBy) = isForced ? new HeldHistory(floor, HeldBy: []) : LimitByHolds(request.Node, rows, floor);
+
+        // The floor of a new cluster may be 0, but the lowest valid one is 1.
         return Plan.Propose(EntryCodec.EncodeTransaction(Compaction.Of(Math.Max(1, floor), raises)));
     }
 
@@ -113,6 +119,6 @@ internal sealed class HistoryCompaction(long revision, TimeSpan? age, bool raise
             _ => throw new InvariantException($"no answer for {outcome}"),
         };
 
-    private static List<string> ReaderNames(NodeServices node, IRowReader rows) =>
+    private static List<string> SubscriptionNames(NodeServices node, IRowReader rows) =>
         [.. node.HistoryHolders.SelectMany(holder => holder.HoldsIn(rows)).Select(hold => hold.Name)];
 }

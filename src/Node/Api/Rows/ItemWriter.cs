@@ -20,6 +20,7 @@ internal static class ItemWriter
     public static Row Format(Row row, RowForm form, bool keysOnly)
     {
         var value = keysOnly ? default : form.ValueOf(row);
+        // Avoid copying the row if formatting has not changed its value.
         return value.Equals(row.Value) ? row : row with { Value = value };
     }
 
@@ -53,6 +54,7 @@ internal static class ItemWriter
         if (row.Lease > 0)
         {
             ExactJson.WriteId(json, "lease", row.Lease);
+            // A row on a lease expires with it. LeaseTimes has the leases' remaining milliseconds, if they are known.
             ttlMs ??= form.LeaseTimes is { } times && times.TryGetValue(row.Lease, out var known) ? known : null;
         }
 

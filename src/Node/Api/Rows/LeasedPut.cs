@@ -15,6 +15,7 @@ internal sealed class LeasedPut(
     Precondition when
 ) : PlainWrite(Encode(table, key, value, contentType, lease, when))
 {
+    // The lease is 0 if the put creates its own.
     private readonly (string Table, byte[] Key, long Lease) _row = (table, key, lease.Id);
 
     /// <inheritdoc/>
@@ -36,7 +37,7 @@ internal sealed class LeasedPut(
                     Rejections.Precondition(
                         request.Options,
                         outcome.Revision,
-                        found.Rows is [var row] ? row.Revision : 0
+                        rowRevision: found.Rows is [var row] ? row.Revision : 0
                     )
                 );
             default:
@@ -56,14 +57,15 @@ internal sealed class LeasedPut(
         Precondition when
     )
     {
-        // If the condition fails, the response needs the row's revision but not its value.
+        // If the condition fails, the response needs the row's revision but not its value. So read it as a range of
+        // keys, which ends at the next possible key.
         var found = new Operation.Range(table, key, (byte[])[.. key, 0], Limit: 1, KeysOnly: true);
         return EntryCodec.EncodeTransaction(
             new Transaction(
-                [],
-                Condition.From(table, key, when) is { } condition ? [condition] : [],
-                [new Operation.Put(table, key, value, contentType, lease)],
-                [found]
+                Requires: [],
+                If: Condition.From(table, key, when) is { } condition ? [condition] : [],
+                Then: [new Operation.Put(table, key, value, contentType, lease)],
+                Else: [found]
             )
         );
     }

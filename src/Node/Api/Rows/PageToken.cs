@@ -23,7 +23,9 @@ internal readonly record struct PageToken(long Revision, ulong Query, ReadOnlyMe
 {
     private const byte Format = 1;
     private const byte FormatOfLongKeys = 2;
-    private const int HeaderLength = 1 + 8 + 8;
+    private const int RevisionOffset = 1;
+    private const int QueryOffset = RevisionOffset + sizeof(long);
+    private const int HeaderLength = QueryOffset + sizeof(ulong);
     private const int ChecksumLength = 6;
     private const int ShortenedKeyLength = 1000;
     private const int MaxLength = HeaderLength + FieldLimits.MaximumKeyLength + ChecksumLength;
@@ -61,6 +63,9 @@ internal readonly record struct PageToken(long Revision, ulong Query, ReadOnlyMe
     {
         token = default;
         Span<byte> bytes = stackalloc byte[MaxLength + 3];
+
+        // The decoder would accept white space and padding. After decoding, the token must have a key and a known
+        // format. With a shortened key, its length is fixed.
         if (
             text.Length > Base64Url.GetEncodedLength(MaxLength)
             || text.AsSpan().ContainsAny(" \t\r\n=")
@@ -86,8 +91,8 @@ internal readonly record struct PageToken(long Revision, ulong Query, ReadOnlyMe
 
         var isShortened = bytes[0] == FormatOfLongKeys;
         token = new PageToken(
-            BinaryPrimitives.ReadInt64BigEndian(bytes[1..]),
-            BinaryPrimitives.ReadUInt64BigEndian(bytes[9..]),
+            BinaryPrimitives.ReadInt64BigEndian(bytes[RevisionOffset..]),
+            BinaryPrimitives.ReadUInt64BigEndian(bytes[QueryOffset..]),
             bytes[(isShortened ? HeaderLength + Hash128.Length : HeaderLength)..(length - ChecksumLength)].ToArray()
         )
         {
@@ -104,15 +109,15 @@ internal readonly record struct PageToken(long Revision, ulong Query, ReadOnlyMe
         return Hash128.Read(hash);
     }
 
-    /// <inheritdoc/>
+    /// <summary>Encodes the token as the text that clients get.</summary>
     public override string ToString()
     {
         var isLong = IsShortened || Key.Length > FieldLimits.MaximumKeyLength;
         var key = isLong ? Key[..ShortenedKeyLength] : Key;
         Span<byte> bytes = stackalloc byte[HeaderLength + (isLong ? Hash128.Length : 0) + key.Length + ChecksumLength];
         bytes[0] = isLong ? FormatOfLongKeys : Format;
-        BinaryPrimitives.WriteInt64BigEndian(bytes[1..], Revision);
-        BinaryPrimitives.WriteUInt64BigEndian(bytes[9..], Query);
+        BinaryPrimitives.WriteInt64BigEndian(bytes[RevisionOffset..], Revision);
+        BinaryPrimitives.WriteUInt64BigEndian(bytes[QueryOffset..], Query);
         if (isLong)
         {
             (KeyHash ?? HashOf(Key.Span)).Write(bytes[HeaderLength..]);

@@ -55,10 +55,14 @@ internal sealed record RangeQuery
             }
             : Range with
             {
+                // A key followed by a zero byte is the lowest key after it.
                 Start = Range.Clamp((byte[])[.. key.Span, 0]),
             };
 
-    /// <summary>Whether a page of this query may have ended with a token.</summary>
+    /// <summary>
+    /// Whether a token can come from this query: it has the query's hash, and its key is in the range. A token has only
+    /// the beginning of a very long key, and that beginning may sort before the range's start.
+    /// </summary>
     public bool Accepts(PageToken page) =>
         page.Query == Hash
         && (Range.Contains(page.Key.Span) || (page.IsShortened && Range.Start.Span.StartsWith(page.Key.Span)));

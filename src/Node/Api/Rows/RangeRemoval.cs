@@ -40,10 +40,11 @@ internal abstract class RangeRemoval(string table, KeyRange range) : Write
             }
         );
 
-    /// <inheritdoc/>
+    /// <summary>Chooses between a clearing and the removal one by one, and encodes the transaction.</summary>
     public sealed override Plan Prepare(RequestContext request)
     {
         var store = request.Node.Store;
+        // Null means few rows, or that the size is not needed because a clearing is not possible.
         var known = _usesOlderFormat ? null : Measure(store, table, range);
         var usesClearing = known is not null || (!_usesOlderFormat && NeedsClearing(store));
         return Plan.Propose(
@@ -56,7 +57,10 @@ internal abstract class RangeRemoval(string table, KeyRange range) : Write
     /// <summary>Whether even few rows must be removed together.</summary>
     protected virtual bool NeedsClearing(IStateMachine store) => false;
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Called when some member can't apply a clearing. Switches to the removal one by one, and returns true if the
+    /// write is to be prepared again.
+    /// </summary>
     public sealed override bool TryUseOlderFormat()
     {
         if (_usesOlderFormat)
@@ -74,6 +78,7 @@ internal abstract class RangeRemoval(string table, KeyRange range) : Write
         KnownSize counted;
         using (var rows = store.Read())
         {
+            // Count only up to one row beyond the limit at first. If that has not reached the end, count all below.
             var first = rows.SizeOf(table, range, MaxRowsOneByOne + 1);
             if (first is { Rows: <= MaxRowsOneByOne, Bytes: <= MaxBytesOneByOne })
             {

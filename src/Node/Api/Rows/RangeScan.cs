@@ -29,7 +29,9 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
     /// <summary>How the rows are formatted.</summary>
     public RowForm Form => _form;
 
-    /// <summary>The first slice.</summary>
+    /// <summary>
+    /// The first slice. It covers <c>Rest</c>: the keys after the page token, or without one the entire range.
+    /// </summary>
     public Slice First =>
         new(_query.Rest, _query.Limit ?? long.MaxValue, LastKey: default, HasMore: false, IsEnd: false);
 
@@ -37,11 +39,13 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
     /// <returns>Why the rows can't be read; null when they can.</returns>
     public Problem? Begin(RequestContext request, IRowReader view)
     {
+        // The revision must be readable, the table must exist, and the memory for long reads must not be used up.
         if ((read.CheckHistory(view) ?? Bind(request, view) ?? Rejections.OfWaitingRows(request.Node)) is { } rejected)
         {
             return rejected;
         }
 
+        // A page token has only the start of a very long key, so look up the complete key.
         if (_query.After is { IsShortened: true } page)
         {
             _query = _query with { After = page.Complete(view, _query.Table) };
@@ -56,9 +60,12 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
         // The pace makes a long scan yield its thread to other reads now and then.
         var pace = request.BeginRead();
         var count = 0L;
+        // The meter charges the bytes that are read to the caller's limits.
         using var meter = new ReadMeter(request);
         using (view)
         {
+            // The cheapest way that works is used: the count index, counting keys in steps, or reading each row for the
+            // filter.
             if (_filter is null && view.CountFromIndex(_query.Table, _query.Range, revision) is { } all)
             {
                 count = all;
@@ -69,6 +76,7 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
                 long step;
                 do
                 {
+                    // The read has used up its time on this thread.
                     if (pace.IsLate)
                     {
                         await pace.YieldAsync(request.Aborted);
@@ -102,6 +110,7 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
     /// Finds the token of the next page before this page is written. A response of JSON lines can carry it only in a
     /// header, which is sent first.
     /// </summary>
+    /// <returns>The token; null if no row follows this page.</returns>
     public async ValueTask<string?> FindEndOfPageAsync(
         RequestContext request,
         Pace pace,
@@ -168,6 +177,7 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
             // The row does not fit into the slice's memory budget, so the next slice starts with it.
             if (matches && !rows.Write(row))
             {
+                // End is exclusive. A key followed by a zero byte is the next possible key, so this includes the row.
                 var rest = _query.Descending
                     ? slice.Range with
                     {
@@ -186,6 +196,7 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
                 left--;
             }
 
+            // This view has been used enough, so the next slice starts after this row.
             if (rows.Written >= end || meter.Bytes >= SliceBytesRead)
             {
                 return new Slice(
@@ -243,7 +254,12 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
 
     private bool Matches(Row row) => _filter is null || _filter.Accepts(_form.ValueOf(row));
 
-    /// <summary>The progress of the response: the remaining keys, and how many more rows may be written.</summary>
+    /// <summary>The progress of the response.</summary>
+    /// <param name="Range">The keys that remain to be read.</param>
+    /// <param name="Left">How many more rows may be written.</param>
+    /// <param name="LastKey">The key of the last row that was written, after which the next page starts.</param>
+    /// <param name="HasMore">Whether the limit ended the response, and another page follows.</param>
+    /// <param name="IsEnd">Whether the response is complete.</param>
     public readonly record struct Slice(
         KeyRange Range,
         long Left,

@@ -4,30 +4,38 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Removes the rows of a range.</summary>
+/// <summary>
+/// Removes the rows of a range. The base class adds the removal to <see cref="BaseTransaction"/>: row by row if there
+/// are few, otherwise all at once.
+/// </summary>
 internal sealed class RangeWrite(string table, KeyRange range) : RangeRemoval(table, range)
 {
+    // Removes a large range of a shared table in several revisions. Null for kv, which is never shared.
     private SharedRangeSteps? _steps;
 
-    /// <summary>A user-defined table must exist.</summary>
+    /// <summary>The condition of the removal: a user-defined table must exist. The table kv always does.</summary>
     protected override Transaction BaseTransaction =>
         TableName == TableNames.KeyValue
-            ? new Transaction([], [], [], [])
+            ? new Transaction(Requires: [], If: [], Then: [], Else: [])
             : new Transaction(
-                [],
+                Requires: [],
+                If:
                 [
                     Condition.OnNumber(
                         SystemTables.Tables,
                         Encoding.UTF8.GetBytes(TableName),
                         ConditionSubject.Exists,
                         Comparison.Equal,
-                        1
+                        1 // Exists is 1 for a row that exists, and 0 otherwise.
                     ),
                 ],
-                [],
-                []
+                Then: [],
+                Else: []
             );
 
+    /// <summary>
+    /// The encoded removal row by row. The table kv needs no condition, so a plain command is enough for it.
+    /// </summary>
     protected override byte[] OneByOne =>
         TableName == TableNames.KeyValue
             ? EntryCodec.EncodeTransaction(new Command.DeleteRange(TableName, Range.Start, Range.End))
@@ -49,7 +57,9 @@ internal sealed class RangeWrite(string table, KeyRange range) : RangeRemoval(ta
     public override Result Conclude(RequestContext request, Outcome outcome) =>
         outcome switch
         {
+            // The outcome of the plain command for kv.
             Outcome.Deleted deleted => new Result.RangeDeleted(deleted.Revision, deleted.Count),
+            // The condition failed, so the table does not exist.
             Outcome.Transacted { Succeeded: false } none => new Result.Rejected(
                 TableChecks.Absent(TableName) with
                 {
@@ -61,6 +71,7 @@ internal sealed class RangeWrite(string table, KeyRange range) : RangeRemoval(ta
                 when RequestRouter.Leaderless(request.Node, TableName) is { } leaderless => new Result.Rejected(
                 ReplicaRejections.NoRangeDelete(leaderless)
             ),
+            // After a removal in steps, the outcome is that of the last step only.
             Outcome.Transacted { Results: [OperationResult.RangeDeleted deleted] } transacted =>
                 new Result.RangeDeleted(transacted.Revision, deleted.Count + (_steps?.Removed ?? 0)),
             _ => throw new InvariantException($"no answer for {outcome}"),

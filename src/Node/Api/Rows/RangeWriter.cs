@@ -6,7 +6,15 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Writes rows into a response, as one JSON object with a list, or as one object per line.</summary>
+/// <summary>
+/// Writes rows into a response, as one JSON object with a list, or as one object per line. A long response is sent in
+/// parts (slices), and memory is reserved for the slice that is being written.
+/// </summary>
+/// <param name="output">The response's body.</param>
+/// <param name="asLines">Whether to write one object per line.</param>
+/// <param name="keysOnly">Whether to omit the values.</param>
+/// <param name="form">How the table's values are formatted.</param>
+/// <param name="budget">Reserves the memory for the current slice.</param>
 internal sealed class RangeWriter(
     IBufferWriter<byte> output,
     bool asLines,
@@ -20,16 +28,21 @@ internal sealed class RangeWriter(
 
     private readonly Utf8JsonWriter _json = new(output, JsonText.Options);
 
+    // The bytes of the finished lines. _json no longer counts them, because it is reset after each line.
     private long _flushed;
+
+    // The value of Written when the current slice started.
     private long _sliceStart;
 
     // From the first row with a lease on, rows are buffered here, so that one query finds the times of all their
     // leases.
     private List<Row>? _pending;
+
+    // The estimated size of the buffered rows as JSON, and their size in the worst case.
     private long _pendingBytes;
     private long _pendingMaxBytes;
 
-    /// <summary>How many bytes were written.</summary>
+    /// <summary>How many bytes were written, including an estimate for the buffered rows.</summary>
     public long Written => _flushed + _json.BytesCommitted + _json.BytesPending + _pendingBytes;
 
     /// <summary>
@@ -51,20 +64,27 @@ internal sealed class RangeWriter(
     /// <summary>
     /// Writes one row, with its remaining time if it expires. A row with a lease is buffered until that time is known.
     /// </summary>
+    /// <param name="row">The row.</param>
+    /// <param name="ttlMs">Its remaining time, in a table without a leader. Such tables have no leases.</param>
+    /// <param name="conflicts">How many other concurrent versions it has, in a table without a leader.</param>
     /// <returns>False when the slice must end before this row, because its memory budget is used up.</returns>
     public bool Write(Row row, long? ttlMs = null, int conflicts = 0)
     {
-        // The table's defaults can make a short row long.
+        // Format before measuring, because the table's defaults can make a short row long.
         row = ItemWriter.Format(row, form, keysOnly);
         // Reserve for the worst case, in which every byte of text must be escaped.
         var maxBytes =
             (ResponseSlice.MaxEscapedBytes * (ItemBytes + row.Key.Length + (row.ContentType?.Length ?? 0L)))
             + ((form.IsJson ? 1L : ResponseSlice.MaxEscapedBytes) * row.Value.Length);
-        if (!budget.TryAdd(Written - _sliceStart - _pendingBytes + _pendingMaxBytes, maxBytes))
+
+        // In the slice so far, the buffered rows count with their worst case instead of their estimate.
+        var sliceBytes = Written - _sliceStart - _pendingBytes + _pendingMaxBytes;
+        if (!budget.TryAdd(sliceBytes, maxBytes))
         {
             return false;
         }
 
+        // Once a row is buffered, those without a lease are buffered too, so that the rows stay in order.
         if (row.Lease == 0 && _pending is null)
         {
             WriteNow(row, ttlMs, conflicts);
@@ -127,7 +147,7 @@ internal sealed class RangeWriter(
     private void EndLine()
     {
         _json.Flush();
-        _flushed += _json.BytesCommitted + 1;
+        _flushed += _json.BytesCommitted + "\n"u8.Length;
         _json.Reset();
         output.Write("\n"u8);
     }

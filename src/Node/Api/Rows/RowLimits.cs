@@ -12,7 +12,7 @@ internal static class RowLimits
     public const int MaxImportedRow = 5 << 20;
 
     /// <summary>The maximum length of a put's JSON body.</summary>
-    /// <remarks>An export escapes each emoji, which makes it three times as long.</remarks>
+    /// <remarks>An export escapes each emoji as a surrogate pair, which turns 4 bytes into 12.</remarks>
     public static int MaxJsonBody(RequestContext request, bool isImport) =>
         isImport ? 3 * MaxImportedRow : request.Node.Options.MaxValue;
 
@@ -21,8 +21,8 @@ internal static class RowLimits
         isImport ? MaxImportedRow : request.Node.Options.MaxValue;
 
     /// <summary>
-    /// Rejects a row that is too long in its stored form. An imported row is first shortened by unescaping surrogate
-    /// pairs.
+    /// Rejects a row that is too long in its stored form. An imported row that is too long is first replaced by a
+    /// shorter one, with those escapes undone.
     /// </summary>
     public static Problem? Check(RequestContext request, ref byte[] row, bool isImport)
     {

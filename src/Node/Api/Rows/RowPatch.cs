@@ -20,14 +20,17 @@ internal sealed class RowPatch(string table, byte[] rowKey, JsonElement json) : 
         Deadline deadline
     )
     {
-        var patch = Transaction.Of(new Operation.Patch(TableName, rowKey, default, MustExist: true));
+        // The check is called only to record the work in the request, so its verdict is not used. An empty patch is
+        // enough for that, because the work depends on the length of the stored row.
+        var patch = Transaction.Of(new Operation.Patch(TableName, rowKey, Value: default, MustExist: true));
         _ = await WriteWorkLimits.CheckAsync(request, [patch], deadline);
         return await base.DecideAsync(request, key, deadline);
     }
 
-    /// <inheritdoc/>
+    /// <summary>Validates the patch against the table's definition, and builds the transaction.</summary>
     protected override Plan Prepare(RequestContext request, Table found, DefaultsContext moment)
     {
+        // An array is the form of a patch for tables without a leader. HasObjects is true for every table but kv.
         if (json.ValueKind == JsonValueKind.Array && TableNames.HasObjects(found.Name))
         {
             return Plan.Reject(
@@ -40,19 +43,24 @@ internal sealed class RowPatch(string table, byte[] rowKey, JsonElement json) : 
             );
         }
 
-        var patch = new Operation.Patch(found.Name, rowKey, default, MustExist: true);
+        // Bind fills in the patch's value.
+        var patch = new Operation.Patch(found.Name, rowKey, Value: default, MustExist: true);
         if (PatchInput.Bind(found.Definition, json, moment, ref patch) is { } fault)
         {
             return Plan.Reject(Rejections.OfInput(fault));
         }
 
+        // The sets and maps of a merged row may have only so many items.
         using var rows = request.Node.Store.Read();
         return SharedLimits.CheckPatches(rows, found.Definition, [patch], SharedLimits.MaxItems) is { } tooMany
             ? Plan.Reject(Rejections.OfInput(tooMany))
             : Propose(found, rowKey, [Condition.From(found.Name, rowKey, request.Options.When)], patch);
     }
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Builds the response. <c>Succeeded</c> says whether the request's precondition held, and <c>Found</c> whether the
+    /// row existed.
+    /// </summary>
     public override Result Conclude(RequestContext request, Outcome outcome) =>
         outcome switch
         {

@@ -8,10 +8,10 @@ namespace RaftCluster.Node.Api;
 /// <summary>Inserts a JSON row under a generated key: the revision, or a UUID that the leader generates.</summary>
 internal sealed class RowPost(string table, JsonElement json, LeaseChoice lease) : TableWrite(table)
 {
-    /// <inheritdoc/>
+    /// <summary>Whether the row is attached to an existing lease. The id 0 means no lease, or a new one.</summary>
     public override bool PutsOnLease => lease.Id > 0;
 
-    /// <inheritdoc/>
+    /// <summary>Requires write access to the whole table, because the key is not known yet.</summary>
     public override Problem? Authorize(RequestContext request, Caller caller) =>
         caller.Require(Right.Write) ?? RequestAccess.CheckRows(request, caller, TableName, KeyRange.All, lease.Id);
 
@@ -23,6 +23,8 @@ internal sealed class RowPost(string table, JsonElement json, LeaseChoice lease)
             return Plan.Reject(Rejections.OfInput(fault));
         }
 
+        // The revision is not known yet, so such a key stays empty. The state machine fills it in when it applies the
+        // put.
         var isRevision = found.Definition.Key == TableKey.Revision;
         var key = isRevision ? [] : Encoding.ASCII.GetBytes(moment.NewUuid());
         return CheckLength(request, row) is { } tooLong
@@ -30,15 +32,15 @@ internal sealed class RowPost(string table, JsonElement json, LeaseChoice lease)
             : Propose(
                 found,
                 key,
-                [],
-                new Operation.Put(found.Name, key, row, SystemTables.ContentType, lease, isRevision)
+                conditions: [],
+                new Operation.Put(found.Name, key, row, SystemTables.ContentType, lease, KeyIsRevision: isRevision)
             );
     }
 
     /// <inheritdoc/>
     public override Result Conclude(RequestContext request, Outcome outcome) => Inserted(TableName, outcome);
 
-    /// <inheritdoc/>
+    /// <summary>The field of the request that the error names if the lease caused the failure.</summary>
     public override string? FieldOf(Outcome.Failed failed) => Rejections.LeaseField(failed);
 
     /// <summary>The result, with the generated key.</summary>
@@ -57,10 +59,10 @@ internal sealed class RowPost(string table, JsonElement json, LeaseChoice lease)
 /// <summary>Inserts arbitrary bytes under a UUID that the leader generates.</summary>
 internal sealed class ValuePost(string table, byte[] value, string? contentType, LeaseChoice lease) : TableWrite(table)
 {
-    /// <inheritdoc/>
+    /// <summary>Whether the row is attached to an existing lease. The id 0 means no lease, or a new one.</summary>
     public override bool PutsOnLease => lease.Id > 0;
 
-    /// <inheritdoc/>
+    /// <summary>Requires write access to the whole table, because the key is not known yet.</summary>
     public override Problem? Authorize(RequestContext request, Caller caller) =>
         caller.Require(Right.Write) ?? RequestAccess.CheckRows(request, caller, TableName, KeyRange.All, lease.Id);
 
@@ -68,12 +70,12 @@ internal sealed class ValuePost(string table, byte[] value, string? contentType,
     protected override Plan Prepare(RequestContext request, Table found, DefaultsContext moment)
     {
         var key = Encoding.ASCII.GetBytes(moment.NewUuid());
-        return Propose(found, key, [], new Operation.Put(found.Name, key, value, contentType, lease));
+        return Propose(found, key, conditions: [], new Operation.Put(found.Name, key, value, contentType, lease));
     }
 
     /// <inheritdoc/>
     public override Result Conclude(RequestContext request, Outcome outcome) => RowPost.Inserted(TableName, outcome);
 
-    /// <inheritdoc/>
+    /// <summary>The field of the request that the error names if the lease caused the failure.</summary>
     public override string? FieldOf(Outcome.Failed failed) => Rejections.LeaseField(failed);
 }

@@ -8,20 +8,25 @@ namespace RaftCluster.Node.Api;
 /// <summary>Puts a JSON row under a key that the caller gives.</summary>
 internal sealed class RowPut(string table, byte[] key, JsonElement json, LeaseChoice lease) : TableWrite(table)
 {
-    /// <summary>The digits of a key that is a revision.</summary>
+    /// <summary>The length of a generated key: a revision, padded with zeros.</summary>
     private const int RevisionDigits = 19;
 
     /// <summary>Whether the row comes from an export.</summary>
     public bool IsImport { get; init; }
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Whether the row goes on an existing lease. The id is 0 for no lease, and for the new lease of a TTL.
+    /// </summary>
     public override bool PutsOnLease => lease.Id > 0;
 
     /// <inheritdoc/>
     public override Problem? Authorize(RequestContext request, Caller caller) =>
         caller.Require(Right.Write) ?? RequestAccess.CheckRow(request, caller, TableName, key, lease.Id);
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Validates the row against the table's definition, and builds its transaction. <paramref name="moment"/> has the
+    /// time for default values.
+    /// </summary>
     protected override Plan Prepare(RequestContext request, Table found, DefaultsContext moment)
     {
         if (RowInput.Read(found.Definition, json, moment, out var row) is { } fault)
@@ -39,6 +44,7 @@ internal sealed class RowPut(string table, byte[] key, JsonElement json, LeaseCh
             found.Definition.Key == TableKey.Revision && !IsImport
                 ? Condition.From(found.Name, key, Precondition.Exists)
                 : null;
+        // Condition.From returns null for a precondition that accepts any row, and Propose skips nulls.
         return Propose(
             found,
             key,
@@ -47,7 +53,7 @@ internal sealed class RowPut(string table, byte[] key, JsonElement json, LeaseCh
         );
     }
 
-    /// <inheritdoc/>
+    /// <summary>Turns the transaction's outcome into the response.</summary>
     public override Result Conclude(RequestContext request, Outcome outcome)
     {
         switch (outcome)
@@ -73,7 +79,9 @@ internal sealed class RowPut(string table, byte[] key, JsonElement json, LeaseCh
         }
     }
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// The request's field to name in the error: <c>lease</c> if the put failed because of it, and otherwise null.
+    /// </summary>
     public override string? FieldOf(Outcome.Failed failed) => Rejections.LeaseField(failed);
 
     /// <summary>

@@ -20,11 +20,14 @@ internal sealed class RowWrite(byte[] key, byte[] transaction) : Write
     /// <inheritdoc/>
     public override Plan Prepare(RequestContext request) => Plan.Propose(transaction);
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Returns the transaction, so that a follower can forward just that. It is empty if the leader must check the
+    /// write's memory needs. The follower then forwards the whole request.
+    /// </summary>
     public override ReadOnlyMemory<byte> PrepareOnFollower(RequestContext request) =>
         request.Node.WriteMemoryLimits.TransactionIfForwardable(request, transaction);
 
-    /// <inheritdoc/>
+    /// <summary>Builds the response from the outcome of the applied transaction.</summary>
     public override Result Conclude(RequestContext request, Outcome outcome) =>
         outcome switch
         {

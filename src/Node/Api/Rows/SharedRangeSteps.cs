@@ -12,14 +12,14 @@ namespace RaftCluster.Node.Api;
 internal sealed class SharedRangeSteps(string table, KeyRange range)
 {
     /// <summary>A range up to this size is removed in one revision.</summary>
-    private static readonly TableSize _maxWithoutSteps = new(10_000, 16 << 20);
+    private static readonly TableSize _maxWithoutSteps = new(Rows: 10_000, Bytes: 16 << 20);
 
-    private static readonly TableSize _step = new(1_000, 4 << 20);
+    private static readonly TableSize _step = new(Rows: 1_000, Bytes: 4 << 20);
 
     /// <summary>How many rows the steps before the last one have removed.</summary>
     public long Removed { get; private set; }
 
-    /// <summary>Whether the range needs steps.</summary>
+    /// <summary>Whether the range needs steps: its table is shared, and it is too large for one revision.</summary>
     public bool AreNeeded(RequestContext request)
     {
         using var rows = request.Node.Store.Read();
@@ -30,7 +30,8 @@ internal sealed class SharedRangeSteps(string table, KeyRange range)
     /// <summary>Proposes the steps. Only the last one stores its outcome under the request's idempotency key.</summary>
     public async ValueTask<Decision> RunAsync(RequestContext request, IdempotencyOptions? key, Deadline deadline)
     {
-        // A retry must not remove what was written since the first attempt.
+        // Bring this node's rows up to date, and look for an outcome that is stored under the key. A retry gets that
+        // outcome, because it must not remove what was written since the first attempt.
         if (await Proposals.CatchUpAsync(request, key, deadline) is { } responded)
         {
             return responded;
@@ -38,6 +39,7 @@ internal sealed class SharedRangeSteps(string table, KeyRange range)
 
         for (var (rest, isFirst) = (range, true); ; isFirst = false)
         {
+            // Where this step ends; null for the last step, which removes all the rest.
             ReadOnlyMemory<byte>? end;
             using (var rows = request.Node.Store.Read())
             {
@@ -54,7 +56,7 @@ internal sealed class SharedRangeSteps(string table, KeyRange range)
                 // After the first step some rows are gone, so the error must not claim that nothing was done.
                 return isFirst || problem.Outcome == ProblemOutcome.Applied
                     ? decision
-                    : new Decision(null, PartlyRemoved(problem));
+                    : new Decision(Proposal: null, PartlyRemoved(problem));
             }
 
             if (end is null)

@@ -5,8 +5,9 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// Deletes a row outside <c>kv</c>. The log has no rows of a table without a leader, so a node that does not know of
-/// such a table yet must not report that the row is absent.
+/// Deletes a row outside <c>kv</c> through the log. The log has no rows of a table without a leader, so there such a
+/// delete always finds nothing. A node that did not know of the table when it routed the request must not report that
+/// the row is absent. It returns a retryable error instead, or leaves the request to the leader.
 /// </summary>
 internal sealed class TableRowDelete(string table, RowWrite delete) : Write
 {
@@ -29,13 +30,19 @@ internal sealed class TableRowDelete(string table, RowWrite delete) : Write
             ? Plan.Reject(TableChecks.NeedsLeader(table, "table") with { Retryable = true })
             : delete.Prepare(request);
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Returns the transaction for a follower to forward. It is empty, so that the whole request is forwarded, if the
+    /// follower does not know that the table has a leader, or if its site still awaits a new id or origin.
+    /// </summary>
     public override ReadOnlyMemory<byte> PrepareOnFollower(RequestContext request) =>
         HasLeader(request) == true && request.Node.Sites?.HasIdentity != false
             ? delete.PrepareOnFollower(request)
             : default;
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Whether a follower may respond from the outcome. If not, it forwards the whole request to the leader. It trusts
+    /// "no such row" only once it has caught up, and does not find the table to be one without a leader.
+    /// </summary>
     public override async ValueTask<bool> CanConcludeAsync(RequestContext request, Outcome outcome, Deadline deadline)
     {
         if (!FoundNoRow(outcome))
@@ -43,7 +50,8 @@ internal sealed class TableRowDelete(string table, RowWrite delete) : Write
             return true;
         }
 
-        // The table that this node knows may have been dropped, and created again without a leader.
+        // The table that this node knows may have been dropped, and created again without a leader. So catch up first,
+        // in at most half of the remaining time, which leaves the rest for forwarding.
         if (request.Node.Store.Applied.Revision < outcome.Revision)
         {
             using var catchUp = Deadline.Start(
@@ -61,11 +69,15 @@ internal sealed class TableRowDelete(string table, RowWrite delete) : Write
 
     /// <inheritdoc/>
     public override Result Conclude(RequestContext request, Outcome outcome) =>
-        // A new leader may have applied the definition only just before this entry.
+        // Check the table again: a new leader may have applied its definition only just before this entry.
         FoundNoRow(outcome) && Prepare(request).Rejection is { } rejection
             ? new Result.Rejected(rejection)
             : delete.Conclude(request, outcome);
 
+    /// <summary>
+    /// Whether the delete found no row. With a precondition, that is a rejection with the row revision 0. For a
+    /// replayed request, the stored first outcome counts.
+    /// </summary>
     private static bool FoundNoRow(Outcome outcome) =>
         ((outcome as Outcome.Replayed)?.First ?? outcome) is Outcome.Absent or Outcome.Rejected { RowRevision: 0 };
 

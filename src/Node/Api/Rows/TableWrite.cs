@@ -21,7 +21,8 @@ internal abstract class TableWrite(string table) : Write
 
         if (found.Definition.Leaderless is not null)
         {
-            // The table was created without a leader while this request was on its way.
+            // The table was created without a leader while this request was on its way. A retry is routed to its
+            // replicas.
             return Plan.Reject(TableChecks.NeedsLeader(table, "table") with { Retryable = true });
         }
 
@@ -36,7 +37,7 @@ internal abstract class TableWrite(string table) : Write
 
     /// <summary>
     /// Builds a transaction that requires an unchanged table definition, and applies one operation if the conditions
-    /// hold. Otherwise it reads the row's revision, for the error.
+    /// hold. Otherwise it reads the row's revision, for the error. Null conditions are skipped.
     /// </summary>
     protected static Plan Propose(
         Table found,
@@ -54,13 +55,14 @@ internal abstract class TableWrite(string table) : Write
             }
         }
 
+        // The range from the key to the key plus a zero byte contains exactly that row.
         return Plan.Propose(
             EntryCodec.EncodeTransaction(
                 new Transaction(
-                    found.Requirement is { } requirement ? [requirement] : [],
-                    [.. when],
-                    [operation],
-                    when.Count == 0
+                    Requires: found.Requirement is { } requirement ? [requirement] : [],
+                    If: [.. when],
+                    Then: [operation],
+                    Else: when.Count == 0
                         ? []
                         : [new Operation.Range(found.Name, key, (byte[])[.. key.Span, 0], Limit: 1, KeysOnly: true)]
                 )

@@ -14,6 +14,9 @@ internal sealed class UntypedPut(string table, byte[] key, Func<string, Write> p
     /// <summary>The media type that curl sends by default.</summary>
     public const string Form = "application/x-www-form-urlencoded";
 
+    /// <summary>
+    /// The put to which all calls are delegated. <see cref="Prepare"/> replaces it once the row's type is known.
+    /// </summary>
     private Write _put = put(Form);
 
     /// <inheritdoc/>

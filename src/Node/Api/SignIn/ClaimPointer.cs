@@ -18,6 +18,7 @@ internal sealed record ClaimPointer(string Text, ImmutableArray<string> Segments
         var segments = text.StartsWith('/') ? text[1..].Split('/') : [text];
         return segments.All(IsValid) ? new(text, [.. segments.Select(Unescape)]) : null;
 
+        // A ~ must start one of the two escapes: ~0 for ~, or ~1 for /. Only the short form can contain a bare /.
         static bool IsValid(string segment) =>
             segment.Length > 0
             && !segment.Contains('/', StringComparison.Ordinal)
@@ -44,6 +45,7 @@ internal sealed record ClaimPointer(string Text, ImmutableArray<string> Segments
         };
     }
 
+    /// <summary>A member of an object, or an element of an array by its index; undefined if there is none.</summary>
     private static JsonElement Child(JsonElement parent, string name) =>
         parent.ValueKind switch
         {

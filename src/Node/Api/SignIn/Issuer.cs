@@ -6,8 +6,9 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// An issuer as it is stored in <see cref="SystemTables.Issuers"/>. The row has the fetched keys, so all nodes accept
-/// the same JWTs, and a restart needs no provider.
+/// An issuer (an identity provider whose JWTs the cluster accepts) as it is stored in
+/// <see cref="SystemTables.Issuers"/>. The row has the fetched keys, so all nodes accept the same JWTs, and a restart
+/// needs no provider.
 /// </summary>
 /// <param name="Name">Its name.</param>
 /// <param name="Definition">What the administrator specified.</param>
@@ -49,6 +50,7 @@ internal sealed record Issuer(string Name, IssuerDefinition Definition, KeySet K
             json.WriteStartObject("definition");
             Definition.WriteMembers(json);
             json.WriteEndObject();
+            // Keys that the administrator specified are already in the definition.
             if (Definition.Keys is null)
             {
                 json.WritePropertyName("fetched");
@@ -63,7 +65,10 @@ internal sealed record Issuer(string Name, IssuerDefinition Definition, KeySet K
             json.WriteEndObject();
         });
 
-    /// <summary>Encodes the transaction that stores it. One that was read from a row replaces only that row.</summary>
+    /// <summary>
+    /// Encodes the transaction that stores it. If it was read from a row, the write applies only if that row is
+    /// unchanged.
+    /// </summary>
     public byte[] EncodePut()
     {
         var key = Encoding.UTF8.GetBytes(Name);
@@ -75,7 +80,7 @@ internal sealed record Issuer(string Name, IssuerDefinition Definition, KeySet K
             Comparison.Equal,
             Revision
         );
-        var transaction = new Transaction([], Revision == 0 ? [] : [isUnchanged], [put], []);
+        var transaction = new Transaction(Requires: [], If: Revision == 0 ? [] : [isUnchanged], Then: [put], Else: []);
         return EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfIssuers, transaction);
     }
 }

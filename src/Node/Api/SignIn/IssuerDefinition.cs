@@ -36,12 +36,13 @@ internal sealed record IssuerDefinition(
     /// <summary>Parses a definition.</summary>
     public static ValidationError? Parse(JsonElement json, out IssuerDefinition definition)
     {
+        // The definition keeps the element, so it must outlive the caller's document.
         json = json.Clone();
         var reader = new ObjectReader(json);
         definition = new(
             RequiredText("issuer"),
             RequiredText("audience"),
-            reader.Parse<KeySet?>("keys", KeySet.Parse!, null),
+            reader.Parse<KeySet?>("keys", KeySet.Parse!, absent: null),
             reader.Text("keysUrl"),
             reader.Text("ca"),
             reader.List<IssuerRule>("rules", min: 0, MaxRules, IssuerRule.Parse),
@@ -57,6 +58,7 @@ internal sealed record IssuerDefinition(
             );
         }
 
+        // Mark these as read, because End rejects every member that was not.
         Array.ForEach(_readOnlyMembers, name => reader.Optional(name));
         reader.End();
         return reader.Fault;

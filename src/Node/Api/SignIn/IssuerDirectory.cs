@@ -4,10 +4,13 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>The issuers at one moment.</summary>
+/// <summary>The issuers (identity providers whose JWTs are accepted) at one moment.</summary>
 /// <param name="Index">The log index at which they were read.</param>
 /// <param name="All">The issuers, ordered by name.</param>
-/// <param name="TokenNames">The names of the tokens that look like the name of an issuer's subject.</param>
+/// <param name="TokenNames">
+/// The names of the tokens that have the form <c>ISSUER:SUBJECT</c>. A JWT with such a name is rejected, because quotas
+/// and the audit log know a caller only by its name.
+/// </param>
 internal sealed record IssuerSnapshot(long Index, ImmutableArray<Issuer> All, IReadOnlySet<string> TokenNames)
 {
     /// <summary>Finds an issuer by its name.</summary>
@@ -38,15 +41,21 @@ internal sealed class IssuerDirectory(IStateMachine store)
     public const int MaxIssuers = 64;
 
     private readonly Lock _gate = new();
-    private volatile IssuerSnapshot _snapshot = new(-1, [], ImmutableHashSet<string>.Empty);
 
-    /// <summary>The issuers as the local rows have them now.</summary>
+    // The index -1 is below every real one, so the first use reads the rows.
+    private volatile IssuerSnapshot _snapshot = new(Index: -1, [], ImmutableHashSet<string>.Empty);
+
+    /// <summary>
+    /// The issuers as the local rows have them now. <c>AccessIndex</c> is a log index after which no token or issuer
+    /// has changed, so a snapshot from that index or a later one is still current.
+    /// </summary>
     public IssuerSnapshot Current => _snapshot is var known && known.Index >= store.AccessIndex ? known : Reload();
 
     private IssuerSnapshot Reload()
     {
         lock (_gate)
         {
+            // Another thread may have reloaded while this one waited for the lock.
             if (_snapshot.Index >= store.AccessIndex)
             {
                 return _snapshot;
@@ -64,6 +73,7 @@ internal sealed class IssuerDirectory(IStateMachine store)
         }
     }
 
+    /// <summary>Parses an issuer's row, or reuses the parsed issuer if the row has not changed.</summary>
     private Issuer Parse(Row row) =>
         _snapshot.Named(Encoding.UTF8.GetString(row.Key.Span)) is { } known && known.Revision == row.Revision
             ? known

@@ -4,9 +4,9 @@ using RaftCluster.Node.Core.Tables;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>A rule of an issuer: the right that a JWT with certain claims gets.</summary>
+/// <summary>A rule of an issuer (an identity provider): the right that a JWT with certain claims gets.</summary>
 /// <param name="Right">The right.</param>
-/// <param name="On">The rows that the right is limited to; empty for all rows.</param>
+/// <param name="On">The rows that the right is limited to, such as <c>notes/{sub}/</c>; empty for all rows.</param>
 /// <param name="When">The claims that the JWT must have, each with a value that it must be or contain.</param>
 internal sealed record IssuerRule(
     Right Right,

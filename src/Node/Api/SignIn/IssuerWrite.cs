@@ -4,21 +4,26 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// Defines an issuer, or replaces the one with the same name. It is stored even if its provider is down, so that a
-/// subject can be denied at any time.
+/// Defines an issuer (an identity provider whose JWTs the cluster accepts), or replaces the one with the same name. It
+/// is stored even if its signing keys can't be fetched, so that a user can be locked out while the provider is down.
 /// </summary>
 internal sealed class IssuerWrite(string name, IssuerDefinition definition) : Write
 {
     private FetchedKeys? _fetched;
-    private Issuer _issuer = new(name, definition, KeySet.Empty, null);
+    private Issuer _issuer = new(name, definition, KeySet.Empty, Error: null);
 
-    /// <summary>Rejects an administrator that could outlive its own expiry by signing JWTs.</summary>
+    /// <summary>
+    /// Rejects a caller whose own access expires. It could otherwise define an issuer with its own signing key, and so
+    /// keep access after that time.
+    /// </summary>
     public static Problem? CheckCaller(Caller? caller) =>
         caller?.Expires is null
             ? null
             : new Problem(ProblemCode.Forbidden, $"'{caller.Name}' has an end date, so it can't define an issuer");
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Fetches the provider's signing keys, and then proposes the write, which calls <see cref="Prepare"/>.
+    /// </summary>
     public override async ValueTask<Decision> DecideAsync(
         RequestContext request,
         IdempotencyOptions? key,
@@ -26,11 +31,16 @@ internal sealed class IssuerWrite(string name, IssuerDefinition definition) : Wr
     )
     {
         var keys = request.Node.IssuerKeys;
+
+        // The fetch gets half of the remaining time, so that the write can still be stored if the provider hangs.
         _fetched ??= await keys.Fetcher.FetchAsync(definition, deadline.Remaining / 2, deadline.Token);
 
-        // Each holder is limited by its own deadline.
+        // Check and propose one definition at a time, so that no two issuers get the same "iss" claim. This wait needs
+        // no timeout, because each request ahead of it ends at its own deadline.
         using (await keys.Definitions.AcquireAsync("", cost: 1, CancellationToken.None))
         {
+            // First apply all committed writes, so that Prepare sees every issuer. CatchUpAsync returns null if that
+            // succeeded.
             return await Proposals.CatchUpAsync(request, key: null, deadline)
                 ?? await base.DecideAsync(request, key, deadline);
         }
@@ -41,8 +51,10 @@ internal sealed class IssuerWrite(string name, IssuerDefinition definition) : Wr
     {
         var issuers = request.Node.IssuerKeys.Issuers.Current;
         var old = issuers.Named(name);
+
+        // If the fetch has failed, the old keys stay valid, but only if they came from the same place.
         var known = old?.Definition.FetchesLike(definition) == true ? old.Keys : KeySet.Empty;
-        _issuer = new Issuer(name, definition, known, null).After(_fetched!.Value);
+        _issuer = new Issuer(name, definition, known, Error: null).After(_fetched!.Value);
         if (issuers.OfIss(definition.Iss) is { } other && other.Name != name)
         {
             var detail = $"the issuer '{other.Name}' already stands for '{definition.Iss}': add the rules there";

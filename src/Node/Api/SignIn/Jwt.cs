@@ -21,7 +21,10 @@ internal sealed record Jwt(string Text, JsonElement Header, JsonElement Claims)
     // The library's cache would retain the keys that an issuer has dropped.
     private static readonly CryptoProviderFactory _crypto = new() { CacheSignatureProviders = false };
 
-    /// <summary>Whether a token has three parts, of which the first may be a JSON object in base64.</summary>
+    /// <summary>
+    /// Whether a token has three parts, of which the first may be a JSON object in base64. There, an object starts with
+    /// <c>ey</c>, or with <c>ew</c> if a line break or a tab follows its brace.
+    /// </summary>
     public static bool LooksLikeOne(ReadOnlySpan<char> token) =>
         token is ['e', 'y' or 'w', ..] && token.Count('.') == 2;
 
@@ -46,11 +49,14 @@ internal sealed record Jwt(string Text, JsonElement Header, JsonElement Claims)
 
     /// <summary>Whether <c>aud</c> is or contains an audience.</summary>
     public bool IsFor(string audience) =>
-        new ClaimPointer("aud", ["aud"])
+        new ClaimPointer(Text: "aud", Segments: ["aud"])
             .ValuesIn(Claims)
             .Any(value => value.ValueKind == JsonValueKind.String && value.ValueEquals(audience));
 
-    /// <summary>The time in a claim such as <c>exp</c>; null if it is missing or not a number.</summary>
+    /// <summary>
+    /// The time in a claim such as <c>exp</c>, which is in seconds since 1970; null if it is missing or not a number.
+    /// It is clamped, so that no number causes an exception.
+    /// </summary>
     public DateTimeOffset? TimeOf(string claim) =>
         Claims.Member(claim) is { ValueKind: JsonValueKind.Number } number && number.TryGetDouble(out var seconds)
             ? DateTimeOffset.FromUnixTimeMilliseconds(
@@ -74,7 +80,8 @@ internal sealed record Jwt(string Text, JsonElement Header, JsonElement Claims)
         };
 #pragma warning restore CA5404
 
-        // Without a configuration manager, the library never waits.
+        // The library is asynchronous only to fetch keys through a configuration manager. It has none here, so the task
+        // is already complete.
         return _handler.ValidateTokenAsync(Text, parameters) is { IsCompletedSuccessfully: true, Result.IsValid: true };
     }
 }

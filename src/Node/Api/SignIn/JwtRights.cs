@@ -22,6 +22,7 @@ internal static class JwtRights
     {
         var name = $"{issuer.Name}:{claims.Text("sub")}";
         var rules = issuer.Definition.Rules.Where(rule => rule.Matches(claims)).ToList();
+        // A rule without scopes (On) gives its right on all rows.
         var onAllRows =
             rules.Where(static rule => rule.On.IsEmpty).Max(static rule => (Right?)rule.Right) ?? Right.None;
         HashSet<string> ignored = [];
@@ -34,9 +35,12 @@ internal static class JwtRights
             (_, 0, Right.None) => $"its claims give no scope: {ignored.First()}",
             _ => null,
         };
+
+        // The caller with only its right on all rows, which may be none. The rights on scopes are added to it below.
         var unlimited = new Caller(name, onAllRows, [])
         {
-            // A renewed JWT may have other scopes, and its retries must still find their outcomes.
+            // Idempotency keys are stored under the name, not under the scopes: a renewed JWT may have other scopes,
+            // and its retries must still find their outcomes.
             OutcomeOwner = name,
             Expires = expires,
             Issuer = issuer.Name,
@@ -46,6 +50,7 @@ internal static class JwtRights
         return whyNoRights is null ? Combine(unlimited, readable, writable) : Limited(unlimited, Right.None, []);
 
         // A rule with the role write also allows reading. A rule that is covered by one for all rows adds nothing.
+        // One scope more than the maximum is enough to detect that there are too many.
         ImmutableArray<Scope> ScopesOf(Right right) =>
             [
                 .. rules
@@ -57,6 +62,10 @@ internal static class JwtRights
             ];
     }
 
+    /// <summary>
+    /// Adds the rights on scopes to the right on all rows. A caller has one right and one list of scopes. If it may
+    /// read more than it may write, its <c>Reader</c> is a second caller, for the requests that only read.
+    /// </summary>
     private static Caller Combine(Caller unlimited, ImmutableArray<Scope> readable, ImmutableArray<Scope> writable)
     {
         if (readable.IsEmpty)
@@ -70,11 +79,13 @@ internal static class JwtRights
         }
 
         var writer = Limited(unlimited, Right.Write, writable);
+        // It may write its scopes, and read all rows.
         if (unlimited.Right == Right.Read)
         {
             return writer with { Reader = unlimited with { Limits = writer.Limits } };
         }
 
+        // Every writable scope is also readable, so equal lengths mean equal lists.
         return readable.Length == writable.Length
             ? writer
             : writer with
@@ -83,7 +94,10 @@ internal static class JwtRights
             };
     }
 
-    /// <summary>The caller with a right on some rows. Only rules for all rows give it capabilities.</summary>
+    /// <summary>
+    /// The caller with a right on some rows. A right on scopes includes no capabilities (monitoring, leases,
+    /// subscriptions), so <c>Without</c> lists all that its right on all rows does not give it.
+    /// </summary>
     private static Caller Limited(Caller unlimited, Right right, ImmutableArray<Scope> scopes) =>
         unlimited.LimitedTo(right, scopes) with
         {

@@ -16,7 +16,7 @@ internal readonly record struct FetchedKeys(KeySet? Keys, string? Failure);
 /// Fetches the public keys of an issuer. It connects only where the allow list permits, follows no redirect, uses no
 /// proxy, and sends no credentials.
 /// </summary>
-/// <param name="allowed">What the node's option allows.</param>
+/// <param name="allowed">The hosts from which keys may be fetched.</param>
 /// <param name="time">The clock.</param>
 internal sealed class KeyFetcher(HostAllowList allowed, TimeProvider time)
 {
@@ -29,6 +29,7 @@ internal sealed class KeyFetcher(HostAllowList allowed, TimeProvider time)
     public static TimeSpan Timeout { get; } = TimeSpan.FromSeconds(5);
 
     /// <summary>Rejects a definition that can never have a key, without connecting anywhere.</summary>
+    /// <returns>The error; null if the definition is usable.</returns>
     public Problem? Check(IssuerDefinition issuer)
     {
         if (issuer.Keys is { } given)
@@ -41,6 +42,7 @@ internal sealed class KeyFetcher(HostAllowList allowed, TimeProvider time)
             return Problem.Malformed("ca", "ca has no certificate in PEM form");
         }
 
+        // Without keysUrl, the fetch starts at the issuer's own URL, the value of iss.
         var field = issuer.KeysUrl is null ? "issuer" : "keysUrl";
         var error = UrlOf(issuer.KeysUrl ?? issuer.Iss) is { } url ? allowed.Validate(url) : "it is not an https URL";
         return error is null ? null : Problem.Malformed(field, $"{field} needs a fetch, or else keys: {error}");
@@ -54,7 +56,7 @@ internal sealed class KeyFetcher(HostAllowList allowed, TimeProvider time)
     {
         if (issuer.Keys is { } given)
         {
-            return new(given, null);
+            return new(given, Failure: null);
         }
 
         using var limit = new TimeLimit(timeout < Timeout ? timeout : Timeout, time, cancellation);
@@ -63,15 +65,16 @@ internal sealed class KeyFetcher(HostAllowList allowed, TimeProvider time)
         {
             var url = issuer.KeysUrl ?? await DiscoverAsync(http, issuer.Iss, limit.Token);
             return KeySet.Parse(await GetAsync(http, url, limit.Token), out var keys) is { } fault
-                ? new(null, $"{Jwt.Quote(url)} {fault.Detail}")
-                : new(keys, null);
+                ? new(Keys: null, $"{Jwt.Quote(url)} {fault.Detail}")
+                : new(keys, Failure: null);
         }
         catch (FetchException failed)
         {
-            return new(null, failed.Message);
+            return new(Keys: null, failed.Message);
         }
     }
 
+    /// <summary>Finds the URL of the keys by OpenID Connect discovery.</summary>
     private static async Task<string> DiscoverAsync(HttpMessageInvoker http, string iss, CancellationToken limit)
     {
         var found = await GetAsync(http, $"{iss.TrimEnd('/')}/.well-known/openid-configuration", limit);
@@ -108,7 +111,10 @@ internal sealed class KeyFetcher(HostAllowList allowed, TimeProvider time)
         FetchException Failed(string reason) => new($"{Jwt.Quote(address)} can't be fetched: {reason}");
     }
 
-    /// <summary>Describes a failure by a text that stays the same, because each change of it is a write.</summary>
+    /// <summary>
+    /// Describes a failure by a text that is the same at each attempt. The text is stored in the issuer's row, so each
+    /// change of it costs a write.
+    /// </summary>
     private static string Explain(Exception failed) =>
         (failed.InnerException, (failed as HttpRequestException)?.HttpRequestError) switch
         {
@@ -133,13 +139,14 @@ internal sealed class KeyFetcher(HostAllowList allowed, TimeProvider time)
         {
             TrustMode = ca is null ? X509ChainTrustMode.System : X509ChainTrustMode.CustomRootTrust,
             RevocationMode = X509RevocationMode.NoCheck,
-            // The addresses in a certificate are not on the allow list.
+            // Downloads of intermediate certificates would go to addresses that bypass the allow list.
             DisableCertificateDownloads = true,
         };
         handler.SslOptions.CertificateChainPolicy.CustomTrustStore.AddRange(ReadAuthorities(ca ?? ""));
         return handler;
     }
 
+    /// <summary>Parses certificates in PEM form. The result is empty if the text is invalid.</summary>
     private static X509Certificate2Collection ReadAuthorities(string pem)
     {
         try

@@ -2,7 +2,10 @@ using RaftCluster.Node.Core.Consistency;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Fetches the keys of all issuers when this node becomes the leader, and then at an interval.</summary>
+/// <summary>
+/// Fetches the public keys of all issuers (the identity providers whose JWTs are accepted) when this node becomes the
+/// leader, and then at an interval, because providers rotate their keys.
+/// </summary>
 internal sealed class KeyRefreshLoop : IAsyncDisposable
 {
     /// <summary>The time between two rounds.</summary>
@@ -34,9 +37,10 @@ internal sealed class KeyRefreshLoop : IAsyncDisposable
         using var timer = new PeriodicTimer(Interval, node.Time);
         do
         {
+            // An issuer whose definition lists its keys has nothing to fetch.
             foreach (var issuer in node.IssuerKeys.Issuers.Current.All.Where(static one => one.Definition.Keys is null))
             {
-                // The issuer's row records a failure.
+                // The result is ignored, because a failure is recorded in the issuer's row, where an operator sees it.
                 _ = await node.IssuerKeys.RefreshAsync(issuer.Name, KeyFetcher.Timeout, cancellation);
             }
         } while (await timer.WaitForNextTickAsync(cancellation));

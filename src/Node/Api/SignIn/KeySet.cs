@@ -27,6 +27,7 @@ internal sealed record KeySet(ImmutableArray<SigningKey> Keys, string? Error)
     private const int MaxIdLength = 256;
     private const int MaxReportedKeys = 4;
 
+    /// <summary>The members of a key that are stored: its type, id and algorithm, and its RSA or EC numbers.</summary>
     private static readonly string[] _publicMembers = ["kty", "kid", "alg", "n", "e", "crv", "x", "y"];
 
     /// <summary>The algorithms that a JWT may be signed with.</summary>
@@ -36,6 +37,7 @@ internal sealed record KeySet(ImmutableArray<SigningKey> Keys, string? Error)
     public static KeySet Empty { get; } = new([], null);
 
     /// <summary>Parses a JWKS.</summary>
+    /// <returns>The error that rejects the set as a whole; otherwise null, even if keys were skipped.</returns>
     public static ValidationError? Parse(JsonElement json, out KeySet set)
     {
         set = Empty;
@@ -75,7 +77,9 @@ internal sealed record KeySet(ImmutableArray<SigningKey> Keys, string? Error)
         return null;
     }
 
-    /// <summary>Writes the usable keys as a JWKS, in an order that does not depend on the provider's.</summary>
+    /// <summary>
+    /// Writes the usable keys as a JWKS. They are sorted, so that the same keys in another order give the same bytes.
+    /// </summary>
     public void Write(Utf8JsonWriter json)
     {
         json.WriteStartObject();
@@ -95,6 +99,7 @@ internal sealed record KeySet(ImmutableArray<SigningKey> Keys, string? Error)
         json.WriteEndObject();
     }
 
+    /// <summary>Whether a key has a private part (<c>d</c>), or is a symmetric key (<c>k</c>).</summary>
     private static bool IsSecret(JsonElement jwk) => jwk.Text("d") is not null || jwk.Text("k") is not null;
 
     /// <returns>Why the key can't be used; null if it was added.</returns>
@@ -107,6 +112,7 @@ internal sealed record KeySet(ImmutableArray<SigningKey> Keys, string? Error)
             ("EC", "P-384") => ["ES384"],
             _ => [],
         };
+        // A key that names an algorithm may be used only with that one.
         algorithms = algorithms.RemoveAll(algorithm => jwk.Text("alg") is { } only && only != algorithm);
         if (algorithms.IsEmpty)
         {

@@ -21,6 +21,7 @@ internal sealed record ScopeTemplate(string Text, ImmutableArray<string> Literal
     public static string? Read(string text, out ScopeTemplate template)
     {
         template = null!;
+        // "notes/{sub}/" splits into "notes/" and "sub}/". The table's name ends at the first slash.
         var parts = text.Split('{');
         if (parts.Length > 1 && !parts[0].Contains('/', StringComparison.Ordinal))
         {
@@ -32,7 +33,8 @@ internal sealed record ScopeTemplate(string Text, ImmutableArray<string> Literal
             return $"'{text}' has more than {MaxPlaceholders} placeholders";
         }
 
-        if (parts.Where(static (part, at) => part.AsSpan().Count('}') != Math.Min(at, 1)).Any())
+        // The first part must have no closing brace, and every other part exactly one.
+        if (parts.Where(static (part, at) => part.AsSpan().Count('}') != (at == 0 ? 0 : 1)).Any())
         {
             return $"'{text}' has a brace without its partner";
         }
@@ -58,6 +60,7 @@ internal sealed record ScopeTemplate(string Text, ImmutableArray<string> Literal
         }
 
         template = new(text, [.. literals], [.. claims]);
+        // Without its placeholders, the template must be a valid scope. Scope.Read returns the error, or null.
         return text.EndsWith('*')
             ? $"'{text}' ends in *, which is not a wildcard: '{text.TrimEnd('*')}' is for every key with that prefix"
             : Scope.Read(string.Concat(literals), out _);

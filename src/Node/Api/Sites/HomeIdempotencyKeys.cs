@@ -28,7 +28,7 @@ internal sealed record HomeIdempotencyKeys(IdempotencyOptions Marker, IReadOnlyL
     /// <summary>The keys of a single write or a transaction; null when it has none.</summary>
     public static HomeIdempotencyKeys? Of(RequestContext request, ReadOnlySpan<byte> body) =>
         request.Options.IdempotencyKey is { } key && Proposals.KeyOf(request, key, request.HashOf(body)) is { } options
-            ? new(options with { Key = MarkerPrefix + options.Key }, [options.Key])
+            ? new(Marker: options with { Key = MarkerPrefix + options.Key }, OutcomeKeys: [options.Key])
             : null;
 
     /// <summary>The keys of a batch, which gets a single marker; null when no item has a key.</summary>
@@ -53,7 +53,8 @@ internal sealed record HomeIdempotencyKeys(IdempotencyOptions Marker, IReadOnlyL
     /// <summary>Whether a write with the request's key was sent to another site before. It needs no body.</summary>
     public static bool WasSent(RequestContext request)
     {
-        if (request.Options.IdempotencyKey is not { } key || Proposals.KeyOf(request, key, 0) is not { } options)
+        // The lookup uses only the key, so any hash will do.
+        if (request.Options.IdempotencyKey is not { } key || Proposals.KeyOf(request, key, hash: 0) is not { } options)
         {
             return false;
         }
@@ -85,13 +86,15 @@ internal sealed record HomeIdempotencyKeys(IdempotencyOptions Marker, IReadOnlyL
     )
     {
         var outcome = FindMarker(request.Node);
+        // route.Site is the home if that is another site. A write that stays here needs no marker.
         if (outcome is null && route.Site is not null)
         {
             // The transaction writes nothing. It fails if the definition, and so perhaps the home, has changed.
-            var marker = new Transaction([new TableRequirement(route.Table, route.DefinitionRevision)], [], [], []);
+            var requirement = new TableRequirement(route.Table, route.DefinitionRevision);
+            var marker = new Transaction(Requires: [requirement], If: [], Then: [], Else: []);
             outcome = await ProposeAsync(
                 request.Node,
-                EntryCodec.EncodeFramed(Marker, [], EntryCodec.EncodeTransaction(marker)),
+                EntryCodec.EncodeFramed(key: Marker, fences: [], EntryCodec.EncodeTransaction(marker)),
                 deadline
             );
             if (outcome is null)
@@ -102,7 +105,9 @@ internal sealed record HomeIdempotencyKeys(IdempotencyOptions Marker, IReadOnlyL
 
         return outcome switch
         {
+            // An earlier attempt has stored the marker, and First is its outcome.
             Outcome.Replayed replayed => (replayed.First.Revision, null),
+            // The key was used for a different request.
             Outcome.KeyReused => (null, Rejections.KeyReused(outcome.Revision)),
             Outcome.Failed => (
                 null,

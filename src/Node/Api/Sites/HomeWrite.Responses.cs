@@ -14,6 +14,7 @@ internal sealed partial class HomeWrite
     /// <param name="deadline">The request's deadline.</param>
     private async ValueTask ConcludeAsync(SiteRow site, HomeReply reply, Row? before, Deadline deadline)
     {
+        // IsRetryable means that the client has sent an idempotency key, so only then is a replay reported to it.
         request.IsReplayed = reply.IsReplayed && request.Options.IsRetryable;
         await (
             reply.Outcome switch
@@ -25,8 +26,9 @@ internal sealed partial class HomeWrite
                         request.Options.IsRetryable
                     )
                 ),
-                // A site of an older version compares the translated condition, which differs between attempts. So it
-                // takes a retry for another request with the same key.
+                // The client's If-Match is translated to the home's revisions, which may differ between attempts. A
+                // site of an older release (with the first page format) compares that translation, and so mistakes a
+                // retry for another request with the same key. The first attempt may have been applied.
                 HomeOutcome.KeyReused when HasEntityTags && site.Format < PageFormats.Second => request.RejectAsync(
                     OutcomeUnknown(
                         $"the site {site.Name} knows the write's key, and its version can't report the outcome",
@@ -93,6 +95,7 @@ internal sealed partial class HomeWrite
         // Otherwise the site must still have the row as this request wrote it.
         var isFormerHome = site.Name != _route.Site?.Name;
         var remote = await channel.QueryRowAsync(site, withVersion: isFormerHome, deadline);
+        // A reply's Tag is the row's revision at that site; 0 if it has no such row.
         if (remote.Tag <= 0 || remote.Tag != written.Tag)
         {
             return false;
@@ -134,7 +137,8 @@ internal sealed partial class HomeWrite
     }
 
     /// <summary>
-    /// Whether the table's initial copy is complete. Until then the link's position says nothing about this table.
+    /// Whether the table's initial copy is complete, and the link still follows the table (otherwise <c>Here</c> is 0).
+    /// Until then the link's position says nothing about this table.
     /// </summary>
     private bool FollowsTable(SiteRow link) => link.Copied.Any(copy => copy.Table == _route.Table && copy.Here != 0);
 }

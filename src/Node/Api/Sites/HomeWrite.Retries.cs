@@ -22,10 +22,12 @@ internal sealed partial class HomeWrite
                 return true;
             }
 
-            // The query is the write itself: a site that knows its key replays the outcome. Local entity tags mean
-            // nothing there and could match by chance, so they are replaced.
+            // The query is the write itself: a site that knows its idempotency key replays the outcome. Local entity
+            // tags (revisions) mean nothing there and could match by chance, so they are replaced by a condition that
+            // never holds.
             var when = HasEntityTags ? _impossibleCondition : request.Options.When;
             var reply = await channel.SendAsync(site, when, deadline);
+            // This site may have applied the write and can't say so now. The current home must not apply it again.
             if (reply.Outcome is HomeOutcome.Unsent or HomeOutcome.Unanswered or HomeOutcome.Unavailable)
             {
                 await request.RejectAsync(OutcomeUnknown($"{sent}, {reply.Why}", isRetryable: true));
@@ -46,12 +48,15 @@ internal sealed partial class HomeWrite
     private static bool HasDecided(SiteRow site, HomeReply reply) =>
         reply.Outcome switch
         {
+            // The site knows the idempotency key from a different request, which is the client's error.
             HomeOutcome.KeyReused => true,
             // The site did not write the row, so the current home may.
             HomeOutcome.NotHome => false,
-            // A site of an older version stores its rejection of the impossible condition under the key, and replays
-            // it to the next query. That says nothing about the write.
+            // The condition does not hold there. A site that knows only the first page format runs an older version,
+            // which stores its rejection of the impossible condition under the key, and replays it to the next query.
+            // That says nothing about the write.
             HomeOutcome.Unmet when site.Format < PageFormats.Second => false,
+            // The reply is final if the site has replayed the earlier outcome, or has just applied the write.
             _ => reply.IsReplayed || reply.WrittenRevision > 0,
         };
 

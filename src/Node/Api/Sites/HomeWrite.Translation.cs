@@ -25,6 +25,8 @@ internal sealed partial class HomeWrite
         var (clusterRevision, localTag, localVersion) = FindVersion(_route.Key);
         var unmet = Rejections.Precondition(request.Options, clusterRevision, localTag);
         var isIfMatch = request.Options.When.Kind == PreconditionKind.RevisionIn;
+
+        // Whether the header lists the row's local tag. If-Match accepts a listed tag, and If-None-Match rejects it.
         var namesLocalVersion = request.Options.When.Accepts(localTag) == isIfMatch;
         if (!namesLocalVersion)
         {
@@ -44,7 +46,9 @@ internal sealed partial class HomeWrite
         {
             // The home checks its own tag again, because the row may change before the write arrives.
             (true, true) => (Precondition.RevisionIn(remote.Tag), null),
+            // The home has another version than the one that the client has read.
             (true, false) => (default, ChangedAtHome(site)),
+            // If-None-Match fails if the home has the listed version, and otherwise holds.
             (false, true) => (default, unmet),
             (false, false) => (Precondition.None, null),
         };
@@ -79,6 +83,8 @@ internal sealed partial class HomeWrite
             return (0, ChangedAtHome(site));
         }
 
+        // channel.Lease is the lease that the request names. It must be the row's own, and the home's row must be on a
+        // lease too (0 means none).
         return row.Lease == channel.Lease && remote.Lease != 0 ? (remote.Lease, null) : (0, ForeignLease(site));
     }
 

@@ -27,7 +27,9 @@ namespace RaftCluster.Node.Api;
 /// <param name="isSingleRow">Whether the request is for one row rather than a transaction.</param>
 internal sealed partial class HomeWrite(RequestContext request, HomeRoute route, IHomeChannel channel, bool isSingleRow)
 {
-    /// <summary>How long a request waits for the link before it continues without it.</summary>
+    /// <summary>
+    /// How long a request waits for replication from other sites (the link) before it continues without it.
+    /// </summary>
     private static readonly TimeSpan _linkWait = TimeSpan.FromSeconds(2);
 
     private static readonly TimeSpan _pollInterval = TimeSpan.FromMilliseconds(20);
@@ -38,7 +40,8 @@ internal sealed partial class HomeWrite(RequestContext request, HomeRoute route,
     /// </summary>
     private static readonly Precondition _impossibleCondition = Precondition.RevisionIn(long.MaxValue);
 
-    // Looked up again while this site catches up.
+    // Looked up again while this site catches up. Its Site is the home if that is another site. It is null if this site
+    // is the home, or if no site can write the row now, and Rejection then says why.
     private HomeRoute _route = route;
 
     /// <summary>Whether the request's condition names revisions, which mean nothing at another site.</summary>
@@ -72,6 +75,7 @@ internal sealed partial class HomeWrite(RequestContext request, HomeRoute route,
         }
         else if (request.Options.Site == SiteChoice.Here)
         {
+            // The client has forbidden sending the request to another site.
             await request.RejectAsync(HomeIsElsewhere(site));
         }
         else
@@ -86,7 +90,8 @@ internal sealed partial class HomeWrite(RequestContext request, HomeRoute route,
     {
         using var deadline = request.StartDeadline();
         await WaitForCatchUpAsync(deadline);
-        // This site replays its own earlier outcome. It also responds if the client forbids sending the write on.
+        // Respond here if this site has stored an outcome under the idempotency key, or if the client forbids
+        // forwarding the write.
         var hasLocalOutcome = keys?.WasDecidedLocally(request.Node) == true;
         var mustNotForward = request.Options.Site == SiteChoice.Here && !_route.IsLocal;
         if (hasLocalOutcome || mustNotForward)
@@ -95,7 +100,8 @@ internal sealed partial class HomeWrite(RequestContext request, HomeRoute route,
             return;
         }
 
-        // A marker from an earlier attempt means that the write may have been applied at a site that was the home then.
+        // Before a write with an idempotency key goes to another site, a marker is stored here. If one exists already,
+        // this is a retry, and the write may have been applied at a site that was the home then.
         var (markerRevision, rejection) = keys is null
             ? default
             : await keys.FindOrStoreMarkerAsync(request, _route, deadline);
@@ -105,6 +111,7 @@ internal sealed partial class HomeWrite(RequestContext request, HomeRoute route,
             return;
         }
 
+        // TryFormerHomesAsync queries those sites, and returns true if it has responded.
         if (markerRevision is { } since && await TryFormerHomesAsync(since, deadline))
         {
             return;
@@ -182,6 +189,7 @@ internal sealed partial class HomeWrite(RequestContext request, HomeRoute route,
             deadline.Remaining < _linkWait ? deadline.Remaining : _linkWait,
             request.Node.Time
         );
+        // Tag is the row's revision at the home; 0 for no row.
         var homeHasRow = reply.Tag > 0;
         if (reply.Outcome is HomeOutcome.Unsent or HomeOutcome.Unanswered)
         {
@@ -189,6 +197,7 @@ internal sealed partial class HomeWrite(RequestContext request, HomeRoute route,
         }
         else if (homeHasRow && await WaitForReplicationAsync(site, reply.Tag, timeout) is not null)
         {
+            // That revision has arrived here in time.
             await channel.RespondLocallyAsync();
         }
         else if (homeHasRow && request.Options.IfMatch is { Any: false })
@@ -236,11 +245,15 @@ internal sealed partial class HomeWrite(RequestContext request, HomeRoute route,
 
         var before = FindRow(_route.Key);
         var reply = await channel.SendAsync(site, rejection is null ? when : _impossibleCondition, deadline, lease);
-        await (
-            rejection is not null && reply.Outcome == HomeOutcome.Unmet
-                ? request.RejectAsync(rejection)
-                : ConcludeAsync(site, reply, before, deadline)
-        );
+        if (rejection is not null && reply.Outcome == HomeOutcome.Unmet)
+        {
+            // The home has evaluated the impossible condition, so it has no earlier outcome, and the rejection stands.
+            await request.RejectAsync(rejection);
+        }
+        else
+        {
+            await ConcludeAsync(site, reply, before, deadline);
+        }
     }
 
     /// <summary>The local row; null if there is none, or the request is not for one known key.</summary>

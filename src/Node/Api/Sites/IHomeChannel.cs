@@ -4,8 +4,8 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// The protocol-specific part of <see cref="HomeWrite"/>: it sends one request to other sites, and writes the response
-/// to the client.
+/// The protocol-specific part of <see cref="HomeWrite"/>, which forwards a client's write to the row's home (the one
+/// site that may write it). It sends that request to other sites, and writes the response to the client.
 /// </summary>
 internal interface IHomeChannel
 {
@@ -23,7 +23,10 @@ internal interface IHomeChannel
     /// <summary>Serves the request in this cluster.</summary>
     ValueTask RespondLocallyAsync();
 
-    /// <summary>Relays a site's response to the client, without its entity tag.</summary>
+    /// <summary>
+    /// Relays a site's response to the client. Its entity tag is left out, because that site's revisions mean nothing
+    /// here.
+    /// </summary>
     ValueTask RelayAsync(HomeReply reply);
 
     /// <summary>Responds to a write that has been replicated back to this site.</summary>

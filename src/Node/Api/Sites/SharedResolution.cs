@@ -33,6 +33,7 @@ internal sealed class SharedResolution(string table, byte[] key, JsonElement? va
             return Plan.Reject(rejected);
         }
 
+        // The context decodes to the version vector that the client has seen. It is valid for one row only.
         if (ContextToken.Read(context, SharedRows.RecordKeyOf(found.Name, key)) is not { } seen)
         {
             return Plan.Reject(
@@ -67,11 +68,11 @@ internal sealed class SharedResolution(string table, byte[] key, JsonElement? va
     /// <inheritdoc/>
     public override Result Conclude(RequestContext request, Outcome outcome)
     {
+        // The request's condition has failed, and the transaction has read the row instead. Revision 0 means no row.
         if (outcome is Outcome.Transacted { Succeeded: false, Results: [OperationResult.Ranged current] })
         {
-            return new Result.Rejected(
-                Rejections.Precondition(request.Options, outcome.Revision, current.Rows is [var row] ? row.Revision : 0)
-            );
+            var rowRevision = current.Rows is [var row] ? row.Revision : 0;
+            return new Result.Rejected(Rejections.Precondition(request.Options, outcome.Revision, rowRevision));
         }
 
         if (outcome is not Outcome.Transacted { Succeeded: true } done)

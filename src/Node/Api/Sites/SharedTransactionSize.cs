@@ -12,10 +12,10 @@ namespace RaftCluster.Node.Api;
 internal static class SharedTransactionSize
 {
     /// <summary>
-    /// Transactions up to this size always pass: a write of one large row can't be split, and a low disk elsewhere must
-    /// not stop this site.
+    /// Transactions up to this weight (an estimate of the disk space that they need, in bytes) always pass: a write of
+    /// one large row can't be split, and a low disk elsewhere must not stop this site.
     /// </summary>
-    /// <remarks>It is the weight of the heaviest single write: a patch, see <see cref="WeightOf"/>.</remarks>
+    /// <remarks>The heaviest single write is a patch, which counts the stored row twice and itself once.</remarks>
     private const long AlwaysAccepted = 3L * Transaction.MaximumComputedValueLength;
 
     /// <summary>About the length of a tombstone without its key.</summary>
@@ -84,7 +84,8 @@ internal static class SharedTransactionSize
 
     /// <summary>
     /// Estimates the disk space that an operation needs at the other site, as <see cref="ChangeChunks"/> will count it:
-    /// the new row, which is sent in full, plus the row that it replaces, or half of a row that it deletes.
+    /// the new row, which is sent in full, plus the row that it replaces. A deleted row only moves into the history, so
+    /// it counts half.
     /// </summary>
     private static long WeightOf(IRowReader rows, Operation operation, TouchedKeys keys)
     {

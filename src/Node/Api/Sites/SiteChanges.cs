@@ -78,9 +78,9 @@ internal sealed class SiteChanges(
         var markBeforeFirst = (HistoryMark?)null;
         while (true)
         {
-            // A node that is cut off from its cluster must not say that there is nothing new.
             SitePage page = null!;
             SitePageBuilder builder = null!;
+            // A node that is cut off from its cluster must not say that there is nothing new.
             var problem = isLastPoll ? await ConfirmUpToDateAsync() : null;
             problem ??= BuildPage(changes =>
             {
@@ -93,11 +93,14 @@ internal sealed class SiteChanges(
                 return;
             }
 
-            // The head of the response must describe all polls together. Moved: any of them passed a real write.
-            // Before: the transaction just before the first requested revision, by which a rollback is noticed.
+            // The head of the response must describe all polls together. Moved says that some poll passed a revision
+            // which did more than store a link's position. Before is the mark of the transaction just before the first
+            // requested revision, by which the site notices a rollback.
             hasPassedWrite |= page.Head.Moved;
             markBeforeFirst = from == firstRequested ? page.Head.Before : markBeforeFirst;
             var hasNews = builder.SawDefinitionChange || !page.Changes.IsEmpty;
+            // Next is the revision to request next, and Revision is the newest. Next is 0 if the requested history was
+            // compacted, which ends the loop too.
             var hasMoreRevisions = page.Head.Next <= page.Head.Revision;
             if (isLastPoll || hasNews || hasMoreRevisions)
             {
@@ -210,20 +213,21 @@ internal sealed class SiteChanges(
             Changes = page.Changes.ToArray(),
         };
         var rest = changes.ReadRest(request.Node.Store);
-        // A site of an older version must see in the first byte whether it can read the complete page. So the chunks
-        // are read once in advance: reading one raises RequiredFormat if it has a newer change. A page that is too new
-        // is sent with that format and without the rest, and the site rejects it.
+        // A site that accepts only the first page format must see in the first byte whether it can read the complete
+        // page. So the chunks are read once in advance: reading one raises RequiredFormat if it has a newer kind of
+        // change. A page that is too new is sent with that format and without the rest, and the site rejects it.
         var isTooNew = Format < PageFormats.Second && rest.Any(_ => changes.RequiredFormat > Format);
         return isTooNew ? RespondAsync(page with { Format = changes.RequiredFormat }) : RespondAsync(page, rest);
     }
 
     private ValueTask RespondAsync(SitePage page, IEnumerable<ReadOnlyMemory<byte>>? rest = null)
     {
-        // Omit the tables that the site has cached, and tell it how large a transaction this site's disks can take.
+        // Omit the tables that the site has cached.
         var head =
             accepted.List is { } known && request.Node.Sites is { } sites
                 ? sites.SentTableLists.ToDelta(name, known, page.Head)
                 : page.Head;
+        // From the third page format on, the head also reports how large a transaction this site's disks can take.
         head = Format >= PageFormats.Third ? head with { MaxWeight = DiskSpaceChecks.MaxMerge(request.Node) } : head;
         return request.RespondAsync(
             new Result.SitePageRead(page with { Head = head, Format = Math.Max(page.Format, Format) }, rest)

@@ -18,6 +18,9 @@ internal static class SiteListing
             ? request.RejectAsync(forbidden)
             : ListAsync(request, site);
 
+    /// <summary>
+    /// Lists the sites, after starting a comparison with the site <paramref name="compared"/>, if any.
+    /// </summary>
     private static ValueTask ListAsync(RequestContext request, string? compared = null) =>
         LeaderPath.RunAsync(
             request,

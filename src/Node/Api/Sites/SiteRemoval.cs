@@ -4,7 +4,10 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>The write that removes another site, and so ends the link to it.</summary>
+/// <summary>
+/// The write that removes another site, and so ends the link to it. It deletes the site's row, the separate row that
+/// may list the tables copied from it, and the chunks that its link has staged.
+/// </summary>
 /// <param name="name">The site.</param>
 internal sealed class SiteRemoval(string name)
     : PlainWrite(
@@ -17,7 +20,7 @@ internal sealed class SiteRemoval(string name)
         )
     )
 {
-    /// <inheritdoc/>
+    /// <summary>Turns the outcome into the response. The first result tells whether the site's row existed.</summary>
     public override Result Conclude(RequestContext request, Outcome outcome) =>
         outcome switch
         {

@@ -37,6 +37,7 @@ internal sealed class SiteWrite(string name, ImmutableArray<Uri> urls) : Write
             throw new InvariantException($"no answer for {outcome}");
         }
 
+        // Let the links see the change at once.
         request.Node.Sites?.Wake();
         return new Result.Written(done.Revision, written.Version);
     }
@@ -77,7 +78,7 @@ internal sealed class SiteWrite(string name, ImmutableArray<Uri> urls) : Write
 
         // The link may advance its position in this row meanwhile. Overwriting that is harmless: applying a change
         // twice has no effect.
-        var site = (known ?? new SiteRow(urls, 0, [])) with
+        var site = (known ?? new SiteRow(urls, Position: 0, Copied: [])) with
         {
             Name = name,
             Urls = urls,

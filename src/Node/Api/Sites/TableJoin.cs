@@ -31,7 +31,8 @@ internal sealed class TableJoin(string site, string table) : Write
             return Reject($"{table} is not shared: run 'raftctl table share' first");
         }
 
-        // A mistyped name must not leave a permission for a later table.
+        // The table must exist here, or another site must advertise it. Otherwise a mistyped name would leave a
+        // permission for a later table.
         var isKnown =
             found is not null
             || request
@@ -51,9 +52,11 @@ internal sealed class TableJoin(string site, string table) : Write
             return Reject(ShareAdvice.OfOldRows(table, hasSums: true));
         }
 
-        // The transaction fails if the definition or the lineage has changed since they were read.
+        // The transaction fails if the definition or the lineage has changed since they were read. Revision 0 requires
+        // that the table still does not exist here.
         var unchanged = new TableRequirement(table, found?.Revision ?? 0);
         var join = (lineage with { MayJoin = true }).ToReplace(unchanged, lineageRevision);
+        // Only nodes that read this entry format know version 2 of the merge rules.
         return Plan.Propose(EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfSharedExpiry, join));
     }
 

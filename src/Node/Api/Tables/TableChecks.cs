@@ -3,7 +3,10 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Validates the table that a request names, and builds the errors about it.</summary>
+/// <summary>
+/// Validates the table that a request names, and builds the errors about it. A check returns null if it passes.
+/// <c>field</c> is where the request names the table.
+/// </summary>
 internal static class TableChecks
 {
     /// <summary>Checks that a table's name is valid.</summary>
@@ -33,7 +36,9 @@ internal static class TableChecks
                 + $"/v1/tables/{table}/rows/KEY, or use a table with a leader; nothing was done"
         );
 
-    /// <summary>The table's definition as this node has it; null for none.</summary>
+    /// <summary>
+    /// The table's definition as this node has it, which for the built-in <c>kv</c> includes its quota; null for none.
+    /// </summary>
     public static TableDefinition? Stored(RequestContext request, string table)
     {
         using var rows = request.Node.Store.Read();

@@ -10,17 +10,20 @@ internal sealed class TableDrop(string table, Precondition when) : RangeRemoval(
 {
     private static readonly TimeSpan _maxWaitForAllReplicas = TimeSpan.FromSeconds(1);
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Deletes the table's definition if the precondition holds. The base class adds the removal of the rows. Otherwise
+    /// it reads the definition's revision, for the error message.
+    /// </summary>
     protected override Transaction BaseTransaction
     {
         get
         {
             var key = Encoding.UTF8.GetBytes(TableName);
             return new Transaction(
-                [],
-                Condition.From(SystemTables.Tables, key, when) is { } condition ? [condition] : [],
-                [new Operation.Delete(SystemTables.Tables, key)],
-                [new Operation.Range(SystemTables.Tables, key, (byte[])[.. key, 0], Limit: 1, KeysOnly: true)]
+                Requires: [],
+                If: Condition.From(SystemTables.Tables, key, when) is { } condition ? [condition] : [],
+                Then: [new Operation.Delete(SystemTables.Tables, key)],
+                Else: [new Operation.Range(SystemTables.Tables, key, (byte[])[.. key, 0], Limit: 1, KeysOnly: true)]
             );
         }
     }
@@ -42,7 +45,9 @@ internal sealed class TableDrop(string table, Precondition when) : RangeRemoval(
         return WritePath.RunAsync(request, new TableDrop(table, when), body: default);
     }
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Turns the outcome into the response: the table was dropped, did not exist, or failed the precondition.
+    /// </summary>
     public override Result Conclude(RequestContext request, Outcome outcome) =>
         outcome switch
         {
@@ -77,15 +82,22 @@ internal sealed class TableDrop(string table, Precondition when) : RangeRemoval(
     {
         using var rows = request.Node.Store.Read();
         var before = dropped.Revision - 1;
-        return
-            before >= rows.OldestRevision
-            && request.Node.Definitions.Find(rows, TableName, before) is { Definition.Leaderless: not null } old
-            ? new Result.Pending(
-                AwaitReplicasAsync(request, old.Created, PlacementRows.Find(rows, old, before), dropped)
-            )
-            : dropped;
+
+        // The definition is gone now, so read it as it was just before the drop, unless that revision is compacted.
+        var old = before >= rows.OldestRevision ? request.Node.Definitions.Find(rows, TableName, before) : null;
+        if (old is not { Definition.Leaderless: not null })
+        {
+            return dropped;
+        }
+
+        var layout = PlacementRows.Find(rows, old, before);
+        return new Result.Pending(AwaitReplicasAsync(request, old.Created, layout, dropped));
     }
 
+    /// <summary>
+    /// Waits until a majority of the replicas know of the drop, and briefly for the others. <paramref name="created"/>
+    /// is the table's id, and <paramref name="layout"/> is null unless it was a placed table.
+    /// </summary>
     private static async Task<Result> AwaitReplicasAsync(
         RequestContext request,
         long created,

@@ -15,7 +15,8 @@ internal sealed class TableLookup(string table) : Lookup
     {
         var found = request.Node.Definitions.FindWithQuota(view, table, revision);
         var newest = view.Position.Revision;
-        if (Rejections.OfIfMatch(request.Options, found?.Revision ?? 0, newest) is { } rejected)
+        // If-Match is compared with the revision of the last change of the definition; 0 means that there is none.
+        if (Rejections.OfIfMatch(request.Options, currentRevision: found?.Revision ?? 0, newest) is { } rejected)
         {
             return new Result.Rejected(rejected);
         }

@@ -14,6 +14,9 @@ namespace RaftCluster.Node.Api;
 /// Creates a table, or changes its definition. The leader merges the requested definition with the stored one, decides
 /// its sharing and its placement, and proposes the result on condition that the stored one is unchanged.
 /// </summary>
+/// <param name="table">The table's name.</param>
+/// <param name="specified">The definition as the caller sent it.</param>
+/// <param name="isForced">Whether this site overrules a lost site in a change of the sharing.</param>
 internal sealed class TablePut(string table, RequestedDefinition specified, bool isForced) : Write
 {
     private const string PlacedAtVoters =
@@ -21,18 +24,25 @@ internal sealed class TablePut(string table, RequestedDefinition specified, bool
         + "has --weight 0. For a replica on every voter and no other member, make the table with \"n\":\"all\"";
 
     private readonly byte[] _key = Encoding.UTF8.GetBytes(table);
+
+    // Whether the request wants a placed table, and the cluster supports one.
     private bool _mayPlace;
     private bool _endsSharing;
+
+    // Whether a new table is placed although the caller may have meant all voters: n is their number, and the request
+    // names no partitions.
     private bool _isPlacedAtVoters;
+
+    // The warnings and the retained settings, for the response.
     private DefinitionNotes _notes = DefinitionNotes.None;
 
     /// <summary>
-    /// Ending the sharing is allowed on a low disk, because other sites hold history and a shared table can't be
-    /// dropped.
+    /// Lets a change that ends the sharing pass on a low disk. That frees space: it releases the history that other
+    /// sites hold, and a table can be dropped only once it is not shared.
     /// </summary>
     public override bool FreesHistory => _endsSharing;
 
-    /// <inheritdoc/>
+    /// <summary>Finds out whether the table may be placed, and then proposes the definition.</summary>
     public override async ValueTask<Decision> DecideAsync(
         RequestContext request,
         IdempotencyOptions? key,
@@ -43,24 +53,27 @@ internal sealed class TablePut(string table, RequestedDefinition specified, bool
         // whether placement is possible, and poll the members for the first layout.
         if (specified.Definition.Leaderless is { N: > 0 } requested && request.Node.Leaderless is { } node)
         {
-            // A new cluster chooses its state version here, and what n means depends on that.
+            // AllowAsync raises the state version for an entry format, and returns the rejection or null. In a new
+            // cluster this first call decides the state version, on which the meaning of n depends.
             var rejection = await request.Node.Consensus.AllowAsync(EntryFormats.OfLeaderless, deadline.Token);
             if (rejection is null && WantsPlacement(request, requested, node.Replicas))
             {
                 rejection = await request.Node.Consensus.AllowAsync(EntryFormats.OfPlacement, deadline.Token);
-                // A placed table's id is the revision that creates it, which must stay well below the limit of such
-                // ids.
+                // A placed table's id is the revision that creates it, and such ids have a limit. That revision is not
+                // known yet, so a quarter of the range is left as a margin.
                 _mayPlace =
                     rejection is null && request.Node.Store.Applied.Revision < StorageKeys.PlacedTableIdLimit / 4 * 3;
             }
 
+            // TooNew means that some members are too old. The write then continues without placement.
             if (rejection is not (null or Proposal.TooNew))
             {
-                return new Decision(rejection, null);
+                return new Decision(Proposal: rejection, Rejection: null);
             }
 
             if (_mayPlace)
             {
+                // Leave half of the time for the proposal.
                 await node.Placement.PollMembersAsync(deadline.Remaining / 2, deadline.Token);
             }
         }
@@ -125,7 +138,8 @@ internal sealed class TablePut(string table, RequestedDefinition specified, bool
         _notes = DefinitionNotes.Of(specified, found?.Definition, after);
         var hidden = HiddenColumns.WarningsOf(rows, table, found?.Definition, after);
         _notes = _notes with { Warnings = _notes.Warnings.AddRange(hidden) };
-        // 3. Check that the definitions of all tables still fit into memory.
+        // 3. Check that the definitions of all tables still fit into memory. Ending the sharing is always allowed, and
+        // a failed precondition is reported in preference. The revision 0 means that there is no table.
         var stored = DefinitionWriter.Stored(after);
         var growth = Definitions.BytesOf(table, stored.Length) - (found?.Bytes ?? 0);
         var max = request.Node.Definitions.MaxBytes;
@@ -145,22 +159,26 @@ internal sealed class TablePut(string table, RequestedDefinition specified, bool
             );
         }
 
-        // 4. Propose it, in the oldest entry format whose readers understand the definition.
+        // 4. Propose it, in the oldest entry format whose readers understand the definition. If the precondition fails,
+        // Else reads the definition's row, so that the error can name its revision.
         var define = new Transaction(
-            [new TableRequirement(table, found?.Revision ?? 0)],
-            Condition.From(SystemTables.Tables, _key, when) is { } condition ? [condition] : [],
-            [new Operation.Put(SystemTables.Tables, _key, stored, SystemTables.ContentType), .. layout],
-            [new Operation.Range(SystemTables.Tables, _key, (byte[])[.. _key, 0], Limit: 1, KeysOnly: true)]
+            Requires: [new TableRequirement(table, found?.Revision ?? 0)],
+            If: Condition.From(SystemTables.Tables, _key, when) is { } condition ? [condition] : [],
+            Then: [new Operation.Put(SystemTables.Tables, _key, stored, SystemTables.ContentType), .. layout],
+            Else: [new Operation.Range(SystemTables.Tables, _key, (byte[])[.. _key, 0], Limit: 1, KeysOnly: true)]
         );
+        // Merged columns in an unshared table with a leader need the format of devices' uploads.
         if (after is { Leaderless: null, Sites.IsEmpty: true, Conflicts: ConflictRule.Merge })
         {
             return Plan.Propose(EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfUploads, define));
         }
 
-        // For a shared table or one without a leader, use a newer format. A node of an older version would treat it as
-        // an ordinary table.
+        // A table that is or was shared, or has no leader, needs a newer format. A node of an older version would treat
+        // it as an ordinary table.
+        var wasShared = found is { Definition.Sites.IsEmpty: false };
+        var isOrdinary = after.Leaderless is null && after.Sites.IsEmpty && !wasShared;
         return Plan.Propose(
-            after.Leaderless is null && after.Sites.IsEmpty && found?.Definition.Sites.IsEmpty != false
+            isOrdinary
                 ? EntryCodec.EncodeTransaction(define)
                 : EntryCodec.EncodeTransactionWithFormat(FormatOf(after), define)
         );
@@ -180,6 +198,7 @@ internal sealed class TablePut(string table, RequestedDefinition specified, bool
     /// <summary>Whether a numeric <c>n</c> requests a placed table.</summary>
     private bool WantsPlacement(RequestContext request, LeaderlessSettings requested, int voters)
     {
+        // An existing table stays as it is. Only a placed table has partitions.
         if (RequestRouter.Find(request.Node, table) is { } found)
         {
             return found.Definition.Leaderless?.Partitions > 0;
@@ -190,8 +209,9 @@ internal sealed class TablePut(string table, RequestedDefinition specified, bool
             return true;
         }
 
-        // Release 0.2.0 accepts this definition, and means every voter by it. So it must not raise the state version,
-        // and must not put rows on a read replica, which no quorum of the voters would then find.
+        // Here n is the number of voters, by which release 0.2.0 means "every voter". So the table is placed only if
+        // that needs no raise of the state version, and there is no read replica: rows that are placed on one would not
+        // be found by a quorum of the voters.
         var cluster = request.Node.Consensus.Status;
         return cluster.StateVersion >= EntryFormats.OfPlacement
             && !cluster.Members.Any(static one => one.Configured is { IsVoter: false, Promotion: not Promotion.Auto });
@@ -215,9 +235,10 @@ internal sealed class TablePut(string table, RequestedDefinition specified, bool
 
         var node = request.Node.Leaderless;
         var size = new ClusterSize(
-            node?.Replicas ?? options.N ?? int.MaxValue,
-            _mayPlace ? node!.Placement.MembersWithWeight : 0,
-            _mayPlace
+            // A node without the service for such tables does not know the voters, and accepts any n.
+            Voters: node?.Replicas ?? options.N ?? int.MaxValue,
+            Members: _mayPlace ? node!.Placement.MembersWithWeight : 0,
+            SupportsPlacement: _mayPlace
         );
         if (PlacedDefinition.Decide(found?.Definition.Leaderless, size, ref options) is { } fault)
         {
@@ -268,11 +289,13 @@ internal sealed class TablePut(string table, RequestedDefinition specified, bool
         // Most callers who specify such an n want a placed table, so this warning is logged but left out of the
         // response.
         var warnings = _isPlacedAtVoters ? _notes.Warnings.Add(PlacedAtVoters) : _notes.Warnings;
+        // A retry that got the stored outcome logs nothing again.
         foreach (var warning in request.IsReplayed ? [] : warnings)
         {
             OperatorWarnings.Defined(request.Node.Log, table, warning);
         }
 
+        // The built-in kv exists even before its first definition.
         return new Result.TableDefined(revision, version, Existed: table == TableNames.KeyValue, _notes);
     }
 }

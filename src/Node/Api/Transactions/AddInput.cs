@@ -29,12 +29,16 @@ internal sealed class AddInput(OperationHead head, Operation.Add parsed) : Opera
         return new(head, new Operation.Add(head.Table, key, column, amount));
     }
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Validates the add against its table's definition, and completes the operation to propose. Returns the error, or
+    /// null.
+    /// </summary>
     public override ValidationError? Bind(Table table, DefaultsContext moment, out Operation bound)
     {
         bound = parsed;
         if (parsed.Column is not { } column || table.Definition.IsFree)
         {
+            // There is nothing to check: the whole value is the number, or the table has no defined columns.
             return null;
         }
 
@@ -44,7 +48,9 @@ internal sealed class AddInput(OperationHead head, Operation.Add parsed) : Opera
         var supportsHiddenValues = moment.StateVersion >= EntryFormats.OfHiddenSummands;
         bound = parsed with
         {
+            // An add creates a missing row only if a row with just this column is valid.
             MustExist = !table.Definition.MayHaveOnly(column),
+            // A row that is older than the column starts from the value that reads show in it.
             Missing = table.Definition.EarlierOf(column),
             Hides = supportsHiddenValues ? HiddenIn(table.Definition, column) : HiddenValues.None,
         };
@@ -77,7 +83,8 @@ internal sealed class AddInput(OperationHead head, Operation.Add parsed) : Opera
 
     /// <summary>
     /// Which stored values the add must ignore, because reads hide them. Only a column that was added later can have
-    /// such values, and that is nullable or has a default for earlier rows.
+    /// such values. Such a column is either nullable, so that only values of other types are hidden, or it has a value
+    /// for earlier rows, which replaces a stored null too.
     /// </summary>
     private static HiddenValues HiddenIn(TableDefinition definition, string column) =>
         (definition.IndexOf(column) is >= 0 and var at ? definition.Columns[at] : null) switch

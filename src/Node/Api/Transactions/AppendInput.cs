@@ -26,6 +26,7 @@ internal sealed class AppendInput(OperationHead head, Operation.Append parsed) :
             reader.Fail("contentType", error);
         }
 
+        // The limit for the row's value after the append, which is known only when the entry is applied.
         var maxLength = Math.Min(head.MaxValueLength, Transaction.MaximumComputedValueLength);
         return new(head, new Operation.Append(head.Table, key, value, contentType, maxLength));
     }

@@ -40,6 +40,7 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
         var key = reader.RequiredKey(table);
         var comparison = ReadComparison(reader);
         var subject = Subject(reader);
+        // Only the values of kv are not JSON objects. A JSON number compares such a value numerically.
         var comparesAmount =
             subject == "value" && !TableNames.HasObjects(table) && reader.Kind("value") == JsonValueKind.Number;
         Binding<IReadOnlyList<Condition>>? bind = null;
@@ -52,6 +53,8 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
             bind = Read(reader, subject, table, key, comparison);
         }
 
+        // The reader collects errors, and End adds one for an unknown member. After an error, bind may be null, and the
+        // caller must not use the condition.
         reader.End();
         condition = new ConditionInput(path, table, key, bind!)
         {
@@ -140,12 +143,14 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
             case "column":
                 return OnColumn(reader, key, comparison);
             default:
+                // The subject is value or value64.
                 return TableNames.HasObjects(table)
                     ? OnRow(reader, key, comparison)
                     : Always(Condition.OnValue(table, key, comparison, OpaqueValue.Read(reader)));
         }
     }
 
+    /// <summary>Binds a condition that does not depend on the table's definition.</summary>
     private static Binding<IReadOnlyList<Condition>> Always(Condition condition) =>
         Binding.Always<IReadOnlyList<Condition>>([condition]);
 
@@ -175,6 +180,7 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
         return (Table table, DefaultsContext _, out IReadOnlyList<Condition> bound) =>
         {
             bound = [Of(table, key, column, comparison, value!.Value)];
+            // A free table has no declared columns, so any name is valid there.
             return !table.Definition.IsFree && table.Definition.IndexOf(column) < 0
                 ? table.Definition.UnknownColumn(column) with
                 {
@@ -232,6 +238,7 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
         return null;
     }
 
+    /// <summary>The conditions that the row exists, and that each of its columns equals the object's member.</summary>
     private static List<Condition> AllColumns(Table table, byte[] key, JsonElement row)
     {
         var conditions = new List<Condition> { Condition.From(table.Name, key, Precondition.Exists)! };
@@ -251,6 +258,10 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
         return conditions;
     }
 
+    /// <summary>
+    /// A condition on one column. An undefined value, for a member that the object lacks, means null. A row that is
+    /// older than the column is compared by the value that readers see in it (<c>EarlierOf</c>).
+    /// </summary>
     private static Condition Of(Table table, byte[] key, string column, Comparison comparison, JsonElement value) =>
         Condition.OnColumn(
             table.Name,

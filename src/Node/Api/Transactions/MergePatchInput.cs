@@ -11,15 +11,18 @@ internal sealed class MergePatchInput(OperationHead head, Operation.Patch parsed
     /// <inheritdoc/>
     public override Operation Parsed => parsed;
 
-    /// <summary>Parses the operation's members.</summary>
+    /// <summary>Parses the operation's members. Its value is filled in later, by <see cref="Bind"/>.</summary>
     public static MergePatchInput Read(ObjectReader reader, OperationHead head) =>
         new(
             head,
-            new Operation.Patch(head.Table, reader.RequiredKey(head.Table), default, MustExist: false),
+            new Operation.Patch(head.Table, reader.RequiredKey(head.Table), Value: default, MustExist: false),
             reader.Required("value")
         );
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Validates the patch against its table's definition, and puts it into the operation to propose. Returns the
+    /// error, with its path inside the member <c>value</c>, or null.
+    /// </summary>
     public override ValidationError? Bind(Table table, DefaultsContext moment, out Operation bound)
     {
         var patch = parsed;

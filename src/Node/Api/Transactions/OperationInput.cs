@@ -31,7 +31,7 @@ internal abstract class OperationInput(OperationHead head)
     /// <summary>Whether the cluster generates the key of the row that it writes.</summary>
     public virtual bool GeneratesKey => false;
 
-    /// <summary>The lease that it names or creates.</summary>
+    /// <summary>The lease that it names or creates; the default for none.</summary>
     public virtual LeaseChoice Lease => default;
 
     /// <summary>Parses an operation from the unread members of an object.</summary>
@@ -47,6 +47,8 @@ internal abstract class OperationInput(OperationHead head)
     )
     {
         operation = null!;
+
+        // The member "op". For an unknown one, the form is null and the reader has recorded the error.
         var form = OperationForm.ReadOp(reader);
         var table = ConditionInput.TableOf(reader);
         if (form?.Effect != OperationEffect.Reads && TableChecks.CheckWritable("table", table) is not null)
@@ -63,7 +65,10 @@ internal abstract class OperationInput(OperationHead head)
         return reader.Fault?.In(path);
     }
 
-    /// <inheritdoc cref="Binding{T}"/>
+    /// <summary>
+    /// Binds it: validates it against its table's definition, and converts it into the operation that is proposed.
+    /// Defaults such as "now" are computed from <paramref name="moment"/>. Returns the error, or null.
+    /// </summary>
     public virtual ValidationError? Bind(Table table, DefaultsContext moment, out Operation bound)
     {
         bound = Parsed;

@@ -9,6 +9,11 @@ namespace RaftCluster.Node.Api;
 /// The operation that writes a row: <c>{"op":"put","key":"a","value":"…"}</c>. Without a key, the cluster generates
 /// one.
 /// </summary>
+/// <param name="head">The members that every operation has.</param>
+/// <param name="parsed">The put as parsed. Its value is still empty if <paramref name="row"/> is given.</param>
+/// <param name="row">
+/// The row's JSON, which <see cref="Bind"/> validates and encodes; null in the table kv, whose values are bytes.
+/// </param>
 internal sealed class PutInput(OperationHead head, Operation.Put parsed, JsonElement? row) : OperationInput(head)
 {
     /// <inheritdoc/>
@@ -27,9 +32,10 @@ internal sealed class PutInput(OperationHead head, Operation.Put parsed, JsonEle
         var key = reader.Key("key", head.Table);
         if (TableNames.HasObjects(head.Table))
         {
+            // Every table but kv has JSON rows. Bind fills in the value, because that needs the table's definition.
             return new(
                 head,
-                new Operation.Put(head.Table, key, default, SystemTables.ContentType, lease),
+                new Operation.Put(head.Table, key, Value: default, SystemTables.ContentType, lease),
                 reader.Required("value")
             );
         }
@@ -44,7 +50,10 @@ internal sealed class PutInput(OperationHead head, Operation.Put parsed, JsonEle
         return new(head, new Operation.Put(head.Table, key, value, contentType, lease), row: null);
     }
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Completes the put for its table: validates the row, fills in the defaults, and generates a missing key.
+    /// </summary>
+    /// <returns>The error; null if the put is valid.</returns>
     public override ValidationError? Bind(Table table, DefaultsContext moment, out Operation bound)
     {
         bound = parsed;
@@ -55,8 +64,9 @@ internal sealed class PutInput(OperationHead head, Operation.Put parsed, JsonEle
             return null;
         }
 
-        var isRevision = table.Definition.Key == TableKey.Revision;
-        if (isRevision && !GeneratesKey)
+        // Such a table uses the revision of the write as the key. The key stays empty until the put is applied.
+        var keyIsRevision = table.Definition.Key == TableKey.Revision;
+        if (keyIsRevision && !GeneratesKey)
         {
             return new ValidationError(
                 "key",
@@ -71,9 +81,9 @@ internal sealed class PutInput(OperationHead head, Operation.Put parsed, JsonEle
 
         bound = parsed with
         {
-            Key = GeneratesKey && !isRevision ? NewKey(moment) : parsed.Key,
+            Key = GeneratesKey && !keyIsRevision ? NewKey(moment) : parsed.Key,
             Value = value,
-            KeyIsRevision = isRevision,
+            KeyIsRevision = keyIsRevision,
         };
         return value.Length <= Head.MaxValueLength ? null : OpaqueValue.TooLong(Head.MaxValueLength);
     }
@@ -107,17 +117,21 @@ internal sealed class PutInput(OperationHead head, Operation.Put parsed, JsonEle
 
         if (ttl is null)
         {
-            return new LeaseChoice(id ?? 0, 0);
+            // An existing lease, or with the id 0 none.
+            return new LeaseChoice(Id: id ?? 0, TtlMs: 0);
         }
 
         if (LeaseChecks.ReadRowTtl(ttl, out var milliseconds) is { } error)
         {
+            // The error is reported with the member's name in front, so the text must not repeat it.
+            const string Prefix = "ttl ";
             reader.Fail(
                 "ttl",
-                error.Detail.StartsWith("ttl ", StringComparison.Ordinal) ? error.Detail[4..] : error.Detail
+                error.Detail.StartsWith(Prefix, StringComparison.Ordinal) ? error.Detail[Prefix.Length..] : error.Detail
             );
         }
 
-        return new LeaseChoice(0, milliseconds);
+        // A new lease.
+        return new LeaseChoice(Id: 0, TtlMs: milliseconds);
     }
 }

@@ -13,6 +13,8 @@ namespace RaftCluster.Node.Api;
 internal sealed class ResponseRows
 {
     private readonly List<Gap> _gaps = [];
+
+    // Where the next slice starts: the index of a gap, and the offset in the skeleton.
     private int _next;
     private int _skeletonOffset;
 
@@ -25,7 +27,8 @@ internal sealed class ResponseRows
     /// <summary>Leaves a gap for a row as the next value.</summary>
     public void Add(Utf8JsonWriter json, Row row, RowForm form, bool keysOnly)
     {
-        // A single digit is the placeholder.
+        // Write a single digit as a placeholder, so that the JSON writer adds the commas, and record the digit's
+        // offset.
         json.WriteNumberValue(0);
         _gaps.Add(new Gap((int)json.BytesCommitted + json.BytesPending - 1, row, form, keysOnly));
     }
@@ -48,8 +51,8 @@ internal sealed class ResponseRows
             output.Write(Skeleton.AsSpan(_skeletonOffset..at));
             ItemWriter.Write(json, row, form, keysOnly);
             json.Flush();
-            written = written + json.BytesCommitted;
-            _skeletonOffset = at + 1;
+            written += json.BytesCommitted;
+            _skeletonOffset = at + 1; // Skip the placeholder.
             json.Reset();
         }
 

@@ -54,12 +54,16 @@ internal static class ResultWriter
         json.WriteEndArray();
     }
 
-    /// <summary>Writes the members that describe the result of a transaction's only operation.</summary>
+    /// <summary>
+    /// Writes the result of a transaction's only operation directly as members, without the array <c>results</c>. It is
+    /// for the items of a batch.
+    /// </summary>
     public static void WriteSingle(Utf8JsonWriter json, Outcome.Transacted transacted, OperationInput operation)
     {
         Invariant.Holds(transacted.Results.Length == 1 && !operation.IsRead, "it is one operation, which writes");
         var result = transacted.Results[0];
-        // These two results don't write a revision themselves.
+
+        // WriteResult writes the member "revision" for all results but these two, so add it for them.
         if (result is OperationResult.Deleted or OperationResult.Patched { Found: false })
         {
             json.WriteNumber("revision", transacted.Revision);

@@ -18,6 +18,7 @@ internal static class RowMembers
     public static byte[]? Key(this ObjectReader reader, string name, string table, bool mayBeEmpty = false)
     {
         var key = reader.Utf8(name);
+        // Only kv, the one table whose rows are not JSON objects, has keys that may be any bytes.
         if (!TableNames.HasObjects(table) && reader.Has($"{name}64"))
         {
             if (key is not null)
@@ -57,14 +58,15 @@ internal static class RowMembers
     /// <summary>Reads a prefix, or the bounds of a range.</summary>
     public static KeyRange Range(this ObjectReader reader, string table)
     {
-        var prefix = reader.Key("prefix", table, true);
-        var start = reader.Key("start", table, true);
-        var end = reader.Key("end", table, true);
+        var prefix = reader.Key("prefix", table, mayBeEmpty: true);
+        var start = reader.Key("start", table, mayBeEmpty: true);
+        var end = reader.Key("end", table, mayBeEmpty: true);
         if (prefix is not null && (start is not null || end is not null))
         {
             reader.Fail("prefix", "does not go with start or end: state one or the other");
         }
 
+        // An empty end means no bound.
         if (start is not null && end is { Length: > 0 } && end.AsSpan().SequenceCompareTo(start) < 0)
         {
             reader.Fail("end", "is before start");

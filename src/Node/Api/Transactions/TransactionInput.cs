@@ -87,13 +87,17 @@ internal sealed record TransactionInput(
         || Then.Any(static operation => operation.Table == SystemTables.Tokens)
         || Else.Any(static operation => operation.Table == SystemTables.Tokens);
 
-    /// <summary>The tables that it names, each once.</summary>
+    /// <summary>The tables that it names, each once, with the JSON path of its first use, for error messages.</summary>
     public IEnumerable<(string Table, string Place)> Tables() =>
         If.Select(condition => (condition.Table, condition.Path))
             .Concat(Then.Concat(Else).Select(operation => (operation.Table, operation.Path)))
             .DistinctBy(named => named.Item1);
 
-    /// <summary>Builds the transaction to propose, from the definitions of its tables.</summary>
+    /// <summary>
+    /// Builds the transaction to propose, from the definitions of its tables. The transaction requires those
+    /// definitions to be unchanged when it is applied. <paramref name="moment"/> supplies generated defaults, such as
+    /// the current time. Returns the validation error, or null.
+    /// </summary>
     public ValidationError? Bind(
         IReadOnlyDictionary<string, Table> tables,
         DefaultsContext moment,
@@ -112,6 +116,7 @@ internal sealed record TransactionInput(
             conditions.AddRange(bound);
         }
 
+        // One condition on several columns binds to several comparisons, so check the limit again.
         if (conditions.Count > Transaction.MaximumOperations)
         {
             return new ValidationError(
@@ -152,6 +157,7 @@ internal sealed record TransactionInput(
                 return fault.In(operation.Path);
             }
 
+            // Count what defaults can enlarge: a put's row, and the defaults that a patch carries for missing columns.
             bytes += (one as Operation.Put)?.Value.Length ?? (one as Operation.Patch)?.Missing.Length ?? 0;
             if (bytes > MaxRowBytes)
             {

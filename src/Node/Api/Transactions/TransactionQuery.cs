@@ -25,10 +25,12 @@ internal static class TransactionQuery
         using var rows = request.Node.Store.Read();
         if (TransactionWrite.Bind(request, input, rows, out var transaction) is not null)
         {
+            // The transaction does not fit its tables' definitions. It is left to the path of writes.
             return false;
         }
 
-        // Run it step by step, only until it exceeds a limit.
+        // Run it step by step, only until it exceeds a limit. Bytes is the size of the response so far, and BytesFound
+        // that of the single rows which it has read, for its conditions too.
         var read = new ReadTransaction(transaction, request.Options.Fences, rows);
         return read.Steps()
             .Any(_ =>
@@ -45,16 +47,19 @@ internal static class TransactionQuery
     )
     {
         var bindError = TransactionWrite.Bind(request, input, view, out var transaction);
+        // The second check rejects the read while waiting requests have used up the memory for rows.
         if ((bindError ?? Rejections.OfWaitingRows(request.Node)) is { } problem)
         {
             return new Result.Rejected(problem);
         }
 
         var read = new ReadTransaction(transaction, request.Options.Fences, view);
+        // The meter charges the bytes to the caller's limits, even if the client leaves before the end.
         using var meter = new ReadMeter(request);
         foreach (var _ in read.Steps())
         {
             meter.Bytes = BytesRead(read);
+            // This read has used up its time slice.
             if (pace.IsLate)
             {
                 await pace.YieldAsync(read.Bytes, request.Aborted);

@@ -24,6 +24,8 @@ internal static class TransactionResults
             ?? (LeasesOf(outcome) is { } leases ? LeaseTimes.GetIfLeader(node, leases, outcome.Revision) : null);
         var response = new ResponseRows();
         var operations = outcome.Succeeded ? input.Then : input.Else;
+        // The skeleton is the JSON without the rows. The callback marks where each belongs, and they are converted only
+        // when they are sent, to save memory.
         response.Skeleton = ResultWriter.ToJson(
             outcome,
             operations,
@@ -77,6 +79,7 @@ internal static class TransactionResults
     {
         revision = Math.Min(revision, rows.Position.Revision);
         var found = revision >= rows.OldestRevision ? definitions.Find(rows, table, revision) : null;
+        // A built-in table has no columns, so its form leaves the values as they are.
         return new RowForm(found ?? Table.BuiltIn(table)) { LeaseTimes = leaseTimes };
     }
 }

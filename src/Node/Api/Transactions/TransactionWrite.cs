@@ -6,19 +6,23 @@ namespace RaftCluster.Node.Api;
 /// <summary>A transaction that goes through the log.</summary>
 internal sealed class TransactionWrite(TransactionInput input) : Write
 {
+    /// <summary>
+    /// Whether a large range must be deleted row by row, because some member is too old to apply a clearing (see
+    /// <see cref="AsClearing"/>).
+    /// </summary>
     private bool _usesOlderFormat;
 
-    /// <inheritdoc/>
+    /// <summary>Whether it may attach rows to an existing lease, whose end then removes them all at once.</summary>
     public override bool PutsOnLease => NamesLease(input);
 
-    /// <inheritdoc/>
+    /// <summary>Whether it may remove any number of rows, each of which uses disk space as history.</summary>
     public override bool RemovesMany => DeletesRange(input);
 
     /// <inheritdoc/>
     public override Problem? Authorize(RequestContext request, Caller caller) =>
         RequestAccess.CheckTransaction(request, input);
 
-    /// <inheritdoc/>
+    /// <summary>Proposes the transaction on the leader, unless applying it would be too much work.</summary>
     public override async ValueTask<Decision> DecideAsync(
         RequestContext request,
         IdempotencyOptions? key,
@@ -30,9 +34,10 @@ internal sealed class TransactionWrite(TransactionInput input) : Write
             return await base.DecideAsync(request, key, deadline);
         }
 
-        // A retry still gets the outcome that is stored under its key.
+        // It exceeds the limit now, but an earlier attempt may have been applied. A retry then gets the outcome that is
+        // stored under its idempotency key, instead of the rejection.
         var earlier = key is null ? null : await Proposals.CatchUpAsync(request, key, deadline);
-        return earlier ?? new Decision(null, problem);
+        return earlier ?? new Decision(Proposal: null, Rejection: problem);
     }
 
     /// <inheritdoc/>
@@ -50,7 +55,10 @@ internal sealed class TransactionWrite(TransactionInput input) : Write
         );
     }
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Called when some member can't apply the prepared entry. Returns true if the transaction should be prepared
+    /// again, without a clearing; false if that was tried already.
+    /// </summary>
     public override bool TryUseOlderFormat()
     {
         if (_usesOlderFormat)
@@ -73,8 +81,8 @@ internal sealed class TransactionWrite(TransactionInput input) : Write
     private static bool IsRangeDelete(OperationInput operation) => operation is DeleteRangeInput;
 
     /// <summary>
-    /// Converts a transaction that only reads and then removes a large range into a clearing, which blocks no other
-    /// write. Returns null for any other transaction.
+    /// Converts a transaction that only reads and then deletes a large range into a clearing: an entry that removes the
+    /// range at a fixed cost, and so blocks no other write. Returns null for any other transaction.
     /// </summary>
     private static Clearing? AsClearing(RequestContext request, Transaction transaction)
     {
@@ -87,8 +95,9 @@ internal sealed class TransactionWrite(TransactionInput input) : Write
         }
 
         var range = new KeyRange(last.Start, last.End);
-        return RangeRemoval.Measure(request.Node.Store, last.Table, range) is { } known
-            ? new Clearing(transaction with { Then = [.. first] }, last.Table, range, known)
+        // Measure returns null for a range that is small enough to delete row by row.
+        return RangeRemoval.Measure(request.Node.Store, last.Table, range) is { } size
+            ? new Clearing(transaction with { Then = [.. first] }, last.Table, range, size)
             : null;
     }
 
@@ -104,6 +113,7 @@ internal sealed class TransactionWrite(TransactionInput input) : Write
     /// <summary>
     /// Binds a transaction to its tables' definitions in a view of the rows, and to the current time.
     /// </summary>
+    /// <returns>The rejection; null if <paramref name="transaction"/> is valid.</returns>
     public static Problem? Bind(
         RequestContext request,
         TransactionInput input,
@@ -129,8 +139,11 @@ internal sealed class TransactionWrite(TransactionInput input) : Write
         }
 
         var fault = input.Bind(tables, request.CaptureMoment(), out transaction);
-        if (tables.Values.Any(static table => !table.Definition.Sites.IsEmpty))
+        var usesSharedTable = tables.Values.Any(static table => !table.Definition.Sites.IsEmpty);
+        if (usesSharedTable)
         {
+            // Shared tables have two more limits: on the items that patches give a row, and on the disk space that the
+            // other sites need to apply the transaction.
             fault ??=
                 SharedLimits.CheckBranch(rows, tables, transaction.Then, SharedLimits.MaxItems)
                 ?? SharedLimits.CheckBranch(rows, tables, transaction.Else, SharedLimits.MaxItems);

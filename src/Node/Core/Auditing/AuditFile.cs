@@ -18,6 +18,8 @@ internal sealed class AuditFile(string path, long maxSize) : IDisposable
     public const int MaxRotatedFiles = 9;
 
     private SafeFileHandle? _file;
+
+    // The file's length, and so the offset of the next line.
     private long _end;
 
     /// <summary>The file.</summary>
@@ -53,11 +55,13 @@ internal sealed class AuditFile(string path, long maxSize) : IDisposable
             options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.GroupRead;
         }
 
+        // Only a FileStream can create the file with these permissions. The writes use the handle that is opened below.
         using (var stream = new FileStream(path, options))
         {
             _end = stream.Length;
         }
 
+        // Sync the folder, or a crash could lose the new file with all its lines.
         if (isNew)
         {
             DurableFile.SyncFolder(folder);
@@ -84,6 +88,7 @@ internal sealed class AuditFile(string path, long maxSize) : IDisposable
         try
         {
             Open();
+            // An empty file is not rotated, even for a line that is longer than the limit.
             if (_end > 0 && _end + line.Length > maxSize)
             {
                 Rotate();
@@ -117,6 +122,7 @@ internal sealed class AuditFile(string path, long maxSize) : IDisposable
     private void Rotate()
     {
         Dispose();
+        // Start with the oldest, so that each move frees the name for the next. Number 0 is the current file.
         for (var number = MaxRotatedFiles - 1; number >= 0; number--)
         {
             var from = number == 0 ? path : RotatedPath(number);

@@ -29,10 +29,10 @@ internal sealed class AuditLog(string path, long maxSize, string node, TimeProvi
     public string Path => _file.Path;
 
     /// <summary>Limits how often a rejected request with a valid token is recorded.</summary>
-    public AuditRateLimiter RejectionLimiter { get; } = new(100, TimeSpan.FromSeconds(10), time);
+    public AuditRateLimiter RejectionLimiter { get; } = new(burst: 100, interval: TimeSpan.FromSeconds(10), time);
 
     /// <summary>Limits how often a rejected request without a valid token is recorded.</summary>
-    public AuditRateLimiter UnauthenticatedLimiter { get; } = new(20, TimeSpan.FromMinutes(1), time);
+    public AuditRateLimiter UnauthenticatedLimiter { get; } = new(burst: 20, interval: TimeSpan.FromMinutes(1), time);
 
     /// <summary>Creates the audit log of a node with these options.</summary>
     public static AuditLog Of(NodeOptions options, string folder, TimeProvider time) =>
@@ -112,6 +112,10 @@ internal sealed class AuditLog(string path, long maxSize, string node, TimeProvi
         action.Parameters(json);
     }
 
+    /// <summary>
+    /// Writes one line of JSON, and returns when it is on disk. <paramref name="phase"/> is <c>requested</c>,
+    /// <c>outcome</c>, or <c>done</c> for an action with a single line.
+    /// </summary>
     private async ValueTask WriteAsync(string phase, AuditEntry entry, Action<Utf8JsonWriter> writeDetails)
     {
         var line = new ArrayBufferWriter<byte>(512);

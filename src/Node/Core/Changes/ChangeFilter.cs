@@ -7,14 +7,14 @@ namespace RaftCluster.Node.Core.Changes;
 internal sealed class ChangeFilter
 {
     /// <summary>
-    /// The system tables of subscriptions. Their keys begin with a subscription's name, and a piece of a dead letter
-    /// may have 1 MiB.
+    /// The system tables of subscriptions, which a reader gets only by naming them. Their keys begin with a
+    /// subscription's name, which a prefix matches only by accident, and a piece of a dead letter may have 1 MiB.
     /// </summary>
     private static readonly byte[][] _ofSubscriptions = NamesOf(SystemTables.Dead, SystemTables.SubscriptionInfo);
 
     /// <summary>
     /// The system tables of sites. Their keys begin with the name of a table or a site, which a prefix matches only by
-    /// accident.
+    /// accident. So a reader of all tables gets them only if it has no prefix.
     /// </summary>
     private static readonly byte[][] _ofSites = NamesOf(
         SystemTables.Versions,
@@ -27,6 +27,7 @@ internal sealed class ChangeFilter
     /// <summary>The system tables that only administrators may follow, by their names.</summary>
     private static readonly byte[][] _ofAdministrators = NamesOf(SystemTables.Issuers);
 
+    /// <summary>One bit for each kind of change that is wanted.</summary>
     private readonly byte _operations;
 
     /// <summary>Creates a filter for the changes that meet all conditions.</summary>
@@ -57,7 +58,7 @@ internal sealed class ChangeFilter
 
     /// <summary>Whether rows of a table are wanted.</summary>
     public bool WantsTable(ReadOnlySpan<byte> table) =>
-        Table is null ? table is not [(byte)'$', ..] || !IsHidden(table) : table.SequenceEqual(Table);
+        Table is null ? !(IsSystemTable(table) && IsHidden(table)) : table.SequenceEqual(Table);
 
     /// <summary>Whether a change is wanted.</summary>
     public bool Wants(ChangeOperation operation, ReadOnlySpan<byte> table, ReadOnlySpan<byte> key) =>
@@ -71,6 +72,8 @@ internal sealed class ChangeFilter
         IsAmong(table, _ofSubscriptions)
         || IsAmong(table, _ofAdministrators)
         || (Prefix.Length > 0 && IsAmong(table, _ofSites));
+
+    private static bool IsSystemTable(ReadOnlySpan<byte> table) => table is [(byte)'$', ..];
 
     private static bool IsAmong(ReadOnlySpan<byte> table, byte[][] names)
     {

@@ -3,16 +3,17 @@ using RaftCluster.Node.Consensus.Telemetry;
 
 namespace RaftCluster.Node.Core.Changes;
 
-/// <summary>Counts the readers, for their limit and for the metrics.</summary>
+/// <summary>Counts the readers of the change feed, for their limit and for the metrics.</summary>
 internal sealed partial class ChangeHub
 {
+    // Used as a set: the values mean nothing.
     private readonly ConcurrentDictionary<Feed, byte> _feeds = new();
     private int _readers;
 
-    /// <summary>How many readers there are, behind or not.</summary>
+    /// <summary>How many readers <see cref="TryEnter"/> has admitted, including those that lag behind.</summary>
     public int Readers => Volatile.Read(ref _readers);
 
-    /// <summary>The readers as they are now, behind or not.</summary>
+    /// <summary>The open feeds, including those that lag behind, for the metrics.</summary>
     public IEnumerable<Feed> Feeds => _feeds.Keys;
 
     /// <summary>Readers that were closed since they did not keep up.</summary>
@@ -27,10 +28,10 @@ internal sealed partial class ChangeHub
     /// <summary>Readers that were closed because their token is no longer valid.</summary>
     public Tally ClosedRejected { get; } = new();
 
-    /// <summary>Registers a reader.</summary>
+    /// <summary>Lists a feed in <see cref="Feeds"/>. This does not count against the limit of readers.</summary>
     public void Add(Feed feed) => _feeds.TryAdd(feed, 0);
 
-    /// <summary>Unregisters a reader.</summary>
+    /// <summary>Removes a feed from <see cref="Feeds"/>.</summary>
     public void Remove(Feed feed) => _feeds.TryRemove(feed, out _);
 
     /// <summary>

@@ -11,8 +11,8 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Core.Changes;
 
 /// <summary>
-/// Writes an event's data, <c>{"revision":…,"changes":[…]}</c>, piece by piece, so that none has to be in memory as a
-/// whole. It never holds a line break. For one thread.
+/// Writes the data of a change feed event, <c>{"revision":…,"changes":[…]}</c>, piece by piece, so that a long event
+/// need not be in memory as a whole. The JSON has no line breaks, which would end it in a feed. Not thread-safe.
 /// </summary>
 internal sealed class ChangeJson : IDisposable
 {
@@ -22,7 +22,9 @@ internal sealed class ChangeJson : IDisposable
     private const string Json = "application/json";
     private const int HeadLength = 160;
 
-    /// <summary>More than an event's head, a change's names and numbers, and an envelope take together.</summary>
+    /// <summary>
+    /// An upper bound in bytes for all JSON of a change other than its keys and values, in any of the feed's formats.
+    /// </summary>
     private const int FrameLength = 1024;
 
     private readonly Utf8JsonWriter _json = new(
@@ -30,7 +32,7 @@ internal sealed class ChangeJson : IDisposable
         new JsonWriterOptions { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping, SkipValidation = true }
     );
 
-    /// <summary>Writes what comes before the changes.</summary>
+    /// <summary>Writes what comes before the changes. The time is in microseconds since 1970.</summary>
     public static void WriteHead(IBufferWriter<byte> output, long revision, long term, long index, long time)
     {
         var at = UnixTime.FromMicroseconds(time).UtcDateTime;
@@ -45,7 +47,9 @@ internal sealed class ChangeJson : IDisposable
         output.Advance(written);
     }
 
-    /// <summary>An upper bound for the length of a change as JSON, in any format.</summary>
+    /// <summary>
+    /// An upper bound for the length of a change as JSON, in any format, even if every byte must be escaped.
+    /// </summary>
     public static long MaxLengthOf(Row? before, Row? after) =>
         FrameLength + (ResponseSlice.MaxEscapedBytes * (LengthOf(before) + LengthOf(after)));
 
@@ -92,7 +96,9 @@ internal sealed class ChangeJson : IDisposable
     /// <inheritdoc/>
     public void Dispose() => _json.Dispose();
 
-    /// <summary>Debezium's envelope has the key twice for one version.</summary>
+    /// <summary>
+    /// The bytes of a row before escaping. The key counts twice, because the feed's Debezium format repeats it.
+    /// </summary>
     private static long LengthOf(Row? row) =>
         row is null ? 0 : (2L * row.Key.Length) + row.Value.Length + (row.ContentType?.Length ?? 0);
 
@@ -135,7 +141,8 @@ internal sealed class ChangeJson : IDisposable
     }
 
     /// <summary>
-    /// Writes a table's JSON row as it is. Other values are written as text or base64, with their content type.
+    /// Writes a table's JSON row as it is. Other values are written as text or base64, with their content type. That
+    /// includes all values of <c>kv</c>, which are opaque bytes even if their type is JSON.
     /// </summary>
     private void WriteVersion(ReadOnlySpan<byte> name, ReadOnlySpan<byte> table, Row? row)
     {

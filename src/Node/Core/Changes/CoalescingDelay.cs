@@ -1,9 +1,9 @@
 namespace RaftCluster.Node.Core.Changes;
 
 /// <summary>
-/// Computes how long the <see cref="ChangeHub"/> pauses between passes, so that changes accumulate. Reading changes and
-/// waking their readers costs about the same for one change as for hundreds, so a busier node with more readers uses
-/// larger batches. An occasional change is delivered at once, however many readers there are.
+/// Computes how long the <see cref="ChangeHub"/> pauses between passes, so that changes accumulate. A pass reads the
+/// new changes and wakes their readers. It costs about the same for one change as for hundreds, so a busier node with
+/// more readers uses larger batches. An occasional change is delivered at once, however many readers there are.
 /// </summary>
 internal sealed class CoalescingDelay
 {
@@ -21,8 +21,13 @@ internal sealed class CoalescingDelay
     /// </summary>
     private static readonly TimeSpan _maxCredit = TimeSpan.FromMilliseconds(100);
 
-    private TimeSpan _tookBefore;
-    private TimeSpan _owed;
+    private TimeSpan _previousPassDuration;
+
+    /// <summary>
+    /// The pause that is still due. Each pass adds <see cref="PauseFactor"/> times its duration, and idle time is
+    /// subtracted. A negative value is credit.
+    /// </summary>
+    private TimeSpan _pauseDue;
 
     /// <summary>The maximum delay of a change.</summary>
     public static TimeSpan MaxPause { get; } = TimeSpan.FromMilliseconds(200);
@@ -37,11 +42,11 @@ internal sealed class CoalescingDelay
     /// </param>
     public TimeSpan Next(TimeSpan took, TimeSpan idle)
     {
-        var shorter = took < _tookBefore ? took : _tookBefore;
-        _tookBefore = took;
-        _owed = TimeSpan.FromTicks(
-            Math.Clamp((_owed - idle + (shorter * PauseFactor)).Ticks, -_maxCredit.Ticks, MaxPause.Ticks)
+        var shorter = took < _previousPassDuration ? took : _previousPassDuration;
+        _previousPassDuration = took;
+        _pauseDue = TimeSpan.FromTicks(
+            Math.Clamp((_pauseDue - idle + (shorter * PauseFactor)).Ticks, -_maxCredit.Ticks, MaxPause.Ticks)
         );
-        return _owed < _minPause ? TimeSpan.Zero : _owed;
+        return _pauseDue < _minPause ? TimeSpan.Zero : _pauseDue;
     }
 }

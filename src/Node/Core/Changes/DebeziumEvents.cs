@@ -15,12 +15,17 @@ internal sealed class DebeziumEvents(ChangeFilter filter, DebeziumJson envelope,
     private const int MaxRetainedCapacity = 64 << 10;
 
     private readonly ChangeJson _json = new();
-    private ArrayBufferWriter<byte> _change = new();
     private IFeedOutput _output = null!;
+
+    // The change that is held back, in the node's own JSON, from which the envelope copies its fields.
+    private ArrayBufferWriter<byte> _change = new();
+
+    // The output's byte count at which this slice (what is sent at once) is full.
     private long _end;
 
-    // The newest change is held back. Only a transaction's last change gets the cursor, and the next call shows whether
-    // this one is last.
+    // The revision and the time, in microseconds, of the newest change, which is held back. A reader can resume only
+    // after a transaction's last change, so only that event gets an id, and the next call shows whether this one is
+    // last.
     private (long Revision, long Time)? _waiting;
 
     // Some changes of a transaction are written, and there is no memory for the next one.
@@ -42,7 +47,8 @@ internal sealed class DebeziumEvents(ChangeFilter filter, DebeziumJson envelope,
         _end = output.Written + FeedEvents.SliceBytes;
     }
 
-    /// <inheritdoc/>
+    /// <summary>Writes the change that was held back, and holds back this one.</summary>
+    /// <returns>False to end the slice here: it is full, or there is no memory for this change.</returns>
     public bool Receive(IChangeIterator change)
     {
         if (!Includes(change.Table))
@@ -50,6 +56,7 @@ internal sealed class DebeziumEvents(ChangeFilter filter, DebeziumJson envelope,
             return !IsFull;
         }
 
+        // This stays set only if the reservation below fails.
         _isInterrupted = IsInsideTransaction;
         WriteWaiting(isLast: false);
         var (before, after) = shaper.Read(change);
@@ -61,6 +68,7 @@ internal sealed class DebeziumEvents(ChangeFilter filter, DebeziumJson envelope,
         _json.WriteChange(_change, change, (before, after));
         _waiting = (change.Revision, change.Time);
         _isInterrupted = false;
+        // The output counts the change that is held back against its memory budget too.
         _output.PendingBytes = _change.WrittenCount;
         return !IsFull;
     }
@@ -94,6 +102,7 @@ internal sealed class DebeziumEvents(ChangeFilter filter, DebeziumJson envelope,
         var fields = EventFields.Read(_change.WrittenSpan);
         fields.Revision = revision;
         fields.Milliseconds = time / 1000;
+        // The event's id is its revision, or 0 for none.
         envelope.Write(_output.BeginEvent(isLast ? revision : 0), fields);
         _output.EndEvent();
         _waiting = null;

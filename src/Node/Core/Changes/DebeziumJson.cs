@@ -10,14 +10,18 @@ namespace RaftCluster.Node.Core.Changes;
 /// <param name="cluster">The cluster's name.</param>
 internal sealed class DebeziumJson(string cluster)
 {
+    /// <summary>The constant start of the member <c>source</c>. <see cref="Write"/> completes the object.</summary>
     private readonly byte[] _source = Encoding.UTF8.GetBytes(
         $",\"source\":{{\"version\":\"{Product.Version}\",\"connector\":\"raftcluster\","
             + $"\"name\":\"{JsonEncodedText.Encode(cluster)}\",\"db\":\"{JsonEncodedText.Encode(cluster)}\""
     );
 
     /// <summary>Writes one change, on one line.</summary>
+    /// <param name="output">Receives the JSON.</param>
+    /// <param name="change">The change. Its fields are JSON text already, and empty if they are missing.</param>
     public void Write(IBufferWriter<byte> output, in EventFields change)
     {
+        // Maps insert, update, delete and snapshot to Debezium's codes: create, update, delete and read.
         var operation = change.Operation[0] switch
         {
             (byte)'i' => "c"u8,
@@ -47,20 +51,24 @@ internal sealed class DebeziumJson(string cluster)
     }
 
     /// <summary>
-    /// A sink finds a row by its columns, so each row gets its key as one. Where a member of the row has that name
-    /// already, the key's name gets two underscores in front.
+    /// Writes a row with its key as an additional first member, because a sink finds a row by its columns. If the row
+    /// has a member of that name already, the key's name gets two underscores in front.
     /// </summary>
     private static void WriteRow(IBufferWriter<byte> output, in EventFields change, ReadOnlySpan<byte> row)
     {
+        // A row that is missing or is no object can't take a member.
         if (row is not [(byte)'{', ..])
         {
             output.Write(row.IsEmpty ? "null"u8 : row);
             return;
         }
 
+        // A row of kv is an envelope around its value, and has no members that a user has named.
         var isTaken = !change.Table.SequenceEqual("\"kv\""u8) && HasKeyMember(row);
         WriteMember(output, isTaken ? "{\"__key\":"u8 : "{\"key\":"u8, change.Key);
         WriteMember(output, isTaken ? ",\"__key64\":"u8 : ",\"key64\":"u8, change.Key64);
+
+        // The row's own members follow, without its opening brace, and after a comma unless there are none.
         var rest = row[1..].TrimStart(" \t"u8);
         WriteMember(output, rest[0] == '}' ? default : ","u8, rest);
     }
@@ -82,6 +90,7 @@ internal sealed class DebeziumJson(string cluster)
         return false;
     }
 
+    /// <summary>Writes a member, unless its value is empty. The name includes the punctuation around it.</summary>
     private static void WriteMember(IBufferWriter<byte> output, ReadOnlySpan<byte> name, ReadOnlySpan<byte> value)
     {
         if (!value.IsEmpty)
@@ -94,7 +103,8 @@ internal sealed class DebeziumJson(string cluster)
     private static void WriteNumber(IBufferWriter<byte> output, ReadOnlySpan<byte> name, long value)
     {
         output.Write(name);
-        Utf8Formatter.TryFormat(value, output.GetSpan(20), out var written);
+        const int MaxLengthOfLong = 20;
+        Utf8Formatter.TryFormat(value, output.GetSpan(MaxLengthOfLong), out var written);
         output.Advance(written);
     }
 }

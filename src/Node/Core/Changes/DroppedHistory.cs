@@ -16,11 +16,16 @@ internal sealed class DroppedHistory : IDisposable
     /// </summary>
     private static readonly TimeSpan _maxRetention = TimeSpan.FromSeconds(10);
 
+    // How often the oldest view is checked for release.
     private static readonly TimeSpan _period = TimeSpan.FromMilliseconds(50);
 
     private readonly ChangeHub _hub;
+
+    // The readers that have kept up. It is used as a set, so the values mean nothing.
     private readonly ConcurrentDictionary<ChangeCursor, byte> _cursors = new();
     private readonly Lock _gate = new();
+
+    // The retained views, oldest first, each with the timestamp since which it is retained.
     private readonly Queue<(IRetainedView View, long Since)> _views = new();
     private readonly ITimer _timer;
     private bool _isDisposed;
@@ -38,7 +43,7 @@ internal sealed class DroppedHistory : IDisposable
         hub.Store.DroppingHistory = Retain;
     }
 
-    /// <summary>Whether the disk space is needed at once.</summary>
+    /// <summary>Whether the disk is low. Views are then released at once, because they pin disk space.</summary>
     public Func<bool>? IsDiskLow { get; set; }
 
     /// <summary>Registers a reader that has reached the end of the change log.</summary>
@@ -48,13 +53,14 @@ internal sealed class DroppedHistory : IDisposable
     public void Remove(ChangeCursor cursor) => _cursors.TryRemove(cursor, out _);
 
     /// <summary>
-    /// Opens the newest view, or an earlier one that still has a revision which the newest has dropped.
+    /// Opens a view from which to read the changes of a revision. That is the newest view, unless it has dropped the
+    /// revision and a retained one still has it.
     /// </summary>
     public IRowReader Read(long revision)
     {
         var newest = _hub.Store.Read();
 
-        // For the oldest revision itself, the rows from before its changes may be gone.
+        // The oldest revision itself is not enough, because the rows from before its changes may be gone.
         if (revision > newest.OldestRevision)
         {
             return newest;
@@ -90,6 +96,7 @@ internal sealed class DroppedHistory : IDisposable
         }
     }
 
+    /// <summary>Called by the store just before a compaction, with a view that this class must dispose.</summary>
     private void Retain(IRetainedView view)
     {
         lock (_gate)
@@ -108,6 +115,7 @@ internal sealed class DroppedHistory : IDisposable
         }
     }
 
+    /// <summary>The timer's callback: disposes the oldest views as far as no reader needs them.</summary>
     private void Release()
     {
         while (true)
@@ -152,6 +160,7 @@ internal sealed class DroppedHistory : IDisposable
             return false;
         }
 
+        // Until the hub has reached the revision, it has not told the readers of all changes, so any may need the view.
         return _hub.Reached < revision || _cursors.Any(cursor => !cursor.Key.HasPassed(revision));
     }
 }

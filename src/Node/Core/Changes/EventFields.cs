@@ -3,12 +3,14 @@ using System.Text.Json;
 namespace RaftCluster.Node.Core.Changes;
 
 /// <summary>
-/// The fields of one change in the node's own JSON, each as JSON text and empty if it is missing. Other formats copy
-/// them, so that a row looks the same in every format.
+/// The fields of one change in the node's own JSON, each as JSON text and empty if it is missing. Other formats, such
+/// as Debezium's and CloudEvents, copy them, so that a row looks the same in every format.
 /// </summary>
 internal ref struct EventFields
 {
-    /// <summary>A row may be as deep as a reader allows by default, and is nested inside the event.</summary>
+    /// <summary>
+    /// A row alone may reach the reader's default depth of 64, and the event nests it further, so the limit is raised.
+    /// </summary>
     private static readonly JsonReaderOptions _deep = new() { MaxDepth = 256 };
 
     /// <summary>The event's id.</summary>
@@ -52,6 +54,7 @@ internal ref struct EventFields
         reader.Read();
         while (reader.Read() && reader.TokenType == JsonTokenType.PropertyName)
         {
+            // The member's name, without its quotes. Its value is taken as raw JSON text.
             var name = json.Slice((int)reader.TokenStartIndex + 1, reader.ValueSpan.Length);
             reader.Read();
             var start = (int)reader.TokenStartIndex;

@@ -8,12 +8,16 @@ namespace RaftCluster.Node.Core.Changes;
 /// <summary>The frame of a Server-Sent Event that carries a transaction.</summary>
 internal static class EventFrames
 {
+    /// <summary>The buffer size in bytes, which is enough for the id line, the event line and "data: ".</summary>
     private const int MaxLength = 96;
 
     /// <summary>Writes what comes before the data.</summary>
     /// <param name="output">The output.</param>
     /// <param name="revision">The event's id; 0 for an event from which a reader can't resume.</param>
-    /// <param name="mark">The suffix of the revision, which distinguishes it from other histories' revisions.</param>
+    /// <param name="mark">
+    /// Follows the revision in the id, and identifies the cluster's history. A restore starts a new history that reuses
+    /// revisions, and a reader must not resume there with an old id.
+    /// </param>
     public static void WriteBegin(IBufferWriter<byte> output, long revision, string mark)
     {
         var buffer = output.GetSpan(MaxLength);

@@ -4,8 +4,9 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Core.Changes;
 
 /// <summary>
-/// Writes the changes that one reader wants as events. A slice may end in the middle of an event: a range delete of a
-/// million rows is sent as it is read.
+/// Writes the changes that one reader wants as events, one for each transaction. The output is sent in slices of about
+/// <see cref="SliceBytes"/>. A slice may end in the middle of an event: a range delete of a million rows is sent as it
+/// is read.
 /// </summary>
 /// <param name="filter">What the reader wants.</param>
 /// <param name="shaper">Reads the rows.</param>
@@ -16,7 +17,11 @@ internal sealed class FeedEvents(ChangeFilter filter, RowShaper shaper) : IEvent
 
     private IFeedOutput _output = null!;
     private ChangeJson? _json;
+
+    // Where the partly written event continues; null between two events.
     private IBufferWriter<byte>? _open;
+
+    // The output's byte count at which this slice is full.
     private long _end;
 
     /// <summary>Whether an event is partly written.</summary>
@@ -35,10 +40,12 @@ internal sealed class FeedEvents(ChangeFilter filter, RowShaper shaper) : IEvent
         _end = output.Written + SliceBytes;
     }
 
-    /// <inheritdoc/>
+    /// <summary>Writes a whole transaction that was rendered once for all readers.</summary>
+    /// <returns>False if there is no memory for it. The next slice then starts with it.</returns>
     public bool Receive(RenderedEvent rendered) => _output.Write(rendered, filter);
 
-    /// <inheritdoc/>
+    /// <summary>Adds one change to its transaction's event.</summary>
+    /// <returns>False to end the slice here: there is no memory for the change, or the event is too long.</returns>
     public bool Receive(IChangeIterator change)
     {
         var (before, after) = shaper.Read(change);
@@ -60,7 +67,7 @@ internal sealed class FeedEvents(ChangeFilter filter, RowShaper shaper) : IEvent
         _json ??= new ChangeJson();
         _json.WriteChange(_open, change, (before, after));
 
-        // Prefer to stop between two events. Only a long event is split.
+        // A full slice normally ends between two events. Only an event that overruns it by another slice is split.
         return _output.Written < _end + SliceBytes;
     }
 

@@ -2,7 +2,10 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Core.Changes;
 
-/// <summary>Receives the changes that a <see cref="ChangeCursor"/> yields, a slice at a time.</summary>
+/// <summary>
+/// Receives the changes that a <see cref="ChangeCursor"/> yields. They come in slices: the cursor delivers changes
+/// until the receiver has enough, and continues from there at its next call.
+/// </summary>
 internal interface IChangeReceiver
 {
     /// <summary>Whether it has enough for one slice. The cursor checks this between two transactions.</summary>

@@ -4,14 +4,17 @@ namespace RaftCluster.Node.Core.Changes;
 
 /// <summary>
 /// The destination of a reader's events, in the form that it requested. Nothing is sent until the output's owner
-/// flushes it.
+/// flushes it. A slice is what a reader of the change feed gets between two flushes.
 /// </summary>
 internal interface IFeedOutput
 {
     /// <summary>How many bytes were written so far.</summary>
     long Written { get; }
 
-    /// <summary>The bytes that wait outside the output, to be written next. They need memory too.</summary>
+    /// <summary>
+    /// The bytes of a change that the caller holds back, to write it next. The caller sets this, so that the output
+    /// reserves memory for them too.
+    /// </summary>
     long PendingBytes { get; set; }
 
     /// <summary>Whether <see cref="TryReserve"/> has failed in this slice.</summary>

@@ -5,8 +5,8 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Core.Changes;
 
 /// <summary>
-/// An index of the readers by table and key prefix, which finds those that want a change. It costs one lookup for each
-/// distinct prefix length, however many readers there are. The caller holds a lock.
+/// An index of the change feed's readers by table and key prefix, which finds those that want a change. It costs one
+/// lookup for each distinct prefix length, however many readers there are. The caller holds a lock.
 /// </summary>
 internal sealed class Interests
 {
@@ -69,6 +69,7 @@ internal sealed class Interests
     /// <summary>The readers of one table, or of every table, by their prefixes.</summary>
     private sealed class Prefixes
     {
+        // Maps a prefix length to the prefixes of that length, and each of them to its readers.
         private readonly SortedList<int, Dictionary<byte[], List<Subscriber>>> _byLength = [];
 
         public bool IsEmpty => _byLength.Count == 0;
@@ -119,6 +120,8 @@ internal sealed class Interests
 
         public void Find(ChangeOperation operation, ReadOnlySpan<byte> key, List<Subscriber> found)
         {
+            // Look up the key's prefix of each length in use. The lengths ascend, so stop at the first that exceeds the
+            // key.
             for (var at = 0; at < _byLength.Count && _byLength.GetKeyAtIndex(at) <= key.Length; at++)
             {
                 var prefix = key[.._byLength.GetKeyAtIndex(at)];

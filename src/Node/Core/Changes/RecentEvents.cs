@@ -4,7 +4,7 @@ namespace RaftCluster.Node.Core.Changes;
 
 /// <summary>
 /// A ring buffer of the newest revisions' rendered events, shared by all readers. It is bounded in bytes and in number,
-/// so that no reader can make a node retain more. Thread-safe.
+/// so that no reader can make a node retain more. An event is rendered, that is, serialized, once for all. Thread-safe.
 /// </summary>
 /// <param name="maxBytes">The maximum bytes of events. The newest event is kept whatever its size.</param>
 internal sealed class RecentEvents(long maxBytes)
@@ -13,6 +13,8 @@ internal sealed class RecentEvents(long maxBytes)
 
     private readonly Lock _gate = new();
     private readonly RenderedEvent?[] _events = new RenderedEvent?[MaxRevisions];
+
+    // The buffer has the revisions from _first up to, but not including, _next.
     private long _first = 1;
     private long _next = 1;
     private long _bytes;

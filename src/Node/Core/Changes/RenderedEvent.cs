@@ -14,28 +14,32 @@ internal sealed class RenderedEvent
     public static ReadOnlySpan<byte> FrameEnd => "\n\n"u8;
 
     private readonly byte[] _framed;
+
+    // The table and the key of each change, one after the other, so that a filter needs no JSON parsing.
     private readonly byte[] _names;
     private readonly Piece[] _pieces;
-    private readonly int _data;
+    private readonly int _dataStart;
+
+    // Set only in the placeholder of an event that is too large: the readers that want the event.
     private readonly HashSet<Subscriber>? _wantedBy;
 
-    private RenderedEvent(byte[] framed, int data, byte[] names, Piece[] pieces)
+    private RenderedEvent(byte[] framed, int dataStart, byte[] names, Piece[] pieces)
     {
         _framed = framed;
-        _data = data;
+        _dataStart = dataStart;
         _names = names;
         _pieces = pieces;
     }
 
     private RenderedEvent(IEnumerable<Subscriber> wantedBy)
-        : this([], 0, [], []) => _wantedBy = [.. wantedBy];
+        : this(framed: [], dataStart: 0, names: [], pieces: []) => _wantedBy = [.. wantedBy];
 
     /// <summary>
     /// Whether it is too large to cache. A reader that wants it reads it from the store, piece by piece.
     /// </summary>
     public bool IsTooLarge => _wantedBy is not null;
 
-    /// <summary>How much memory it takes.</summary>
+    /// <summary>About how many bytes of memory it takes, with 24 for each piece and 128 for the objects.</summary>
     public long Length => _framed.Length + _names.Length + (_pieces.Length * 24) + 128;
 
     /// <summary>Creates the placeholder for an event that is too large.</summary>
@@ -48,10 +52,10 @@ internal sealed class RenderedEvent
     public ReadOnlySpan<byte> Framed => _framed;
 
     /// <summary>The whole event's data.</summary>
-    public ReadOnlySpan<byte> Data => _framed.AsSpan(_data, _framed.Length - _data - FrameEnd.Length);
+    public ReadOnlySpan<byte> Data => _framed.AsSpan(_dataStart, _framed.Length - _dataStart - FrameEnd.Length);
 
     /// <summary>The frame's beginning, before the data.</summary>
-    public ReadOnlySpan<byte> FrameBegin => _framed.AsSpan(0, _data);
+    public ReadOnlySpan<byte> FrameBegin => _framed.AsSpan(0, _dataStart);
 
     /// <summary>How many of its changes a reader wants.</summary>
     public int CountWanted(ChangeFilter filter)
@@ -71,7 +75,8 @@ internal sealed class RenderedEvent
     /// <summary>Writes the data with only the changes that pass a filter.</summary>
     public void WriteWanted(IBufferWriter<byte> output, ChangeFilter filter)
     {
-        output.Write(_framed.AsSpan(_data, _pieces[0].Start - _data));
+        // The transaction's revision and time come before the first change, and go to every reader.
+        output.Write(_framed.AsSpan(_dataStart, _pieces[0].Start - _dataStart));
         var isFirst = true;
         foreach (ref readonly var piece in _pieces.AsSpan())
         {
@@ -89,8 +94,8 @@ internal sealed class RenderedEvent
     private bool Wants(ChangeFilter filter, in Piece piece) =>
         filter.Wants(
             piece.Kind,
-            _names.AsSpan(piece.Name, piece.TableLength),
-            _names.AsSpan(piece.Name + piece.TableLength, piece.KeyLength)
+            _names.AsSpan(piece.NameStart, piece.TableLength),
+            _names.AsSpan(piece.NameStart + piece.TableLength, piece.KeyLength)
         );
 
     /// <summary>The position of a change in the event, and of its table and key in the buffer of names.</summary>
@@ -98,24 +103,28 @@ internal sealed class RenderedEvent
         ChangeOperation Kind,
         byte TableLength,
         ushort KeyLength,
-        int Name,
+        int NameStart,
         int Start,
         int Length
     );
 
     /// <summary>Renders events, one after the other. Not thread-safe.</summary>
-    /// <param name="mark">The suffix of a revision in a cursor.</param>
-    /// <param name="tables">The node's definitions.</param>
+    /// <param name="mark">Follows the revision in an event's id, and identifies the cluster's history.</param>
+    /// <param name="tables">The node's table definitions, by which rows are formatted.</param>
     internal sealed class Renderer(string mark = "", Definitions? tables = null) : IDisposable
     {
         /// <summary>The largest event that is kept for all readers.</summary>
         private const int MaxEventBytes = 4 << 20;
 
         /// <summary>
-        /// The maximum length of a change record that is rendered. Its changes may be many and small.
+        /// The maximum length of a transaction's record in the change log that is rendered. A longer one may list very
+        /// many small changes, and counts as too large.
         /// </summary>
         private const int MaxRecordBytes = 256 << 10;
 
+        /// <summary>
+        /// A buffer that has grown beyond this many bytes is replaced, so that one large event does not pin its memory.
+        /// </summary>
         private const int MaxRetainedCapacity = 1 << 20;
 
         private readonly ChangeJson _json = new();
@@ -135,7 +144,7 @@ internal sealed class RenderedEvent
 
             Clear();
             EventFrames.WriteBegin(_framed, iterator.Revision, mark);
-            var data = _framed.WrittenCount;
+            var dataStart = _framed.WrittenCount;
             ChangeJson.WriteHead(_framed, iterator.Revision, iterator.Term, iterator.Index, iterator.Time);
             while (iterator.NextChange())
             {
@@ -153,7 +162,12 @@ internal sealed class RenderedEvent
 
             _framed.Write(ChangeJson.Tail);
             _framed.Write(FrameEnd);
-            return new RenderedEvent(_framed.WrittenSpan.ToArray(), data, _names.WrittenSpan.ToArray(), [.. _pieces]);
+            return new RenderedEvent(
+                _framed.WrittenSpan.ToArray(),
+                dataStart,
+                _names.WrittenSpan.ToArray(),
+                [.. _pieces]
+            );
         }
 
         /// <inheritdoc/>

@@ -12,13 +12,19 @@ namespace RaftCluster.Node.Core.Changes;
 /// <param name="tables">The node's definitions.</param>
 internal sealed class RowShaper(Definitions tables)
 {
-    // The last table, the revision at which it was looked up, and the revision of its definition.
+    // The result of the last lookup, because consecutive rows are mostly of one table. The revisions are -1 before the
+    // first lookup, and that of the definition is 0 if the table had none.
     private byte[] _table = [];
-    private long _at = -1;
-    private long _defined = -1;
+    private long _lookedUpAt = -1;
+    private long _definitionRevision = -1;
+
+    // Null if the table has no columns, so that its rows stay as they are.
     private RowShape? _shape;
 
-    /// <summary>Reads both versions of the iterator's current change.</summary>
+    /// <summary>
+    /// Reads the row before and after the iterator's current change. An iterator without a read view can't look up
+    /// definitions, so its rows stay as they are.
+    /// </summary>
     public (Row? Before, Row? After) Read(IChangeIterator change)
     {
         var before = change.ReadBefore();
@@ -37,12 +43,13 @@ internal sealed class RowShaper(Definitions tables)
             return row with { Value = PasswordHashes.Remove(row.Value) };
         }
 
+        // System tables and kv have no columns.
         if (row is null || table[0] == '$' || table.SequenceEqual("kv"u8))
         {
             return row;
         }
 
-        Bind(rows, table, revision);
+        LookUpShape(rows, table, revision);
         try
         {
             return _shape is null ? row : row with { Value = _shape.Apply(row.Value) };
@@ -54,10 +61,10 @@ internal sealed class RowShaper(Definitions tables)
         }
     }
 
-    private void Bind(IRowReader rows, ReadOnlySpan<byte> table, long revision)
+    private void LookUpShape(IRowReader rows, ReadOnlySpan<byte> table, long revision)
     {
         var isSameTable = table.SequenceEqual(_table);
-        if (isSameTable && revision == _at)
+        if (isSameTable && revision == _lookedUpAt)
         {
             return;
         }
@@ -66,14 +73,14 @@ internal sealed class RowShaper(Definitions tables)
         var definition =
             rows.Get(SystemTables.Tables, table, Math.Max(revision, rows.OldestRevision))
             ?? rows.Get(SystemTables.Tables, table, Math.Max(revision - 1, rows.OldestRevision));
-        _at = revision;
-        if (isSameTable && _defined == (definition?.Revision ?? 0))
+        _lookedUpAt = revision;
+        if (isSameTable && _definitionRevision == (definition?.Revision ?? 0))
         {
             return;
         }
 
         _table = table.ToArray();
-        _defined = definition?.Revision ?? 0;
+        _definitionRevision = definition?.Revision ?? 0;
         var name = Encoding.UTF8.GetString(table);
         var columns = definition is null ? null : tables.Of(name, definition, rows).Definition;
         _shape = columns is { IsFree: false } ? new RowShape(columns) : null;

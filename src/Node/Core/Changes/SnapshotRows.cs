@@ -10,7 +10,10 @@ namespace RaftCluster.Node.Core.Changes;
 /// </summary>
 /// <param name="filter">The reader's filter. Its kinds of change are ignored.</param>
 /// <param name="shaper">Formats the rows.</param>
-/// <param name="enveloped">Writes each row as an event of its own instead; its owner begins its slices.</param>
+/// <param name="enveloped">
+/// For a feed in Debezium's format, the writer that makes each row an event of its own; otherwise null. The caller
+/// starts each of that writer's slices.
+/// </param>
 internal sealed class SnapshotRows(ChangeFilter filter, RowShaper shaper, DebeziumEvents? enveloped = null)
     : IDisposable
 {
@@ -20,8 +23,12 @@ internal sealed class SnapshotRows(ChangeFilter filter, RowShaper shaper, Debezi
     private readonly ChangeJson _json = new();
     private AppliedPosition? _position;
     private IReadOnlyList<string> _tables = [];
+
+    // Where the next slice starts: an index into _tables, and the keys of that table that are not written yet.
     private int _table;
     private KeyRange _rest;
+
+    // The event that is being written (null for none), its rows, and the count of written bytes at which it is full.
     private IBufferWriter<byte>? _open;
     private int _rowsInEvent;
     private long _eventEnd;
@@ -68,7 +75,11 @@ internal sealed class SnapshotRows(ChangeFilter filter, RowShaper shaper, Debezi
                 var row = shaper.Shape(view, name, Revision, stored)!;
                 if (!output.TryReserve(ChangeJson.MaxLengthOf(before: null, row)))
                 {
-                    _rest = _rest with { Start = row.Key.ToArray() };
+                    // There is no memory for this row, so the next slice starts with it.
+                    _rest = _rest with
+                    {
+                        Start = row.Key.ToArray(),
+                    };
                     EndEvent(output);
                     return false;
                 }
@@ -76,7 +87,7 @@ internal sealed class SnapshotRows(ChangeFilter filter, RowShaper shaper, Debezi
                 Write(output, name, row);
                 if (output.Written >= end)
                 {
-                    _rest = _rest with { Start = (byte[])[.. row.Key.Span, 0] };
+                    _rest = _rest with { Start = KeyAfter(row.Key.Span) };
                     EndEvent(output);
                     return false;
                 }
@@ -90,14 +101,20 @@ internal sealed class SnapshotRows(ChangeFilter filter, RowShaper shaper, Debezi
     /// <inheritdoc/>
     public void Dispose() => _json.Dispose();
 
-    /// <summary>The position comes from a client, so it only narrows what the filter selects.</summary>
+    /// <summary>The smallest key that sorts after a key: the same bytes and a zero.</summary>
+    private static byte[] KeyAfter(ReadOnlySpan<byte> key) => [.. key, 0];
+
+    /// <summary>
+    /// Skips the rows that a resuming reader already has. The position comes from the client, so it may only narrow
+    /// what the filter selects.
+    /// </summary>
     private void SkipTo(SnapshotPosition position)
     {
         _position = _position!.Value with { Revision = position.Revision };
         _tables = [.. _tables.Where(table => !position.HasPassed(table))];
         if (_tables.Count > 0 && _tables[0] == position.Table)
         {
-            _rest = _rest with { Start = _rest.Clamp((byte[])[.. position.Key.Span, 0]) };
+            _rest = _rest with { Start = _rest.Clamp(KeyAfter(position.Key.Span)) };
         }
     }
 
@@ -112,6 +129,8 @@ internal sealed class SnapshotRows(ChangeFilter filter, RowShaper shaper, Debezi
         if (_open is null)
         {
             var at = _position!.Value;
+
+            // The event gets no id, because a reader that resumed at this revision would miss the remaining rows.
             _open = output.BeginEvent(revision: 0);
             _rowsInEvent = 0;
             _eventEnd = output.Written + MaxBytesInEvent;

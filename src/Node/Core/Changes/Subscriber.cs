@@ -14,6 +14,7 @@ namespace RaftCluster.Node.Core.Changes;
 /// </param>
 internal sealed class Subscriber(ChangeFilter filter, Action? wake = null) : IValueTaskSource
 {
+    // The values of _state. Woken means that Wake came while the reader was not waiting, so its next wait ends at once.
     private const int Idle = 0;
     private const int Waiting = 1;
     private const int Woken = 2;
@@ -28,6 +29,9 @@ internal sealed class Subscriber(ChangeFilter filter, Action? wake = null) : IVa
     private readonly long[] _marked = new long[MaxExactMarks];
     private ManualResetValueTaskSourceCore<bool> _source;
     private int _state;
+
+    // The first and the last marked revision (0 for none), and the number of marks. Beyond MaxExactMarks, _marked no
+    // longer has them all. Guarded by _marks.
     private long _first;
     private long _last;
     private int _count;
@@ -44,10 +48,14 @@ internal sealed class Subscriber(ChangeFilter filter, Action? wake = null) : IVa
     /// </summary>
     public long Start { get; private set; }
 
-    /// <summary>The last batch of revisions that concerned it. Used only by the hub.</summary>
+    /// <summary>
+    /// The hub's last batch that concerned it. The hub uses this to wake it only once for each batch.
+    /// </summary>
     public long Batch { get; set; }
 
-    /// <summary>The last deduplication pass that saw it. Used only by the hub.</summary>
+    /// <summary>
+    /// The hub's last pass over its readers that found it. The hub uses this to mark a revision only once.
+    /// </summary>
     public long Pass { get; set; }
 
     /// <summary>The first revision that is marked; 0 for none.</summary>
@@ -156,6 +164,7 @@ internal sealed class Subscriber(ChangeFilter filter, Action? wake = null) : IVa
             return new ValueTask(this, _source.Version);
         }
 
+        // It was woken since the last wait.
         Volatile.Write(ref _state, Idle);
         return ValueTask.CompletedTask;
     }

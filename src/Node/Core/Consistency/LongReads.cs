@@ -13,7 +13,11 @@ internal sealed class LongReads : IDisposable
 {
     private readonly Lock _gate = new();
     private readonly Dictionary<ReadLane, Queue<Action>> _waiting = [];
+
+    // The lanes that have waiting reads, in the order of their next slices.
     private readonly Queue<ReadLane> _round = new();
+
+    // Released once for each waiting read.
     private readonly SemaphoreSlim _ready = new(0);
     private readonly int _maxThreads;
     private int _threads;
@@ -139,7 +143,7 @@ internal sealed class Pace(LongReads threads, ReadLane lane = default)
     /// <summary>
     /// How much longer a slice lasts while no read waits. Between slices, a read notices that its client is gone.
     /// </summary>
-    private const long Overtime = 50;
+    private const long OvertimeMilliseconds = 50;
 
     private const int RowsBetweenChecks = 16;
 
@@ -160,7 +164,7 @@ internal sealed class Pace(LongReads threads, ReadLane lane = default)
         {
             // A read on a dedicated thread may exceed its slice for a while if no other read waits.
             var late = threads.Milliseconds() - _end;
-            return late > 0 && (!IsLong || threads.AnyWaits || late > Overtime);
+            return late > 0 && (!IsLong || threads.AnyWaits || late > OvertimeMilliseconds);
         }
     }
 
@@ -179,7 +183,8 @@ internal sealed class Pace(LongReads threads, ReadLane lane = default)
     /// Returns to the thread pool when the read has ended, so that the connection's next request does not run here.
     /// </summary>
     /// <remarks>
-    /// An async method could finish on the pool before its caller awaits it, and the caller would keep the thread.
+    /// This is not an async method, because one could finish on the pool before its caller awaits it. The caller would
+    /// then continue on the dedicated thread.
     /// </remarks>
     public ConfiguredTaskAwaitable EndAsync() =>
         Task.CompletedTask.ConfigureAwait(IsLong ? ConfigureAwaitOptions.ForceYielding : ConfigureAwaitOptions.None);
@@ -202,6 +207,7 @@ internal sealed class Pace(LongReads threads, ReadLane lane = default)
         public void UnsafeOnCompleted(Action continuation)
         {
             pace.IsLong = true;
+            // The rows that the read holds count against the budget until its next slice starts.
             (pace._reservation ??= pace.Threads.Waiting.Open()).Resize(heldBytes);
             pace.Threads.Enqueue(pace.Lane, continuation);
         }

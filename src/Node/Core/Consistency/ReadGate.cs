@@ -56,6 +56,7 @@ public sealed class ReadGate(IReadIndex consensus, IStateMachine store, Freshnes
                 return ReadGateResult.NoLeader;
             }
 
+            // Later bounded reads measure their staleness from this confirmation.
             freshness.Record(readIndex);
             return ReadGateResult.Open;
         }

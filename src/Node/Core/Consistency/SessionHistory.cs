@@ -35,6 +35,7 @@ internal sealed partial class SessionHistory(
 
     private static readonly TimeSpan _betweenWarnings = TimeSpan.FromMinutes(10);
 
+    // The timestamp of the last warning; 0 before the first.
     private long _warnedAt;
 
     /// <summary>What this node's tokens name.</summary>
@@ -87,6 +88,9 @@ internal sealed partial class SessionHistory(
         }
     }
 
+    /// <summary>
+    /// The history that tokens name: with the origin's mark as its epoch, or unchanged if there is no origin (0).
+    /// </summary>
     private History HistoryOf(ulong origin) =>
         origin == 0 ? cluster : cluster with { Epoch = MarkBit | (int)(origin >> OriginShift) };
 

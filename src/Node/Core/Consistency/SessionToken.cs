@@ -37,6 +37,8 @@ public readonly record struct SessionToken(ulong ClusterId, int Epoch, long Revi
     {
         token = default;
         Span<byte> bytes = stackalloc byte[Length];
+
+        // The decoder would skip white space and padding, so those are rejected first.
         if (
             text.Length != TextLength
             || text.ContainsAny(" \t\r\n=")

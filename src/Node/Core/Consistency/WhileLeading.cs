@@ -34,27 +34,30 @@ internal static class WhileLeading
         CancellationToken stop
     )
     {
+        // The term in which this node leads; 0 while it does not lead.
         var term = 0L;
         while (!stop.IsCancellationRequested)
         {
             using var leadershipEnded = new CancellationTokenSource();
-            // The term is 0 while this node does not lead. Each round serves one term, until the led term changes.
-            var led = term;
+            // Each iteration serves one term. The lambda gets a copy, because "term" changes while the work runs.
+            var servedTerm = term;
             var serving =
-                led == 0
+                servedTerm == 0
                     ? Task.CompletedTask
                     : BackgroundTasks.RunAsync(
                         name,
                         OnFailure.Restart,
-                        token => ServeAsync(serve, led, fail, token),
+                        token => ServeAsync(serve, servedTerm, fail, token),
                         leadershipEnded.Token
                     );
             try
             {
+                // This returns when the node loses or gains leadership, with the new value for "term".
                 term = await cluster.WaitForLedTermAsync(term, stop).ConfigureAwait(false);
             }
             finally
             {
+                // Wait for the work to end, so that it never overlaps with that of the next term.
                 await leadershipEnded.CancelAsync().ConfigureAwait(false);
                 await serving.ConfigureAwait(false);
             }

@@ -16,6 +16,8 @@ internal sealed class AbandonedLeases(IProposer consensus, TimeProvider time)
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(5);
 
     private readonly Lock _gate = new();
+
+    // The batch that is still open for more leases, and the job that proposes the newest batch.
     private List<long> _next = [];
     private Task _last = Task.CompletedTask;
 
@@ -45,6 +47,8 @@ internal sealed class AbandonedLeases(IProposer consensus, TimeProvider time)
 
     private async Task ProposeAfterAsync(Task earlier, List<long> leases)
     {
+        // Leases join this batch until the earlier proposal has ended. Always yield, because this method starts under
+        // the caller's lock.
         await earlier.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ForceYielding);
         Close(leases);
         using var expiry = new CancellationTokenSource(_timeLimit, time);

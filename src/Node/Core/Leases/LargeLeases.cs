@@ -7,8 +7,8 @@ using RaftCluster.StateMachine.Storage;
 namespace RaftCluster.Node.Core.Leases;
 
 /// <summary>
-/// Removes the rows of a lease in steps, if its end would not fit into memory or on the disk. A lease with too many
-/// keys was filled under release 0.2.0, or on nodes with more memory.
+/// Removes the rows of a lease in steps, if its end would not fit into memory or on the disk. A lease can have that
+/// many keys if it was filled on nodes with more memory, or under release 0.2.0, which did not limit them.
 /// </summary>
 /// <param name="consensus">Proposes the steps.</param>
 /// <param name="store">The rows.</param>
@@ -24,8 +24,11 @@ internal sealed class LargeLeases(IProposer consensus, IStateMachine store, long
     /// <summary>A quarter of what the process may use, and at most 1 GiB.</summary>
     public static long DefaultBudget => MemoryPlan.OfProcess.Consensus;
 
-    /// <summary>The memory for the keys of one step, and of leases that end together.</summary>
-    public static long StepMemory => LeaseRecord.MaximumRows * RemovalMemory.OfLeasedRow(0);
+    /// <summary>
+    /// The memory for the keys of one step, and of leases that end together: that of an ordinary lease with the maximum
+    /// number of rows, if all keys were empty.
+    /// </summary>
+    public static long StepMemory => LeaseRecord.MaximumRows * RemovalMemory.OfLeasedRow(keyLength: 0);
 
     /// <summary>The fences of the request, which each step must pass.</summary>
     public ImmutableArray<Fence> Fences { get; init; } = [];
@@ -34,7 +37,7 @@ internal sealed class LargeLeases(IProposer consensus, IStateMachine store, long
     /// <param name="id">The lease.</param>
     /// <param name="term">The Raft term in which it expired; 0 when it is revoked.</param>
     /// <param name="cancellation">Cancels the steps.</param>
-    /// <param name="maxCost">The maximum <see cref="EntryCost"/> of a step, and of the end.</param>
+    /// <param name="maxCost">The maximum disk space in bytes that a step, or the end, may need.</param>
     /// <returns>Null when the lease can be ended now; otherwise the result to report for its end.</returns>
     public async ValueTask<Proposal?> TrimAsync(
         long id,
@@ -49,7 +52,7 @@ internal sealed class LargeLeases(IProposer consensus, IStateMachine store, long
         while (NextStep(id, term, maxMemory, maxCost) is { } step)
         {
             var entry = EntryCodec.EncodeTransaction(Transaction.Of(step));
-            entry = Fences.IsEmpty ? entry : EntryCodec.EncodeFramed(null, Fences.AsSpan(), entry);
+            entry = Fences.IsEmpty ? entry : EntryCodec.EncodeFramed(key: null, Fences.AsSpan(), entry);
             var response = await consensus.ProposeAsync(entry, Durability.Quorum, cancellation).ConfigureAwait(false);
             switch (response)
             {
@@ -92,6 +95,7 @@ internal sealed class LargeLeases(IProposer consensus, IStateMachine store, long
             {
                 Outcome = outcome with { Results = [ended with { Rows = ended.Rows + _removedRows }] },
             },
+            // The end is on the leader's disk but not applied yet, so it has no row count to add to.
             Proposal.Accepted => last,
             _ => new Proposal.Unknown("only some rows of the lease were removed"),
         };
@@ -106,6 +110,8 @@ internal sealed class LargeLeases(IProposer consensus, IStateMachine store, long
         var rows = ImmutableArray.CreateBuilder<RowName>();
         var memory = 0L;
         var cost = maxCost < long.MaxValue ? new EntryCost(view, maxCost) : null;
+
+        // Locks stay on the lease until it ends.
         foreach (var row in view.RowsOfLease(id).Where(static row => row.Table != SystemTables.Locks))
         {
             memory += RemovalMemory.OfLeasedRow(row.Key.Length);

@@ -10,8 +10,8 @@ namespace RaftCluster.Node.Core.Leases;
 internal readonly record struct DueLease(long Id, long Created)
 {
     /// <summary>
-    /// The operation that ends leases. It uses the form that older members can apply, unless a client has chosen one of
-    /// the ids.
+    /// The operation that ends leases. A generated id equals the revision that created the lease. If that holds for all
+    /// of them, the revisions are left out, which is the form that older members can apply too.
     /// </summary>
     public static Operation.EndLeases End(List<DueLease> leases, long raftTerm) =>
         new([.. leases.Select(static lease => lease.Id)], raftTerm)
@@ -53,6 +53,7 @@ internal sealed class LeaseExpiries
     /// <summary>Adds a lease with its full TTL from <paramref name="now"/> on. A known lease stays unchanged.</summary>
     public void Add(long id, long created, TimeSpan ttl, TimeSpan now)
     {
+        // A later creation revision means a new lease that reuses the id, so it replaces the known one.
         if (!_leases.TryGetValue(id, out var known) || known.Created < created)
         {
             _leases[id] = new Entry
@@ -74,7 +75,8 @@ internal sealed class LeaseExpiries
     {
         if (!_leases.TryGetValue(id, out var known))
         {
-            Add(id, created, ttl, expiresAt - ttl);
+            // Add it as of one TTL before its expiry, so that it expires exactly then.
+            Add(id, created, ttl, now: expiresAt - ttl);
         }
         else if (known.Created < created)
         {
@@ -136,7 +138,10 @@ internal sealed class LeaseExpiries
         return true;
     }
 
-    /// <summary>Moves a lease's expiry earlier, unless it was kept alive since it was added.</summary>
+    /// <summary>
+    /// Moves a lease's expiry earlier, unless it was kept alive since it was added. A new leader first gives every
+    /// lease its full TTL, and then shortens those of shared rows to their replicated deadlines.
+    /// </summary>
     public void Shorten(long id, long created, TimeSpan expiresAt)
     {
         if (
@@ -178,7 +183,10 @@ internal sealed class LeaseExpiries
         }
     }
 
-    /// <summary>A lease's TTL and expiry time; null when there is no such lease.</summary>
+    /// <summary>
+    /// A lease's TTL and expiry time; null when there is no such lease. A lease with a hold reports its full TTL from
+    /// now on.
+    /// </summary>
     public (TimeSpan Term, TimeSpan Ends, bool IsEnding)? Find(long id, TimeSpan now) =>
         _leases.TryGetValue(id, out var lease)
             ? (lease.Ttl, lease.Holds > 0 ? Later(lease.ExpiresAt, now + lease.Ttl) : lease.ExpiresAt, lease.IsEnding)
@@ -208,11 +216,14 @@ internal sealed class LeaseExpiries
         while (due.Count < maxCount && _due.TryPeek(out var id, out var at) && at <= now)
         {
             _due.Dequeue();
+
+            // The item is stale if its lease has ended early, or was already taken through another item.
             if (!_leases.TryGetValue(id, out var lease) || lease.IsEnding)
             {
                 continue;
             }
 
+            // A lease with a hold must not expire, so check it again after another TTL.
             if (lease.Holds > 0 && lease.ExpiresAt <= now)
             {
                 lease.ExpiresAt = now + lease.Ttl;
@@ -256,8 +267,10 @@ internal sealed class LeaseExpiries
 
         public required TimeSpan ExpiresAt { get; set; }
 
+        // How many holds keep it from expiring.
         public int Holds { get; set; }
 
+        // Whether it has expired, and its end is being proposed.
         public bool IsEnding { get; set; }
 
         public bool WasKeptAlive { get; set; }

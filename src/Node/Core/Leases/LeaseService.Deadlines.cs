@@ -24,7 +24,10 @@ public sealed partial class LeaseService
     /// </summary>
     internal Func<CancellationToken, Task> WaitForSiteId { get; set; } = static _ => Task.CompletedTask;
 
-    /// <summary>Whether this leader has received a keep-alive for a lease that is still alive.</summary>
+    /// <summary>
+    /// Whether this leader has received a keep-alive for a lease that is still alive. <c>_tenure</c> is this node's
+    /// lease state for its current term as leader, and is null while it does not lead.
+    /// </summary>
     internal bool IsKeptAlive(long id)
     {
         lock (_gate)
@@ -45,7 +48,9 @@ public sealed partial class LeaseService
         lock (_gate)
         {
             var ttl = TimeSpan.FromMilliseconds(ttlMs);
-            // Another site decides when this row expires, so its lease must not expire here.
+
+            // Unlimited marks a proxy lease. Another site decides when its rows expire, so it is pinned: it never
+            // expires here.
             if (leftMs == ExpiryLeases.Unlimited)
             {
                 _tenure?.Expiries.Add(id, created, ttl, Now);
@@ -60,6 +65,9 @@ public sealed partial class LeaseService
         }
     }
 
+    /// <summary>
+    /// Applies the deadlines again whenever <see cref="RecountDeadlines"/> signals, until the tenure ends.
+    /// </summary>
     private async Task RecountOnRequestAsync(Tenure tenure)
     {
         while (true)
@@ -72,7 +80,7 @@ public sealed partial class LeaseService
     /// <summary>
     /// Shortens the leases of shared rows from a full TTL to their deadlines, but not below the grace period. Finding
     /// the deadlines reads the versions of each row, which is slow. So this runs after the leases are loaded, while
-    /// requests are already served. <c>tenure</c> is this node's lease state for its current term as leader.
+    /// requests are already served.
     /// </summary>
     private async Task ApplyDeadlinesAsync(Tenure tenure)
     {

@@ -6,7 +6,8 @@ namespace RaftCluster.Node.Core.Leases;
 
 /// <content>
 /// Proposes the end of expired leases. They normally end in batches. A batch that the disk has no space for is halved,
-/// and a single lease that still does not fit is postponed: a second loop removes its rows in steps.
+/// and a single lease that still does not fit is postponed: a second loop removes its rows in steps. A
+/// <see cref="Tenure"/> holds the lease state for one Raft term in which this node leads.
 /// </content>
 public sealed partial class LeaseService
 {
@@ -57,6 +58,7 @@ public sealed partial class LeaseService
         }
     }
 
+    /// <summary>Whether this node still leads, and the lease still exists and is marked as ending.</summary>
     private bool IsEnding(Tenure tenure, DueLease lease)
     {
         lock (_gate)
@@ -65,6 +67,10 @@ public sealed partial class LeaseService
         }
     }
 
+    /// <summary>
+    /// Takes a batch of expired leases, and marks them as ending, so that no keep-alive renews them. It sets the timer
+    /// for the next expiry.
+    /// </summary>
     private List<DueLease> TakeDue(Tenure tenure)
     {
         lock (_gate)
@@ -113,6 +119,7 @@ public sealed partial class LeaseService
                 case Proposal.Done:
                     return;
                 case Proposal.NoSpace when leases is [var alone]:
+                    // EndPostponedAsync takes it over, so that it does not hold up the other leases.
                     _ = tenure.Postponed.Writer.TryWrite(alone);
                     return;
                 // Together they need too much disk space, so end each half separately.
@@ -153,6 +160,7 @@ public sealed partial class LeaseService
         using var limit = new CancellationTokenSource(ProposalTimeout, _time);
         using var attempt = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, tenure.Cancellation);
         var end = EntryCodec.EncodeTransaction(Transaction.Of(DueLease.End(leases, tenure.Term)));
+        // TrimAsync returns null once the lease is small enough to end, and otherwise the result of the failed step.
         var trimFailure = leases is [var alone]
             ? await steps.TrimAsync(alone.Id, tenure.Term, attempt.Token, maxCost).ConfigureAwait(false)
             : null;
@@ -166,7 +174,8 @@ public sealed partial class LeaseService
             }
         }
 
-        // Conclude reports a rejection after some steps as unknown. NoSpace is exempt, because the callers react to it.
+        // If earlier steps have removed rows, a rejection no longer means that nothing was applied, so Conclude turns
+        // it into an unknown outcome. NoSpace stays as it is, because the callers then try smaller steps.
         return response is Proposal.NoSpace ? response : steps.Conclude(response);
     }
 }

@@ -34,7 +34,7 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
     private readonly IStateMachine _store;
     private readonly TimeProvider _time;
     private readonly Action<StorageException> _fail;
-    private readonly long _origin;
+    private readonly long _createdAt;
     private readonly ITimer _timer;
     private readonly CancellationTokenSource _stopping = new();
     private readonly Lock _gate = new();
@@ -59,7 +59,7 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
         _store = store;
         _time = time;
         _fail = fail ?? consensus.Fail;
-        _origin = time.GetTimestamp();
+        _createdAt = time.GetTimestamp();
         _timer = time.CreateTimer(_ => OnTimer(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
     }
 
@@ -75,10 +75,13 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
         }
     }
 
-    /// <summary>The memory for the keys of one revision. A lease that needs more ends in steps.</summary>
+    /// <summary>
+    /// The bytes of memory for the keys that one revision deletes. A lease with more keys ends in several steps.
+    /// </summary>
     internal long Budget { get; set; } = LargeLeases.DefaultBudget;
 
-    private TimeSpan Now => _time.GetElapsedTime(_origin);
+    /// <summary>The monotonic time since the service was created. All expiry times are on this scale.</summary>
+    private TimeSpan Now => _time.GetElapsedTime(_createdAt);
 
     /// <summary>Starts to track leases whenever this node leads.</summary>
     public void Start() => _running = WhileLeading.RunAsync("leases", _consensus, LeadAsync, _fail, _stopping.Token);
@@ -157,7 +160,7 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
         }
     }
 
-    /// <inheritdoc/>
+    /// <summary>Starts to track a lease, when the applying thread has created it at a revision.</summary>
     public void Granted(long id, long created, long ttlMs)
     {
         lock (_gate)
@@ -167,7 +170,7 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
         }
     }
 
-    /// <inheritdoc/>
+    /// <summary>Stops tracking a lease, when the applying thread has ended it.</summary>
     public void Ended(long id, long created)
     {
         lock (_gate)
@@ -212,9 +215,16 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
         try
         {
             Load(tenure);
+
+            // The leases of shared rows end at their replicated deadlines, and not after a full TTL.
             await ApplyDeadlinesAsync(tenure).ConfigureAwait(false);
+
+            // A restored site must first get its new id, because the expiry of a shared row may be stamped with it.
             await WaitForSiteId(tenure.Cancellation).ConfigureAwait(false);
-            // The three loops run until the tenure ends. The first failure is rethrown.
+
+            // Three loops run until the tenure ends. They end expired leases, end those that had to wait for disk
+            // space, and apply the deadlines again when the cluster's time moves forward. The first failure is
+            // rethrown.
             await await Task.WhenAny(EndDueAsync(tenure), EndPostponedAsync(tenure), RecountOnRequestAsync(tenure))
                 .ConfigureAwait(false);
         }
@@ -245,7 +255,7 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
 
     /// <summary>
     /// Confirms this node's leadership with a round that starts after this call, and waits until the read index is
-    /// applied.
+    /// applied. Null if this node does not lead, or the wait is cancelled.
     /// </summary>
     private async ValueTask<Tenure?> WaitForReadIndexAsync(CancellationToken cancellation)
     {
@@ -264,6 +274,10 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
         }
     }
 
+    /// <summary>
+    /// Returns the current tenure once its leases are loaded. Null if this node does not lead, or the wait is
+    /// cancelled.
+    /// </summary>
     private async ValueTask<Tenure?> LoadedAsync(CancellationToken cancellation)
     {
         Tenure? tenure;
@@ -294,11 +308,13 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
     /// </summary>
     private bool Leads(Tenure tenure) => _tenure == tenure && _consensus.LedTerm == tenure.Term;
 
+    /// <summary>A lease's TTL (its <c>Term</c>) and remaining time, or why it is not alive.</summary>
     private LeaseResponse Describe(Tenure tenure, long id) =>
         tenure.Expiries.Find(id, Now) is { IsEnding: false } lease
             ? new LeaseResponse.Alive(lease.Term, lease.Ends > Now ? lease.Ends - Now : TimeSpan.Zero)
             : Missing(tenure, id);
 
+    // Ending means that the lease has expired, and its end is proposed but not applied yet.
     private static LeaseResponse Missing(Tenure tenure, long id) =>
         tenure.Expiries.IsEnding(id) ? new LeaseResponse.Ending() : new LeaseResponse.Absent();
 

@@ -42,7 +42,10 @@ public sealed class LockExits(IProposer consensus, IStateMachine store)
 
     private readonly Lock _gate = new();
 
-    /// <summary>The next batch of each lock, by its name. A lock has an item exactly while its job runs.</summary>
+    /// <summary>
+    /// The next batch of each lock, by its name. A lock is in here exactly while its job (<see cref="RunAsync"/>) runs,
+    /// so the leaver that adds it starts the job.
+    /// </summary>
     private readonly Dictionary<string, List<Leaver>> _leaving = new(StringComparer.Ordinal);
 
     /// <summary>Removes a waiter. If it holds the lock by now, it keeps it.</summary>
@@ -66,7 +69,7 @@ public sealed class LockExits(IProposer consensus, IStateMachine store)
 
         if (isFirst)
         {
-            BackgroundTasks.StartJob("lock exits", () => RunAsync(name), () => FailPending(name));
+            BackgroundTasks.StartJob("lock exits", () => RunAsync(name), failed: () => FailPending(name));
         }
 
         return await leaver.Task.ConfigureAwait(false);
@@ -105,6 +108,7 @@ public sealed class LockExits(IProposer consensus, IStateMachine store)
         }
     }
 
+    /// <summary>Takes the waiting leavers. If there are none, it unregisters the job and returns null.</summary>
     private Leaver[]? TakeBatch(string name)
     {
         lock (_gate)
@@ -141,14 +145,16 @@ public sealed class LockExits(IProposer consensus, IStateMachine store)
             var leave = Transaction.Of([.. chunk.Select(leaver => new Operation.LeaveQueue(name, leaver.Owner))]);
             if (await ProposeAsync(leave, cancellation).ConfigureAwait(false) is not { } done)
             {
-                return;
+                return; // The caller reports the outcome of the remaining leavers as unknown.
             }
 
             for (var at = 0; at < chunk.Length; at++)
             {
                 chunk[at]
                     .TrySetResult(
-                        done.Results[at] is OperationResult.LockHeld held
+                        // LockHeld means that this waiter had become the holder before the entry was applied.
+                        done.Results[at]
+                            is OperationResult.LockHeld held
                             ? new LockExit.Holds(
                                 new LockHolder(chunk[at].Owner, held.Lease, held.SinceMicros),
                                 held.Fence,
@@ -187,10 +193,8 @@ public sealed class LockExits(IProposer consensus, IStateMachine store)
             [.. lockRow.Waiters.Where(waiter => owners.Contains(waiter.Owner)).Select(static waiter => waiter.Lease)],
             Term: 0
         );
-        if (
-            await ProposeAsync(new Transaction([], [rowIsUnchanged], [end], []), cancellation).ConfigureAwait(false)
-            is not { } done
-        )
+        var endIfUnchanged = new Transaction(Requires: [], If: [rowIsUnchanged], Then: [end], Else: []);
+        if (await ProposeAsync(endIfUnchanged, cancellation).ConfigureAwait(false) is not { } done)
         {
             return true; // The caller reports their outcome as unknown.
         }
@@ -212,6 +216,9 @@ public sealed class LockExits(IProposer consensus, IStateMachine store)
         return true;
     }
 
+    /// <summary>
+    /// Proposes a transaction. Returns null if it was rejected, has failed, or its outcome is unknown.
+    /// </summary>
     private async Task<Outcome.Transacted?> ProposeAsync(Transaction transaction, CancellationToken cancellation) =>
         await consensus
             .ProposeAsync(EntryCodec.EncodeTransaction(transaction), Durability.Quorum, cancellation)

@@ -68,6 +68,9 @@ public sealed class LockQueue(LeaseService leases, IStateMachine store)
                     .WaitAsync(cancellation)
                     .ConfigureAwait(false);
                 await firstEnded.ConfigureAwait(false);
+
+                // WhenEnded completes at once for a lease that is no longer tracked. If the row still lists such a
+                // lease, this loop would spin without ever releasing its thread.
                 await Task.Yield();
             }
 

@@ -48,13 +48,14 @@ public sealed class LockVisits(IProposer consensus, LockQueue queue, TimeProvide
             }
 
             visitor.Requests++;
-            return new Visit(this, visitor, visitor.Removal ?? Task.CompletedTask);
+            return new Visit(this, visitor, admitted: visitor.Removal ?? Task.CompletedTask);
         }
     }
 
     /// <summary>
-    /// The approximate length of a lock's row once all its open requests wait. Every node rewrites the row for each
-    /// waiter that comes or goes. The stored row would miss requests that arrive together.
+    /// The approximate length of a lock's row once all its open requests wait. It estimates the cost of a request,
+    /// because every node rewrites the row for each waiter that comes or goes. The length of the stored row would be
+    /// too low when many requests arrive together.
     /// </summary>
     public long BytesOfQueue(string name)
     {
@@ -117,7 +118,7 @@ public sealed class LockVisits(IProposer consensus, LockQueue queue, TimeProvide
         BackgroundTasks.StartJob(
             "abandoned lock request",
             () => RemoveAfterGraceAsync(visitor),
-            () => EndGraceWithoutRemoval(visitor)
+            failed: () => EndGraceWithoutRemoval(visitor)
         );
     }
 
@@ -270,8 +271,10 @@ public sealed class LockVisits(IProposer consensus, LockQueue queue, TimeProvide
         /// <summary>About what it adds to the lock's row.</summary>
         public long Bytes => bytes;
 
+        /// <summary>How many of its requests are open. With 0 the owner is gone.</summary>
         public int Requests { get; set; }
 
+        /// <summary>Whether any of its requests got a response.</summary>
         public bool IsResponded { get; set; }
 
         /// <summary>The lease of a queue position or grant that its client has abandoned; 0 for none.</summary>

@@ -12,8 +12,12 @@ internal sealed class Tenure(long term)
 {
     private readonly CancellationTokenSource _ended = new();
     private readonly TaskCompletionSource _loaded = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly SemaphoreSlim _due = new(0, 1);
+    private readonly SemaphoreSlim _due = new(initialCount: 0, maxCount: 1);
+
+    // For each lease id, the callers that wait for its end.
     private readonly Dictionary<long, TaskCompletionSource> _watched = [];
+
+    // A lease is identified by its id and the revision that created it.
     private HashSet<(long Id, long Created)>? _endedEarly = [];
 
     /// <summary>The term; an expiry that is decided in it has no effect in another.</summary>
@@ -24,10 +28,12 @@ internal sealed class Tenure(long term)
     /// <summary>The expired leases whose removal waits for disk space.</summary>
     public Channel<DueLease> Postponed { get; } = Channel.CreateUnbounded<DueLease>();
 
-    /// <summary>Has an item when the deadlines of shared rows must be recomputed.</summary>
+    /// <summary>
+    /// Has an item when the deadlines of shared rows must be recomputed, because the cluster's time has moved forward.
+    /// </summary>
     public Channel<bool> Recounts { get; } = Channel.CreateBounded<bool>(1);
 
-    /// <summary>When the timer is set to go off; null when it is not set.</summary>
+    /// <summary>When the service's expiry timer is set to go off; null when it is not set.</summary>
     public TimeSpan? TimerDueAt { get; set; }
 
     /// <summary>Cancelled when the node no longer leads in this term.</summary>
@@ -71,7 +77,8 @@ internal sealed class Tenure(long term)
     /// <summary>Completes when a lease has ended, or the tenure has; at once when it is not there.</summary>
     public Task WhenEnded(long id)
     {
-        if (_ended.IsCancellationRequested || Expiries.Find(id, default) is null)
+        // Only the existence of the lease matters here, so any time will do.
+        if (_ended.IsCancellationRequested || Expiries.Find(id, now: default) is null)
         {
             return Task.CompletedTask;
         }
@@ -84,7 +91,9 @@ internal sealed class Tenure(long term)
         return watched.Task;
     }
 
-    /// <summary>Some lease may be due: wakes <see cref="WaitForDueAsync"/>.</summary>
+    /// <summary>
+    /// Called when the timer goes off, because some lease may be due. Wakes <see cref="WaitForDueAsync"/>.
+    /// </summary>
     public void SignalDue()
     {
         TimerDueAt = null;

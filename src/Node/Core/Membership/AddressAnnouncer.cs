@@ -6,8 +6,8 @@ namespace RaftCluster.Node.Core.Membership;
 
 /// <summary>
 /// Reports a node's new addresses to the cluster, if they differ from those in the membership, and retries until they
-/// are accepted. It calls the other members' APIs, because the leader can't reach this node, and its own, because this
-/// node may be the leader.
+/// are accepted. The leader knows only the old addresses, so it can't reach this node, which must call the other
+/// members' APIs. It also calls its own API, in case it is the leader itself.
 /// </summary>
 internal sealed partial class AddressAnnouncer : IAsyncDisposable
 {
@@ -67,6 +67,8 @@ internal sealed partial class AddressAnnouncer : IAsyncDisposable
                     var why = reply is MembersReply.Rejected rejected
                         ? rejected.Reason
                         : ((MembersReply.Retryable)reply).Reason;
+
+                    // Log a reason only when it changes, so that the retries don't flood the log.
                     if (why != lastReason)
                     {
                         lastReason = why;

@@ -28,8 +28,8 @@ internal sealed record MembersBody(
     /// <exception cref="InvalidDataException">A member is invalid.</exception>
     public ConfigurationAt ToConfiguration()
     {
-        // The history id is the cluster id XOR the origin, a random number drawn at the cluster's creation. An older
-        // node sends none, which gives the origin 0.
+        // The history id is the cluster id XOR the origin, a random number drawn at the cluster's creation, so another
+        // XOR recovers the origin. An older node sends no history id, which gives the origin 0.
         var origin = (Parse(HistoryId) ^ Id) ?? 0;
         var members = Members.Select(member => member.ToMember());
         return new ConfigurationAt(Index, Term, new ClusterConfiguration(members, StateVersion) { Origin = origin });
@@ -63,7 +63,7 @@ internal sealed record MemberBody(
     [Described("Its share of the partitions of placed tables; absent as the zone is.")] int? Weight = null
 )
 {
-    /// <summary>Describes a member as the leader sees it.</summary>
+    /// <summary>Describes a member as the leader sees it. <c>lastIndex</c> is the end of the leader's log.</summary>
     public static MemberBody Of(MemberStatus status, long lastIndex) =>
         new(
             status.Member.Id,
@@ -72,7 +72,7 @@ internal sealed record MemberBody(
             Addresses.Format(status.Member.Url),
             status.Member.Peer.ToString(),
             status.MatchIndex,
-            status.MatchIndex is { } match ? Math.Max(0, lastIndex - match) : null,
+            Lag: status.MatchIndex is { } match ? Math.Max(0, lastIndex - match) : null,
             (long?)status.LastContact?.TotalMilliseconds
         );
 

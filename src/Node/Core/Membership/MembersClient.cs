@@ -115,6 +115,7 @@ internal sealed class MembersClient(NodeSecurity security, Func<IEnumerable<Memb
                 ? Read(bytes)
                 : ReadFailure(url, response.StatusCode, bytes);
         }
+        // A cancellation that the caller did not request is the HTTP client's timeout.
         catch (Exception lost)
             when (lost is HttpRequestException or SocketException or IOException
                 || (lost is OperationCanceledException && !token.IsCancellationRequested)
@@ -129,6 +130,7 @@ internal sealed class MembersClient(NodeSecurity security, Func<IEnumerable<Memb
         try
         {
             var members = JsonSerializer.Deserialize(bytes, MembersJson.Default.MembersBody);
+            // Id is the cluster id, which every node's response has.
             return members is { Id: not null }
                 ? new MembersReply.Done(members)
                 : new MembersReply.Rejected("it does not respond like a RaftCluster node");

@@ -13,12 +13,15 @@ namespace RaftCluster.Node.Core.Routing;
 /// </summary>
 internal sealed class TableRouter(IStateMachine store)
 {
+    // No store has the version -1, so the first use reads the definitions.
     private CachedTables _cache = new(
-        -1,
-        0,
+        Version: -1,
+        Revision: 0,
         FrozenDictionary<string, Table>.Empty,
         FrozenDictionary<long, Table>.Empty
     );
+
+    // The tables whose drop another node has applied, each by the revision that created it.
     private ImmutableHashSet<long> _droppedElsewhere = [];
 
     /// <summary>The tables without a leader.</summary>
@@ -41,7 +44,10 @@ internal sealed class TableRouter(IStateMachine store)
             ? table
             : null;
 
-    /// <summary>Whether this node has applied the drop of a table without a leader.</summary>
+    /// <summary>
+    /// Whether this node has applied the drop of a table without a leader: it has applied the table's creation, and the
+    /// table is not there. A cache of version 0 has not read any definitions, so the rows are checked then.
+    /// </summary>
     /// <param name="created">The revision that created the table.</param>
     public bool IsGone(long created) =>
         Newest() is var cache
@@ -85,9 +91,10 @@ internal sealed class TableRouter(IStateMachine store)
         if (version == 0)
         {
             // Version 0 means that there is no table without a leader, so skip reading the definitions.
-            return _cache = new CachedTables(0, rows.Position.Revision, _cache.ByName, _cache.ByRevision);
+            return _cache = new CachedTables(Version: 0, rows.Position.Revision, _cache.ByName, _cache.ByRevision);
         }
 
+        // Search the text first, so that the definitions of most other tables need not be parsed.
         var tables = rows.Range(SystemTables.Tables, KeyRange.All, rows.Position.Revision)
             .Where(static row => row.Value.Span.IndexOf("\"leaderless\""u8) >= 0)
             .Select(TableOf)
@@ -103,11 +110,16 @@ internal sealed class TableRouter(IStateMachine store)
         return cache;
     }
 
+    /// <summary>Parses a definition, unless the cache has it at the same revision.</summary>
     private Table TableOf(Row row) =>
         _cache.ByRevision.GetValueOrDefault(row.Created) is { } table && table.Revision == row.Revision
             ? table
             : Definitions.Read(Encoding.UTF8.GetString(row.Key.Span), row);
 
+    /// <summary>
+    /// The tables without a leader at one version of the definitions, and the revision at which they were read.
+    /// <c>ByRevision</c> has them by the revision that created them.
+    /// </summary>
     private sealed record CachedTables(
         long Version,
         long Revision,

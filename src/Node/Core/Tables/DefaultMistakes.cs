@@ -9,7 +9,7 @@ namespace RaftCluster.Node.Core.Tables;
 /// </summary>
 internal static class DefaultMistakes
 {
-    /// <summary>Every release since 0.2.0 rejects these words.</summary>
+    /// <summary>The words that are rejected, each with the keyword that its author probably meant.</summary>
     private static readonly Dictionary<string, string> _rejected = new(StringComparer.OrdinalIgnoreCase)
     {
         ["now"] = "now",
@@ -20,7 +20,10 @@ internal static class DefaultMistakes
         ["newid"] = "uuid",
     };
 
-    /// <summary>Release 0.2.0 accepts these words, so they only cause a warning.</summary>
+    /// <summary>
+    /// The words that only cause a warning, each with what its author probably meant. They can't be rejected, because
+    /// release 0.2.0 accepts them and existing definitions must stay valid.
+    /// </summary>
     private static readonly Dictionary<string, string> _suspect = new(StringComparer.OrdinalIgnoreCase)
     {
         ["uuid4"] = "uuid",
@@ -60,13 +63,20 @@ internal static class DefaultMistakes
 
         foreach (var (at, column) in columns.EnumerateArray().Index())
         {
+            // Only a default that is a string can be such a word.
             if (
                 !column.TryGetProperty("default", out var defaultValue)
                 || defaultValue.ValueKind != JsonValueKind.String
                 || defaultValue.GetString() is not { } word
-                || word is "now" or "uuid" or "null"
-                || IsStoredDefault(stored, column.GetProperty("name").GetString()!, defaultValue)
             )
+            {
+                continue;
+            }
+
+            // Spelled exactly so, "now" and "uuid" are the keywords that generate a value, and "null" passes as a plain
+            // word. Other spellings, such as NOW() or NULL, are checked below.
+            var isExempt = word is "now" or "uuid" or "null";
+            if (isExempt || IsStoredDefault(stored, column.GetProperty("name").GetString()!, defaultValue))
             {
                 continue;
             }
@@ -95,6 +105,9 @@ internal static class DefaultMistakes
             + $"The word itself is {{\"constant\":\"{word}\"}}";
     }
 
+    /// <summary>
+    /// Whether the stored column of this name has this constant as its default. A free table has no columns.
+    /// </summary>
     private static bool IsStoredDefault(TableDefinition? stored, string name, JsonElement defaultValue) =>
         stored is { IsFree: false }
         && stored.Columns.Any(column =>

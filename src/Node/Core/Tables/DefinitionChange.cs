@@ -29,6 +29,7 @@ internal static class DefinitionChange
             return leaderlessError;
         }
 
+        // A free table has no declared columns: its rows are any JSON objects.
         if (before.IsFree != requested.IsFree)
         {
             return new ValidationError(
@@ -44,20 +45,21 @@ internal static class DefinitionChange
             return null;
         }
 
-        // Only shared tables and tables without a leader store rows in a form that depends on the merge rules. Uploads
-        // merge into plain rows.
+        // A column's merge rule can't change if the stored rows depend on it: in a table without a leader, or one that
+        // is shared before and after the change. Devices' uploads use the rules too, but leave plain rows.
         var storesByMergeRules = before.Leaderless is not null || !(before.Sites.IsEmpty || requested.Sites.IsEmpty);
         var columns = ImmutableArray.CreateBuilder<Column>(requested.Columns.Length);
         for (var at = 0; at < requested.Columns.Length; at++)
         {
             var column = requested.Columns[at];
             var index = before.IndexOf(column.Name);
-            var error =
-                index < 0
-                    ? Add(column, out column)
-                    : Change(before.Columns[index], column, storesByMergeRules, out column);
+            var isNew = index < 0;
+            var error = isNew
+                ? Add(column, out column)
+                : Change(before.Columns[index], column, storesByMergeRules, out column);
             if (error is not null)
             {
+                // Add and Change leave the error's path empty. It becomes the column's name here.
                 return error.In(JsonPaths.Member("", requested.Columns[at].Name));
             }
 
@@ -68,6 +70,9 @@ internal static class DefinitionChange
         return null;
     }
 
+    /// <summary>
+    /// Validates a new column. Existing rows show its default if that is a constant, and otherwise null.
+    /// </summary>
     private static ValidationError? Add(Column added, out Column result)
     {
         result = added with { ValueInOlderRows = (added.Default as ColumnDefault.Constant)?.Json };
@@ -79,6 +84,7 @@ internal static class DefinitionChange
             );
     }
 
+    /// <summary>Validates the change of an existing column, which keeps the value that older rows show in it.</summary>
     private static ValidationError? Change(Column before, Column requested, bool storesByMergeRules, out Column result)
     {
         result = requested with { ValueInOlderRows = before.ValueInOlderRows };

@@ -40,6 +40,7 @@ internal sealed record DefinitionNotes(ImmutableArray<string> Kept, ImmutableArr
             return new DefinitionNotes(retained.ToImmutable(), warnings.ToImmutable());
         }
 
+        // Only a placed table has partitions and stores n. If its n differs from the request's, it has kept its own.
         if (stored.Partitions > 0 && requested.N != stored.N)
         {
             retained.Add("leaderless.n");

@@ -17,6 +17,10 @@ namespace RaftCluster.Node.Core.Tables;
 /// <c>constant</c> wraps a constant, which may then be one of those two words. For <c>kv</c>, only the quota can be
 /// defined.
 /// </summary>
+/// <remarks>
+/// An error's text follows its path and says what is expected, as in "columns is an array". The path "" means the value
+/// being read, and the caller puts its own path in front.
+/// </remarks>
 internal static class DefinitionReader
 {
     private static readonly string[] _notForKv = ["columns", "key", "leaderless", "sites", "conflicts", "home"];
@@ -49,17 +53,21 @@ internal static class DefinitionReader
             reader.Fail("name", $"is not the name in the path, '{table}'");
         }
 
-        var conflicts = reader.Parse<ConflictRule?>("conflicts", LeaderlessDefinition.Read, null);
-        var columns = reader.Parse<ImmutableArray<Column>>("columns", ReadColumns, default);
-        definition = new TableDefinition(columns, reader.Parse("key", ReadKey, TableKey.Given))
+        var conflicts = reader.Parse<ConflictRule?>("conflicts", LeaderlessDefinition.Read, absent: null);
+
+        // Without "columns" the array stays default, which means any JSON object, unlike an empty one.
+        var columns = reader.Parse<ImmutableArray<Column>>("columns", ReadColumns, absent: default);
+        definition = new TableDefinition(columns, reader.Parse("key", ReadKey, absent: TableKey.Given))
         {
-            MaxRows = reader.Parse<long?>("maxRows", ReadLimit, null),
-            MaxBytes = reader.Parse<long?>("maxBytes", ReadLimit, null),
-            Leaderless = reader.Parse<LeaderlessSettings?>("leaderless", LeaderlessDefinition.Read, null),
-            Sites = reader.Parse<ImmutableArray<string>>("sites", SitesDefinition.Read, []),
+            MaxRows = reader.Parse<long?>("maxRows", ReadLimit, absent: null),
+            MaxBytes = reader.Parse<long?>("maxBytes", ReadLimit, absent: null),
+            Leaderless = reader.Parse<LeaderlessSettings?>("leaderless", LeaderlessDefinition.Read, absent: null),
+            Sites = reader.Parse<ImmutableArray<string>>("sites", SitesDefinition.Read, absent: []),
             Conflicts = conflicts ?? ConflictRule.Newest,
-            Homes = reader.Parse<ImmutableArray<TableHome>>("home", HomeDefinition.Read, []),
+            Homes = reader.Parse<ImmutableArray<TableHome>>("home", HomeDefinition.Read, absent: []),
         };
+
+        // End rejects unknown members. The first error is returned; the checks are about combinations of members.
         reader.End();
         return reader.Fault
             ?? SitesDefinition.Check(definition)
@@ -122,18 +130,21 @@ internal static class DefinitionReader
     private static ValidationError? ReadColumn(JsonElement json, out Column column)
     {
         var reader = new ObjectReader(json, inTextOrder: true);
-        var name = reader.Parse<string?>("name", ReadName, null);
-        var type = reader.Parse<ColumnType?>("type", ReadType, null);
+        var name = reader.Parse<string?>("name", ReadName, absent: null);
+        var type = reader.Parse<ColumnType?>("type", ReadType, absent: null);
         var nullable = reader.Flag("nullable");
         var defaultValue = reader.Optional("default") is { } value ? ReadDefault(value) : null;
-        var merge = reader.Parse("merge", MergeDefinition.Read, ColumnRule.Newest);
+        var merge = reader.Parse("merge", MergeDefinition.Read, absent: ColumnRule.Newest);
         reader.End();
         if (name is null || type is null)
         {
             reader.Fail(new ValidationError(name is null ? "name" : "type", "is missing"));
         }
 
-        column = new Column(name ?? "", type ?? ColumnType.Any, nullable, defaultValue, null) { Merge = merge };
+        column = new Column(name ?? "", type ?? ColumnType.Any, nullable, defaultValue, ValueInOlderRows: null)
+        {
+            Merge = merge,
+        };
         return reader.Fault ?? MergeDefinition.Check(column) ?? CheckDefault(column);
     }
 
@@ -155,6 +166,7 @@ internal static class DefinitionReader
                         );
                 }
 
+            // "now" and "uuid" both generate a string.
             default:
                 return column.Type is ColumnType.String or ColumnType.Any
                     ? null

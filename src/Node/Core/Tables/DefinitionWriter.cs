@@ -52,6 +52,7 @@ internal static class DefinitionWriter
 
     private static void Write(Utf8JsonWriter json, TableDefinition definition, Form form)
     {
+        // A free table has no columns: its rows are any JSON objects.
         if (!definition.IsFree)
         {
             json.WriteStartArray("columns");
@@ -74,9 +75,9 @@ internal static class DefinitionWriter
             json.WriteNumber("maxBytes", bytes);
         }
 
-        SitesDefinition.Write(json, definition, form == Form.Stored);
+        SitesDefinition.Write(json, definition, stored: form == Form.Stored);
         LeaderlessDefinition.Write(json, definition, numbersOnly: form == Form.ForList);
-        HomeDefinition.Write(json, definition, form is Form.ForSites or Form.Stored);
+        HomeDefinition.Write(json, definition, withDetails: form is Form.ForSites or Form.Stored);
     }
 
     private static void Write(Utf8JsonWriter json, Column column, Form form)
@@ -124,7 +125,9 @@ internal static class DefinitionWriter
         var readsBackUnchanged =
             DefinitionReader.ReadDefault(value.RootElement) is ColumnDefault.Constant read
             && read.Json.AsSpan().SequenceEqual(constant.Json);
-        // A definition that a caller has read must be accepted for a new table too.
+
+        // Some words, such as "newid", are rejected as a bare default because they are probably a mistake. A
+        // definition that a caller has read must be accepted for a new table too, so they are wrapped for callers.
         var isRejected =
             form is Form.ForCaller or Form.ForList
             && value.RootElement.ValueKind == JsonValueKind.String

@@ -34,7 +34,9 @@ internal sealed class Definitions
     /// <summary>The bytes of the existing tables, as measured when the cache last exceeded the budget.</summary>
     private long _liveBytes;
 
-    /// <summary>The budget of all definitions. In memory, columns take several times their text.</summary>
+    /// <summary>
+    /// The budget for the stored text of all definitions. Parsed in memory, they take several times as much.
+    /// </summary>
     public long MaxBytes { get; set; } = MemoryPlan.OfProcess.Definitions;
 
     /// <summary>The part of the budget that the existing tables use.</summary>
@@ -55,8 +57,8 @@ internal sealed class Definitions
         };
 
     /// <summary>
-    /// Finds a table in order to access its rows. For <c>kv</c> it does not look up the quota, which that does not
-    /// need.
+    /// Finds a table in order to access its rows. A built-in table is returned without a lookup, so <c>kv</c> comes
+    /// without the quota that its definition may have.
     /// </summary>
     /// <param name="rows">A view of the rows.</param>
     /// <param name="name">The table's name.</param>
@@ -78,7 +80,9 @@ internal sealed class Definitions
     /// <summary>The table that a row of <see cref="SystemTables.Tables"/> defines.</summary>
     /// <param name="name">The table's name.</param>
     /// <param name="row">The row.</param>
-    /// <param name="rows">The row's view, used to check whether the existing tables need more than the budget.</param>
+    /// <param name="rows">
+    /// The row's view, used to check whether the existing tables need more than the budget; null to skip that check.
+    /// </param>
     public Table Of(string name, Row row, IRowReader? rows = null)
     {
         if (_cache.TryGetValue(name, out var cached) && cached.Revision == row.Revision)
@@ -90,6 +94,8 @@ internal sealed class Definitions
         lock (_gate)
         {
             _cachedBytes += table.Bytes - (_cache.GetValueOrDefault(name)?.Bytes ?? 0);
+            // The existing tables alone may exceed the budget. Measure them, or the cache would be cleared over and
+            // over.
             if (rows is not null && _cachedBytes > MaxBytes)
             {
                 _liveBytes = BytesIn(rows);

@@ -37,7 +37,10 @@ internal static class ExactJson
         JsonText.WriteText(json, text);
     }
 
-    /// <summary>Writes a lease id as a number, and also as text if readers might round it.</summary>
+    /// <summary>
+    /// Writes a lease id as a number. If JavaScript might round it, also writes it as a string, in a second member:
+    /// <c>idText</c> for <c>id</c>.
+    /// </summary>
     public static void WriteId(Utf8JsonWriter json, string name, long id)
     {
         json.WriteNumber(name, id);
@@ -50,7 +53,9 @@ internal static class ExactJson
     /// <summary>An id as text if readers may round it; otherwise null.</summary>
     public static string? TextOf(long id) => id > MaxExactInteger ? id.ToString(CultureInfo.InvariantCulture) : null;
 
-    /// <summary>The members that <see cref="WriteId"/> writes, for JSON that is built as a string.</summary>
+    /// <summary>
+    /// The JSON members that <see cref="WriteId"/> writes, such as <c>"id":7</c>, for JSON that is built as a string.
+    /// </summary>
     public static string OfId(string name, long id) =>
         string.Create(
             CultureInfo.InvariantCulture,

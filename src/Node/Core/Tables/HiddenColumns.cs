@@ -20,12 +20,14 @@ internal static class HiddenColumns
         TableDefinition after
     )
     {
+        // A free table has no columns: its rows are any JSON objects.
         if (before is null || before.IsFree || after.IsFree)
         {
             yield break;
         }
 
         var dropped = Missing(before, after);
+        // The rows of a table without a leader are not in this store, so assume that it has some.
         if (dropped.Count > 0 && (before.Leaderless is not null || rows.SizeOf(table).Rows > 0))
         {
             yield return $"the rows keep their values of {string.Join(", ", dropped)}, and show them if a column of "

@@ -28,6 +28,9 @@ internal static class HomeDefinition
     private const int MaxHomes = 1000;
     private const string AddForce = "add --force, or force=true over HTTP";
 
+    /// <summary>The turn of a home for which no move is recorded.</summary>
+    private const long FirstTurn = 1;
+
     /// <summary>Reads what a caller sent as <c>home</c>.</summary>
     public static ValidationError? Read(JsonElement json, out ImmutableArray<TableHome> homes)
     {
@@ -46,7 +49,7 @@ internal static class HomeDefinition
         {
             // A caller sends only the site's name. Storage and other sites have an object with the details.
             var site = member.Value;
-            var turn = 1L;
+            var turn = FirstTurn;
             string? from = null;
             if (member.Value.ValueKind == JsonValueKind.Object)
             {
@@ -151,8 +154,8 @@ internal static class HomeDefinition
             }
 
             // The home moves, or the prefix is new. Only the site that writes these keys now may give them away, and
-            // not while its own writes are blocked (IsHeld). If the table had no homes before, its rows belong to this
-            // site.
+            // not while it still waits to hear from all other sites (IsHeld). If the table had no homes before, its
+            // rows belong to this site.
             var currentSite = oldHomes.IsEmpty ? localSite : SiteOf(oldHomes, Encoding.UTF8.GetBytes(home.Prefix));
             if (currentSite == localSite && before is { Sharing.IsHeld: true } && !isForced)
             {
@@ -173,7 +176,7 @@ internal static class HomeDefinition
 
             // The higher turn makes the other sites adopt the move. In a hand-over the new home also learns whose
             // writes it must wait for; a home that is taken by force waits for none.
-            var turn = (existingHome?.Turn ?? 1) + 1;
+            var turn = (existingHome?.Turn ?? FirstTurn) + 1;
             var isHandedOver = currentSite == localSite && before is not null && home.Site != localSite;
             decided.Add(new TableHome(home.Prefix, home.Site, turn, isHandedOver ? localSite : null));
         }
@@ -227,13 +230,13 @@ internal static class HomeDefinition
 
     /// <summary>
     /// The initial homes of a site that has just learned of a table. A home that is being handed to it stays with the
-    /// previous site for now.
+    /// previous site for now, under the previous turn, so that <see cref="Merge"/> later adopts the hand-over.
     /// </summary>
     public static ImmutableArray<TableHome> InitialHomes(ImmutableArray<TableHome> remote, string localSite) =>
         [
             .. remote.Select(home =>
                 home.Site == localSite && home.From is { } from
-                    ? new TableHome(home.Prefix, from, home.Turn - 1, null)
+                    ? new TableHome(home.Prefix, from, home.Turn - 1, From: null)
                     : home
             ),
         ];
@@ -256,7 +259,7 @@ internal static class HomeDefinition
         return longest?.Site;
     }
 
-    /// <summary>Writes the member; nothing for a table without homes.</summary>
+    /// <summary>Writes the JSON member <c>home</c>; nothing for a table without homes.</summary>
     /// <param name="json">The output.</param>
     /// <param name="definition">The definition.</param>
     /// <param name="withDetails">
@@ -292,7 +295,7 @@ internal static class HomeDefinition
         json.WriteEndObject();
     }
 
-    /// <summary>Reads the member of a stored definition.</summary>
+    /// <summary>Reads the JSON member <c>home</c> of a stored definition; empty if it has none.</summary>
     public static ImmutableArray<TableHome> Stored(JsonElement definition) =>
         definition.TryGetProperty("home", out var home) && Read(home, out var homes) is null ? homes : [];
 
@@ -302,7 +305,7 @@ internal static class HomeDefinition
         && turn.TryGetInt64(out var number)
         && number > 0
             ? number
-            : 1;
+            : FirstTurn;
 
     private static string? TextIn(JsonElement home, string name) =>
         home.TryGetProperty(name, out var text) && text.ValueKind == JsonValueKind.String ? text.GetString() : null;

@@ -10,7 +10,8 @@ namespace RaftCluster.Node.Core.Tables;
 /// <code>
 /// {"leaderless":{"w":1,"r":1,"sloppy":true,"ttl":"30m"},"conflicts":"record"}
 /// </code>
-/// Each member may be left out.
+/// Each member may be left out. w and r are the write and read quorums, where null means a majority. A placed table
+/// also has n, the number of replicas, and its number of partitions. A TTL of 0 means no expiry.
 /// </summary>
 internal static class LeaderlessDefinition
 {
@@ -18,13 +19,13 @@ internal static class LeaderlessDefinition
     public static ValidationError? Read(JsonElement json, out LeaderlessSettings? settings)
     {
         var reader = new ObjectReader(json, inTextOrder: true);
-        var n = reader.Parse<int?>("n", PlacedDefinition.ReadReplicaCount, null);
-        var partitions = reader.Parse("partitions", PlacedDefinition.ReadPartitions, 0);
-        var w = reader.Parse<int?>("w", ReadQuorum, null);
-        var r = reader.Parse<int?>("r", ReadQuorum, null);
+        var n = reader.Parse<int?>("n", PlacedDefinition.ReadReplicaCount, absent: null);
+        var partitions = reader.Parse("partitions", PlacedDefinition.ReadPartitions, absent: 0);
+        var w = reader.Parse<int?>("w", ReadQuorum, absent: null);
+        var r = reader.Parse<int?>("r", ReadQuorum, absent: null);
         settings = new LeaderlessSettings(w, r, reader.Flag("sloppy"), n)
         {
-            TtlMs = reader.Parse("ttl", ReadTtl, 0L),
+            TtlMs = reader.Parse("ttl", ReadTtl, absent: 0L),
             Partitions = partitions,
         };
         reader.End();
@@ -55,6 +56,7 @@ internal static class LeaderlessDefinition
     {
         if (definition.Leaderless is null)
         {
+            // A table with a leader needs to be shared to have a conflict rule, except for the rule merge.
             return conflicts is null or ConflictRule.Merge || !definition.Sites.IsEmpty
                 ? null
                 : new ValidationError(
@@ -128,7 +130,10 @@ internal static class LeaderlessDefinition
         return null;
     }
 
-    /// <summary>Writes the members; none for a table with a leader.</summary>
+    /// <summary>
+    /// Writes <c>leaderless</c> and <c>conflicts</c>. A table with a leader gets only the latter, and only if it is
+    /// shared or has the rule merge.
+    /// </summary>
     /// <param name="json">The output.</param>
     /// <param name="definition">The definition.</param>
     /// <param name="numbersOnly">
@@ -186,6 +191,7 @@ internal static class LeaderlessDefinition
         return new LeaderlessSettings(
             settings.TryGetProperty("w", out var w) ? StoredQuorum(w) : null,
             settings.TryGetProperty("r", out var r) ? StoredQuorum(r) : null,
+            // This member is written only if it is true.
             settings.TryGetProperty("sloppy", out _),
             settings.TryGetProperty("n", out var n) ? n.GetInt32() : null
         )
@@ -241,6 +247,7 @@ internal static class LeaderlessDefinition
             return null;
         }
 
+        // All is -1, which clients that read only numbers send back.
         count = WholeNumber.IntOf(json) is { } read && read is >= 1 or LeaderlessSettings.All ? read : null;
         return count is not null
             ? null

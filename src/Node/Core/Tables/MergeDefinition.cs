@@ -50,7 +50,9 @@ internal static class MergeDefinition
         return null;
     }
 
-    /// <summary>Checks that columns have merge rules only in a table whose conflict rule is merge.</summary>
+    /// <summary>
+    /// Checks that columns have merge rules only in a table whose conflict rule is merge. A free table has no columns.
+    /// </summary>
     public static ValidationError? Check(TableDefinition definition) =>
         definition.IsFree
         || definition.Conflicts == ConflictRule.Merge

@@ -18,6 +18,8 @@ internal delegate ValidationError? ValueParser<T>(JsonElement json, out T value)
 internal sealed class ObjectReader
 {
     private readonly JsonElement _json;
+
+    // The names that the caller has read or tried to read, whether or not the object has them.
     private readonly List<string> _requestedNames = [];
     private readonly bool _inTextOrder;
     private int _readCount;
@@ -59,6 +61,8 @@ internal sealed class ObjectReader
     /// <summary>Records an error, and the member that determines its position in the text.</summary>
     public void Fail(string name, ValidationError fault)
     {
+        // Without text order, all errors have position 0, so the first one found stays. With it, a missing member comes
+        // after all that are present.
         var position = _inTextOrder ? _json.EnumerateObject().TakeWhile(member => !member.NameEquals(name)).Count() : 0;
         if (Fault is null || position < _faultPosition)
         {
@@ -225,6 +229,8 @@ internal sealed class ObjectReader
             return;
         }
 
+        // Each requested name accounts for one member. The first member that is left over has a name that was never
+        // requested, or that an earlier member has used up.
         var unseen = _requestedNames.ToHashSet();
         var name = _json.EnumerateObject().First(member => !unseen.Remove(member.Name)).Name;
         var detail = _requestedNames.Contains(name)

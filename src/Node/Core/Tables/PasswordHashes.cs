@@ -12,12 +12,14 @@ internal static class PasswordHashes
     /// <summary>A token's row without the hash of its password.</summary>
     public static ReadOnlyMemory<byte> Remove(ReadOnlyMemory<byte> row)
     {
+        // The row was read without its value.
         if (row.IsEmpty)
         {
             return row;
         }
 
         using var token = JsonDocument.Parse(row);
+        // Only a token with a password has a salt.
         if (!token.RootElement.TryGetProperty("salt", out _))
         {
             return row;

@@ -49,10 +49,14 @@ internal static class PatchInput
             return error;
         }
 
-        // Use the newer features only if the cluster's state version already allows them. A patch must not raise it,
-        // because that would prevent a downgrade to 0.2.0.
+        // Use the newer features (defaults for missing columns, and a limit on the items of a merged row) only if the
+        // cluster's state version already allows them. A patch must not raise it, because that would prevent a
+        // downgrade to 0.2.0.
         var missing = defaults.StateVersion >= EntryFormats.OfPatchedDefaults ? MissingFor(definition, json) : [];
         var isBounded = defaults.StateVersion >= EntryFormats.OfBoundedPatches && SharedLimits.IsBounded(definition);
+
+        // In a table with columns, a null in the patch sets the column to null. In a free table, which has no columns,
+        // it removes the member. A MaxItems of 0 means no limit.
         patch = patch with
         {
             Value = value,
@@ -72,7 +76,7 @@ internal static class PatchInput
         ArrayBufferWriter<byte>? missing = null;
         foreach (var member in json.EnumerateObject())
         {
-            // Only a default that is a non-empty JSON object has members to merge into.
+            // Only a default that is a JSON object longer than "{}" has members to merge into.
             if (
                 member.Value.ValueKind == JsonValueKind.Object
                 && definition.EarlierOf(member.Name).Span is [(byte)'{', _, _, ..] earlier

@@ -63,7 +63,8 @@ internal static class PlacedDefinition
         ref LeaderlessSettings requested
     )
     {
-        // This is decided once, when the table is created: by a number as n, if all members support placement.
+        // A new table is placed if its n is a number ("all" is stored as -1), and all members support placement. An
+        // existing table stays as it is, and is placed if it has partitions.
         var isPlaced = before is null ? requested.N > 0 && cluster.SupportsPlacement : before.Partitions > 0;
         var error = isPlaced ? CheckPlaced(before, cluster, requested) : CheckNotPlaced(before, cluster, requested);
         if (error is not null)
@@ -107,6 +108,7 @@ internal static class PlacedDefinition
                 "leaderless.n",
                 $"can't become all, since the table is placed: state a number, or {RecreateAdvice}"
             ),
+            // In a smaller cluster, the next case reports the lower limit that applies there.
             { N: > MaxReplicas } when cluster.Members >= MaxReplicas => new ValidationError(
                 "leaderless.n",
                 $"is at most {MaxReplicas}"
@@ -131,6 +133,7 @@ internal static class PlacedDefinition
         LeaderlessSettings requested
     )
     {
+        // Partitions is 0 if the request omits it.
         var meansAllVoters = requested.N is null or LeaderlessSettings.All || requested.N == cluster.Voters;
         if (requested.Partitions == 0 && meansAllVoters)
         {
@@ -146,6 +149,7 @@ internal static class PlacedDefinition
             );
         }
 
+        // A new table with a number as n gets here only if not all members support placement.
         return requested.N > 0
             ? new ValidationError(
                 path,

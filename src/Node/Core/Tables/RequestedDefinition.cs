@@ -7,7 +7,9 @@ namespace RaftCluster.Node.Core.Tables;
 /// <param name="Definition">The definition, with defaults for the members that the request omits.</param>
 /// <param name="HasSites">Whether the request has <c>sites</c>. An empty list ends a sharing.</param>
 /// <param name="HasTtl">Whether the request has <c>leaderless.ttl</c>.</param>
-/// <param name="Warnings">The defaults that are probably mistakes.</param>
+/// <param name="Warnings">
+/// The column defaults that are probably mistakes, such as <c>current_timestamp</c>, which would be stored as text.
+/// </param>
 internal sealed record RequestedDefinition(
     TableDefinition Definition,
     bool HasSites,
@@ -28,7 +30,7 @@ internal sealed record RequestedDefinition(
         out RequestedDefinition requested
     )
     {
-        requested = new RequestedDefinition(TableDefinition.Free, HasSites: false, HasTtl: false, []);
+        requested = new RequestedDefinition(TableDefinition.Free, HasSites: false, HasTtl: false, Warnings: []);
         if (DefinitionReader.Read(table, json, out var definition) is { } malformed)
         {
             return malformed;

@@ -7,6 +7,7 @@ namespace RaftCluster.Node.Core.Tables;
 /// <summary>A set of column filters, all of which a row must pass.</summary>
 internal sealed class RowFilter
 {
+    // Operand is the JSON to compare with. Text is the same as a JSON string, for a column of any type; else empty.
     private readonly List<(
         byte[] Column,
         Comparison Comparison,
@@ -54,9 +55,11 @@ internal sealed class RowFilter
         return true;
     }
 
-    /// <summary>The JSON of a row's member; <c>null</c> when the row lacks it.</summary>
+    /// <summary>The JSON of a row's member; the JSON text <c>null</c> when the row lacks it.</summary>
     public static ReadOnlyMemory<byte> Member(ReadOnlyMemory<byte> row, ReadOnlySpan<byte> name)
     {
+        // The depth has the same margin as in the parser that accepted the row. The first read passes the opening
+        // brace.
         var reader = new Utf8JsonReader(row.Span, new JsonReaderOptions { MaxDepth = StrictJson.MaximumDepth + 8 });
         reader.Read();
         while (reader.Read() && reader.TokenType == JsonTokenType.PropertyName)

@@ -24,6 +24,7 @@ internal static class RowInput
     )
     {
         row = [];
+        // CheckRow limits the number of elements and members in a merged row of a shared table.
         if ((CheckObject(json) ?? SharedLimits.CheckRow(definition, json, SharedLimits.MaxItems)) is { } wrong)
         {
             return wrong;
@@ -35,6 +36,7 @@ internal static class RowInput
             return null;
         }
 
+        // The caller's value for each column, by the column's index. An omitted one stays Undefined.
         var specified = new JsonElement[definition.Columns.Length];
         foreach (var member in json.EnumerateObject())
         {
@@ -52,7 +54,13 @@ internal static class RowInput
             specified[at] = member.Value;
         }
 
-        return FindMissingColumn(definition, specified) ?? Write(definition, specified, defaults, out row);
+        if (FindMissingColumn(definition, specified) is { } missing)
+        {
+            return missing;
+        }
+
+        row = Write(definition, specified, defaults);
+        return null;
     }
 
     /// <summary>Checks that a row or a patch is a JSON object.</summary>
@@ -104,14 +112,8 @@ internal static class RowInput
         return null;
     }
 
-    private static ValidationError? Write(
-        TableDefinition definition,
-        JsonElement[] specified,
-        DefaultsContext defaults,
-        out byte[] row
-    )
-    {
-        row = JsonText.Write(json =>
+    private static byte[] Write(TableDefinition definition, JsonElement[] specified, DefaultsContext defaults) =>
+        JsonText.Write(json =>
         {
             json.WriteStartObject();
             for (var at = 0; at < specified.Length; at++)
@@ -130,8 +132,6 @@ internal static class RowInput
 
             json.WriteEndObject();
         });
-        return null;
-    }
 
     private static void WriteDefault(Utf8JsonWriter json, Column column, DefaultsContext defaults)
     {

@@ -10,18 +10,22 @@ namespace RaftCluster.Node.Core.Tables;
 /// <remarks>Not thread-safe: it reuses its buffer from row to row.</remarks>
 internal sealed class RowShape(TableDefinition definition)
 {
+    /// <summary>The JSON reader's limit on nesting, a little above what any stored row can have.</summary>
+    private const int MaxDepth = StrictJson.MaximumDepth + 8;
+
     /// <summary>The location of each column's value in the current row; the length is 0 if it is absent.</summary>
     private readonly (int Start, int Length)[] _values = new (int, int)[
         definition.IsFree ? 0 : definition.Columns.Length
     ];
 
-    /// <inheritdoc cref="TableDefinition.MaxAddedBytes"/>
+    /// <summary>The maximum bytes by which the defaults of added columns lengthen a row.</summary>
     public long MaxAddedBytes => definition.MaxAddedBytes;
 
     /// <summary>Returns the row as readers see it.</summary>
     /// <param name="row">The stored row.</param>
     /// <returns>
-    /// The same bytes if nothing has to change, as for every row written under the current definition.
+    /// The same bytes if nothing has to change: the row was written under the current definition, or the table is
+    /// free, which means that it defines no columns and accepts any JSON object.
     /// </returns>
     public ReadOnlyMemory<byte> Apply(ReadOnlyMemory<byte> row) =>
         definition.IsFree || LocateColumns(row.Span) ? row : Rewrite(row);
@@ -33,11 +37,12 @@ internal sealed class RowShape(TableDefinition definition)
         Array.Clear(_values);
         var isSame = true;
         var next = 0;
-        var reader = new Utf8JsonReader(row, new JsonReaderOptions { MaxDepth = StrictJson.MaximumDepth + 8 });
+        var reader = new Utf8JsonReader(row, new JsonReaderOptions { MaxDepth = MaxDepth });
         reader.Read();
         while (reader.Read() && reader.TokenType == JsonTokenType.PropertyName)
         {
-            // Usually the members are in the definition's order, which saves the lookup by name.
+            // Usually the members are in the definition's order, which saves the lookup by name. That lookup gives -1
+            // for a column that was dropped.
             var at =
                 next < _values.Length && reader.ValueTextEquals(definition.Columns[next].Utf8Name)
                     ? next
@@ -67,6 +72,10 @@ internal sealed class RowShape(TableDefinition definition)
     private static bool IsVisible(Column column, JsonTokenType token) =>
         column.Type.Accepts(token) || (token == JsonTokenType.Null && column.Nullable);
 
+    /// <summary>
+    /// Builds the row from the located values. A column without one gets the default that it had when it was added, or
+    /// null.
+    /// </summary>
     private byte[] Rewrite(ReadOnlyMemory<byte> row) =>
         JsonText.Write(json =>
         {

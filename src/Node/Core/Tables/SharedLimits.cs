@@ -14,8 +14,8 @@ namespace RaftCluster.Node.Core.Tables;
 internal static class SharedLimits
 {
     /// <summary>
-    /// The maximum number of columns, elements and members of a row: 64 for each MiB of the heap, as in tables without
-    /// a leader.
+    /// The maximum number of items in a row: its columns, set elements and map members. It is 64 for each MiB of the
+    /// heap, as in tables without a leader.
     /// </summary>
     public static long MaxItems { get; } = MemoryPlan.OfProcess.MergedItems;
 
@@ -23,7 +23,10 @@ internal static class SharedLimits
     public static ValidationError? CheckRow(TableDefinition definition, JsonElement row, long maxItems) =>
         IsBounded(definition) && MergedItems.Count(definition.Forms, row) > maxItems ? TooMany(maxItems) : null;
 
-    /// <summary>Rejects patches that would grow one row beyond the limit.</summary>
+    /// <summary>
+    /// Rejects patches that would grow a row beyond the limit. They must all be of the same row, and are tried in order
+    /// on its current value.
+    /// </summary>
     public static ValidationError? CheckPatches(
         IRowReader rows,
         TableDefinition definition,
@@ -37,7 +40,8 @@ internal static class SharedLimits
         }
 
         var value = rows.Get(patches[0].Table, patches[0].Key.Span, rows.Position.Revision)?.Value ?? "{}"u8.ToArray();
-        // Every item takes at least one byte, so a short row and short patches can't exceed the limit.
+        // Every item takes at least one byte, so a short row and short patches can't exceed the limit. Missing has the
+        // values of columns that were added after the row was written, which a patch fills in.
         if (value.Length + patches.Sum(static patch => patch.Value.Length + patch.Missing.Length) <= maxItems)
         {
             return null;
@@ -59,7 +63,9 @@ internal static class SharedLimits
         return null;
     }
 
-    /// <summary>Checks the patches in a branch of a transaction. Patches of the same row count together.</summary>
+    /// <summary>
+    /// Checks the patches in the "then" or "else" branch of a transaction. Patches of the same row count together.
+    /// </summary>
     public static ValidationError? CheckBranch(
         IRowReader rows,
         IReadOnlyDictionary<string, Table> tables,
@@ -76,10 +82,10 @@ internal static class SharedLimits
     public static long Count(TableDefinition definition, ReadOnlyMemory<byte> json) =>
         MergedItems.Count(definition.Forms, json);
 
-    /// <summary>Whether the limit applies to a table.</summary>
+    /// <summary>Whether the limit applies to a table: it is shared, and merges its rows column by column.</summary>
     public static bool IsBounded(TableDefinition definition) =>
         definition is { Conflicts: ConflictRule.Merge, Sites.IsEmpty: false };
 
     private static ValidationError TooMany(long maxItems) =>
-        new("", MergedItems.TooManyMessage(maxItems), ValidationErrorKind.TooLong);
+        new(Path: "", MergedItems.TooManyMessage(maxItems), ValidationErrorKind.TooLong);
 }

@@ -32,6 +32,7 @@ internal static class SitesDefinition
     public static ValidationError? Read(JsonElement json, out ImmutableArray<string> sites)
     {
         sites = [];
+        // An empty list ends the sharing. A single site would have no other to share with.
         if (json.ValueKind != JsonValueKind.Array || json.GetArrayLength() is 1 or > MaxSites)
         {
             return new ValidationError(
@@ -112,6 +113,7 @@ internal static class SitesDefinition
             Sharing = default,
             Homes = [],
             Conflicts = default,
+            // A free table declares no columns. Declared ones lose their merge rules.
             Columns = definition.IsFree
                 ? default(ImmutableArray<Column>)
                 : [.. definition.Columns.Select(static column => column with { Merge = default })],
@@ -124,12 +126,16 @@ internal static class SitesDefinition
     public static byte EntryFormatOf(TableDefinition definition) =>
         definition switch
         {
+            // Merged columns in a table that is not shared need the format that has the uploads of devices.
             { Leaderless: null, Sites.IsEmpty: true, Conflicts: ConflictRule.Merge } => EntryFormats.OfUploads,
             { Sharing.IsHeld: true } => EntryFormats.OfBlockedHomes,
             _ => EntryFormats.OfSharedTables,
         };
 
-    /// <summary>Writes the member; nothing for a table that is not shared.</summary>
+    /// <summary>
+    /// Writes the member <c>sites</c>; nothing for a table that is not shared. With <paramref name="stored"/> it also
+    /// writes <c>sharing</c>, the local metadata that only a stored definition has.
+    /// </summary>
     public static void Write(Utf8JsonWriter json, TableDefinition definition, bool stored)
     {
         if (definition.Sites.IsEmpty)

@@ -6,8 +6,8 @@ using RaftCluster.StateMachine.Versions.Merging;
 namespace RaftCluster.Node.Core.Tables;
 
 /// <summary>
-/// Parses the definitions stored in <c>$tables</c>. A stored column can have one extra member: the value that rows
-/// older than the column show.
+/// Parses the definitions stored in <c>$tables</c>. Unlike a column in a request, a stored one can have the member
+/// <c>earlier</c>: the value that it shows in rows that were written before it was added.
 /// </summary>
 internal static class StoredDefinition
 {
@@ -20,6 +20,7 @@ internal static class StoredDefinition
     {
         using var document = JsonDocument.Parse(stored, StrictJson.Options);
         var root = document.RootElement;
+        // The default array means a table without columns, whose rows are any JSON objects.
         var columns = root.TryGetProperty("columns", out var list)
             ? list.EnumerateArray().Select(ReadColumn).ToImmutableArray()
             : default;
@@ -28,6 +29,7 @@ internal static class StoredDefinition
         {
             MaxRows = root.TryGetProperty("maxRows", out var rows) ? rows.GetInt64() : null,
             MaxBytes = root.TryGetProperty("maxBytes", out var bytes) ? bytes.GetInt64() : null,
+            // Each "Stored" method parses its own members. This one also reads the conflict rule, of any table.
             Leaderless = LeaderlessDefinition.Stored(root, out var conflicts),
             Conflicts = conflicts,
             Sites = SitesDefinition.Stored(root),

@@ -26,13 +26,19 @@ internal static class StrictJson
     public const int LargestExponent = 400;
 
     /// <summary>
+    /// The parser's own limit on nesting. It is a little higher, so that this class rejects deep nesting first, with an
+    /// error that names the path.
+    /// </summary>
+    private const int ParserDepth = MaximumDepth + 8;
+
+    /// <summary>
     /// The maximum number of values, names and brackets. A parsed document takes 12 bytes for each, in a buffer that
     /// doubles, and the pool keeps every size of that buffer for each thread.
     /// </summary>
     private static readonly long _maxTokens = MemoryPlan.OfProcess.JsonTokens;
 
     /// <summary>The parser options for requests: no comments, and no trailing commas.</summary>
-    public static JsonDocumentOptions Options { get; } = new() { MaxDepth = MaximumDepth + 8 };
+    public static JsonDocumentOptions Options { get; } = new() { MaxDepth = ParserDepth };
 
     /// <summary>Returns the first validation error.</summary>
     /// <param name="json">The text.</param>
@@ -48,7 +54,7 @@ internal static class StrictJson
         }
 
         var tracker = new PathTracker();
-        var reader = new Utf8JsonReader(json, new JsonReaderOptions { MaxDepth = MaximumDepth + 8 });
+        var reader = new Utf8JsonReader(json, new JsonReaderOptions { MaxDepth = ParserDepth });
         try
         {
             for (var tokens = 1L; reader.Read(); tokens++)
@@ -84,6 +90,7 @@ internal static class StrictJson
         }
     }
 
+    /// <summary>The position of the first byte that is not valid UTF-8, counted from 1.</summary>
     private static int FirstInvalid(ReadOnlySpan<byte> text)
     {
         var at = 0;
@@ -187,7 +194,9 @@ internal static class StrictJson
             return level.Names!.Add(name) ? null : new ValidationError(Path, "is there twice");
         }
 
-        /// <summary>Counts an item, when the innermost level is an array.</summary>
+        /// <summary>
+        /// Advances the index of the innermost level to the value that starts now. Only arrays use it.
+        /// </summary>
         private void Count()
         {
             if (_levels.TryPeek(out var level))
@@ -196,6 +205,10 @@ internal static class StrictJson
             }
         }
 
+        /// <summary>
+        /// Whether a string or a name has no unpaired surrogate, which only an escape can produce. A string value
+        /// without escapes is not decoded, and <paramref name="text"/> stays empty for it.
+        /// </summary>
         private static bool IsText(ref Utf8JsonReader reader, out string text)
         {
             text = "";
@@ -216,6 +229,7 @@ internal static class StrictJson
         }
     }
 
+    /// <summary>Says what is wrong with a number; null if nothing is.</summary>
     private static string? CheckNumber(ReadOnlySpan<byte> number)
     {
         if (number.Length > MaxNumberLength)
@@ -250,7 +264,7 @@ internal static class StrictJson
         /// <summary>The member that is being read.</summary>
         public string? Name { get; set; }
 
-        /// <summary>The item that is being read.</summary>
+        /// <summary>The index of the item that is being read; -1 before the first.</summary>
         public int At { get; set; } = -1;
     }
 }

@@ -13,7 +13,9 @@ internal sealed record Table(string Name, TableDefinition Definition, long Revis
     /// <summary>The built-in table of opaque values.</summary>
     public static Table KeyValue { get; } = BuiltIn(TableNames.KeyValue);
 
-    /// <summary>The part of the budget of definitions that it uses; 0 if it has no stored definition.</summary>
+    /// <summary>
+    /// The bytes that its definition counts against the limit for all definitions together; 0 if it has no stored one.
+    /// </summary>
     public long Bytes { get; init; }
 
     /// <summary>Whether the rows hold bytes of any kind, not JSON objects.</summary>
@@ -27,6 +29,6 @@ internal sealed record Table(string Name, TableDefinition Definition, long Revis
     /// </summary>
     public TableRequirement? Requirement => IsBuiltIn ? null : new TableRequirement(Name, Revision);
 
-    /// <summary>Creates a built-in table.</summary>
-    public static Table BuiltIn(string name) => new(name, TableDefinition.Free, 0, 0, 0);
+    /// <summary>Creates a built-in table. Its definition is <c>Free</c>: it has no columns.</summary>
+    public static Table BuiltIn(string name) => new(name, TableDefinition.Free, Revision: 0, Created: 0, Version: 0);
 }

@@ -87,7 +87,7 @@ internal sealed record TableDefinition(ImmutableArray<Column> Columns, TableKey 
     /// <summary>
     /// The definition of a free table: it has no columns, so a row is any JSON object, under any key.
     /// </summary>
-    public static TableDefinition Free { get; } = new(default, TableKey.Given);
+    public static TableDefinition Free { get; } = new(Columns: default, TableKey.Given);
 
     /// <summary>Whether rows are any JSON objects.</summary>
     public bool IsFree => Columns.IsDefault;
@@ -116,7 +116,10 @@ internal sealed record TableDefinition(ImmutableArray<Column> Columns, TableKey 
     public ReadOnlyMemory<byte> EarlierOf(string column) =>
         IndexOf(column) is >= 0 and var at ? Columns[at].ValueInOlderRows : default;
 
-    /// <summary>Whether a row that has only this column is valid.</summary>
+    /// <summary>
+    /// Whether a row that has only this column is valid. Every other column must be nullable, and must have no value
+    /// for older rows, because readers would see that value in its place.
+    /// </summary>
     public bool MayHaveOnly(string column) =>
         Columns.All(other => other.Name == column || (other.Nullable && other.ValueInOlderRows is null));
 
@@ -135,16 +138,16 @@ internal sealed record TableDefinition(ImmutableArray<Column> Columns, TableKey 
 
     private Lengths Measure() =>
         IsFree
-            ? new(0, 0)
+            ? new(OfDefaults: 0, OfAdded: 0)
             : new(
-                Columns.Sum(static column =>
+                OfDefaults: Columns.Sum(static column =>
                     (long)
                         Math.Max(
                             (column.Default as ColumnDefault.Constant)?.Json.Length ?? 0,
                             column.ValueInOlderRows?.Length ?? 0
                         )
                 ),
-                Columns.Sum(static column => column.ValueInOlderRows?.Length ?? 0L)
+                OfAdded: Columns.Sum(static column => column.ValueInOlderRows?.Length ?? 0L)
             );
 
     private sealed record Lengths(long OfDefaults, long OfAdded);

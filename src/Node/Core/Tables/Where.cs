@@ -24,10 +24,10 @@ internal sealed record Where(string Column, Comparison Comparison, string Text)
     /// <returns>Null if the text is not a filter.</returns>
     public static Where? Parse(string text)
     {
-        var column = text.IndexOf(':', StringComparison.Ordinal);
-        var end = column < 0 ? -1 : text.IndexOf(':', column + 1);
-        return column > 0 && end > 0 && TryParse(text[(column + 1)..end], out var comparison)
-            ? new Where(text[..column], comparison, text[(end + 1)..])
+        var firstColon = text.IndexOf(':', StringComparison.Ordinal);
+        var secondColon = firstColon < 0 ? -1 : text.IndexOf(':', firstColon + 1);
+        return firstColon > 0 && secondColon > 0 && TryParse(text[(firstColon + 1)..secondColon], out var comparison)
+            ? new Where(text[..firstColon], comparison, text[(secondColon + 1)..])
             : null;
     }
 
@@ -58,6 +58,8 @@ internal sealed record Where(string Column, Comparison Comparison, string Text)
         text = default;
         operand = "null"u8.ToArray();
         var type = ColumnType.Any;
+
+        // A free table has no columns: its rows are any JSON objects.
         if (!definition.IsFree)
         {
             var at = definition.IndexOf(Column);
@@ -71,15 +73,19 @@ internal sealed record Where(string Column, Comparison Comparison, string Text)
 
         if (Text == "null")
         {
+            // The operand stays JSON null. In a column of any type, the string "null" matches too.
             text = type == ColumnType.Any ? "\"null\""u8.ToArray() : default(ReadOnlyMemory<byte>);
             return null;
         }
 
         // The value is JSON of the column's type, such as 5 or "Ann".
         var json = Encoding.UTF8.GetBytes(Text);
-        if (StrictJson.Check(json) is null && Fits(type, json))
+        var isJson = StrictJson.Check(json) is null;
+        if (isJson && Fits(type, json))
         {
             operand = json;
+
+            // In a column of any type, a value without quotes also matches as a string.
             text =
                 type == ColumnType.Any && json[0] != '"'
                     ? JsonText.Write(writer => writer.WriteStringValue(Text))

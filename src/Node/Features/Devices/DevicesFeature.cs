@@ -13,6 +13,7 @@ internal sealed class DevicesFeature : IFeature
     {
         IsRowRequest = true,
         RightToWrite = Permissions.Write,
+        // An upload names its rows in the body, so a token's scopes are checked later, for each row.
         CheckScope = EarlyRejection.NoCheck,
     };
 
@@ -49,7 +50,7 @@ internal sealed class DevicesFeature : IFeature
         return path.StartsWith(ForgetDevice.Root, StringComparison.Ordinal) ? _device : null;
     }
 
-    /// <inheritdoc/>
+    /// <summary>Writes the response to an upload; null for any other result.</summary>
     public Task? TryRespond(Call call, Result result) =>
         result is Uploaded uploaded ? PostUpload.WriteResponseAsync(call, uploaded).AsTask() : null;
 }

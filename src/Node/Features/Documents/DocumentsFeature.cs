@@ -11,6 +11,7 @@ internal sealed class DocumentsFeature : IFeature, IWebSocketEndpoint
 {
     private static readonly Route _document = new(
         "/v1/documents/{table}/{name}",
+        // Open marks a request that may stay open. As Plain, the handshake counts against no limit on bytes.
         Open(GetWithoutHead(OpenDocument.RespondAsync, DocumentSpec.Open)) with
         {
             Kind = RequestKind.Plain,
@@ -41,7 +42,7 @@ internal sealed class DocumentsFeature : IFeature, IWebSocketEndpoint
         metrics.Add(metrics.Define(Series), new DocumentsCollector(_rooms));
     }
 
-    /// <inheritdoc/>
+    /// <summary>Claims the requests under the documents' path, which no route of the core matches.</summary>
     public Route? FindRoute(Call call)
     {
         if (!IsForDocument(call))
@@ -53,10 +54,13 @@ internal sealed class DocumentsFeature : IFeature, IWebSocketEndpoint
         return _document;
     }
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Whether a request is a document's WebSocket handshake. A browser hides the status of a failed handshake from the
+    /// page, so such a request is rejected through <see cref="RejectAsync"/>.
+    /// </summary>
     public bool Recognize(Call call) => IsForDocument(call) && EditorSocket.Recognize(call.Http);
 
-    /// <inheritdoc/>
+    /// <summary>Accepts the handshake, and closes the socket with the problem's close code.</summary>
     public ValueTask RejectAsync(Call call, Problem problem) => EditorSocket.RejectAsync(call, problem);
 
     /// <inheritdoc/>

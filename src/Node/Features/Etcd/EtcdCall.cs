@@ -34,13 +34,16 @@ internal sealed class EtcdCall(Http.Call http, Deadline deadline, CancellationTo
     /// <inheritdoc/>
     public override CancellationToken Aborted => aborted;
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Whether the request may change something, so that its client must learn the outcome. That holds for a method
+    /// that can't be retried safely.
+    /// </summary>
     public override bool MayChange => Method?.IsRepeatable == false;
 
     /// <inheritdoc/>
     public override CallerAccount? Account => http.Account;
 
-    /// <inheritdoc/>
+    /// <summary>The caller as the tokens are now; null if its token was revoked, or the node requires none.</summary>
     protected override Caller? CurrentCaller => Node.Authenticator?.Find(Credentials);
 
     /// <summary>How long it may take.</summary>
@@ -119,7 +122,10 @@ internal sealed class EtcdCall(Http.Call http, Deadline deadline, CancellationTo
     public ResponseMeter NewBudget() =>
         new(http.Api.Budgets.Responses.Open(BudgetOwner), isJson: !GrpcStream.Matches(http.Request));
 
-    /// <summary>Looks up the caller's current rights; false if its token was revoked.</summary>
+    /// <summary>
+    /// Looks up the caller's current rights; false if its token was revoked. A request that needed no token has no
+    /// caller, and gives true and null.
+    /// </summary>
     public bool TryRefreshCaller(out Caller? caller)
     {
         caller = Caller is null ? null : CurrentCaller;
@@ -132,6 +138,7 @@ internal sealed class EtcdCall(Http.Call http, Deadline deadline, CancellationTo
         StatusOfLimit(Account?.AdmitTransaction(operations, writeBytes, reads));
 
     /// <summary>Turns the rejection by a limit into its status, and tells the client when to retry.</summary>
+    /// <returns>Null if there is no rejection.</returns>
     public EtcdStatus? StatusOfLimit(Problem? rejection)
     {
         if (rejection is not { } limited)
@@ -150,18 +157,23 @@ internal sealed class EtcdCall(Http.Call http, Deadline deadline, CancellationTo
     /// <summary>Why the caller may not make a request that names no keys; null when it may.</summary>
     public EtcdStatus? CheckRight(Right right) => EtcdRejections.OfAny(RequestAccess.CheckRight(this, right));
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Only stores the result. The etcd method that made the request then builds its own response from it.
+    /// </summary>
     public override ValueTask RespondAsync(Result result)
     {
         Result = result;
         return default;
     }
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Sends <see cref="Request"/> to the leader, instead of the body, and stores the response in
+    /// <see cref="LeaderStatus"/>.
+    /// </summary>
     public override async ValueTask<Forwarded> ForwardAsync(Member to, ReadOnlyMemory<byte> body, Deadline deadline)
     {
-        (var end, LeaderStatus) = await LeaderCalls.SendAsync(this, to, deadline);
-        return end;
+        (var outcome, LeaderStatus) = await LeaderCalls.SendAsync(this, to, deadline);
+        return outcome;
     }
 
     /// <inheritdoc/>
@@ -171,6 +183,7 @@ internal sealed class EtcdCall(Http.Call http, Deadline deadline, CancellationTo
     private ResponseMeter CreateResponseBudget()
     {
         var budget = NewBudget();
+        // The memory is released when the response has been sent. A step sends none, so StepAsync releases its budget.
         if (!IsStep)
         {
             http.Response.OnCompleted(

@@ -13,6 +13,8 @@ internal sealed class EtcdFeature : IFeature
     public void Register(HttpServices node, ILoggerFactory logging)
     {
         var metrics = node.Diagnosis.Metrics;
+        // The meters count etcd's calls. They are read at each scrape, and the handlers find them as a service of the
+        // node.
         var writer = metrics.Define(Series);
         var meters = new EtcdMeters(writer);
         metrics.Add(writer, meters);
@@ -24,6 +26,9 @@ internal sealed class EtcdFeature : IFeature
         }
     }
 
+    /// <summary>
+    /// For <c>--etcd-metrics</c>: also publishes the series that etcd's alerts and dashboard use, under etcd's names.
+    /// </summary>
     private static void AddMetricsWithEtcdNames(HttpServices node, EtcdMeters meters)
     {
         var metrics = node.Diagnosis.Metrics;
@@ -41,6 +46,8 @@ internal sealed class EtcdFeature : IFeature
             IdOf = static member => FormattableString.Invariant($"{EtcdHeaders.IdOf(member):x}"),
         };
         metrics.Add(writer, collector);
+        // The collector reads values at each scrape. These meters record calls and the durations of consensus as they
+        // happen.
         meters.EtcdNamed = new EtcdSeriesMeters(writer, collector.IdOf);
         metrics.Observer = meters.EtcdNamed;
     }

@@ -16,7 +16,9 @@ internal sealed class EtcdHeaders(string node, History history, IClusterStatus c
 {
     private readonly ulong _member = IdOf(node);
 
-    /// <summary>A member's numeric id in etcd's API, which is a hash of its name.</summary>
+    /// <summary>
+    /// A member's numeric id in etcd's API, which is a hash of its name. It is never 0, which means "no member" there.
+    /// </summary>
     public static ulong IdOf(string node) =>
         XxHash3.HashToUInt64(Encoding.UTF8.GetBytes(node)) is var id and > 0 ? id : 1;
 

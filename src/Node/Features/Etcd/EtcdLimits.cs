@@ -3,7 +3,7 @@ namespace RaftCluster.Node.Features.Etcd;
 /// <summary>The limits and timeouts of the etcd API. They follow etcd's defaults, which its clients rely on.</summary>
 internal static class EtcdLimits
 {
-    /// <summary>The longest fragment of a watch's events, unless one event is longer.</summary>
+    /// <summary>The maximum bytes of one fragment of a watch's events (1.5 MiB), unless one event is longer.</summary>
     public const int MaxFragmentLength = 3 << 19;
 
     /// <summary>The maximum number of watches on a stream.</summary>

@@ -63,7 +63,7 @@ internal sealed class EtcdMethods
     private void AddRows(RangeService ranges, KeyValueService rows, TransactionService transactions)
     {
         Add("KV/Range", "kv/range", RangeRequest.Parser, ranges.RangeAsync);
-        Add("KV/RangeStream", null, new StreamMethod(ranges.StreamAsync));
+        Add("KV/RangeStream", json: null, new StreamMethod(ranges.StreamAsync));
         AddWrite(new("KV/Put", PutResponse.Parser), "kv/put", PutRequest.Parser, rows.PutAsync);
         AddWrite(KeyValueService.Delete, "kv/deleterange", DeleteRangeRequest.Parser, rows.DeleteRangeAsync);
         AddWrite(TransactionService.Method, "kv/txn", TxnRequest.Parser, transactions.AdmitAndTransactAsync);
@@ -82,12 +82,16 @@ internal sealed class EtcdMethods
         Add("Lease/LeaseKeepAlive", "lease/keepalive", new StreamMethod(service.KeepAliveAsync));
         Add("Lease/LeaseTimeToLive", "lease/timetolive", LeaseTimeToLiveRequest.Parser, service.TimeToLiveAsync);
         Add("Lease/LeaseLeases", "lease/leases", LeaseLeasesRequest.Parser, service.ListAsync);
+        // etcd's gateway serves these methods under kv/ too.
         foreach (var method in (string[])["revoke", "timetolive", "leases"])
         {
             _byJson.Add($"kv/lease/{method}", _byJson[$"lease/{method}"]);
         }
     }
 
+    /// <summary>
+    /// Adds the methods of locks. <c>Waits</c> marks a call that may wait indefinitely for another client.
+    /// </summary>
     private void AddLocks(LockService service)
     {
         Add(
@@ -156,7 +160,7 @@ internal sealed class EtcdMethods
     private void AddMigration(MigrationService service) =>
         Add(
             "Migration/Import",
-            null,
+            json: null,
             new UnaryMethod<ImportRequest>(
                 ImportRequest.Parser,
                 (call, request) =>
@@ -169,8 +173,8 @@ internal sealed class EtcdMethods
 
     private void AddHealth(HealthService service)
     {
-        Add("grpc.health.v1.Health/Check", null, HealthCheckRequest.Parser, service.CheckAsync);
-        Add("grpc.health.v1.Health/Watch", null, new StreamMethod(service.WatchAsync));
+        Add("grpc.health.v1.Health/Check", json: null, HealthCheckRequest.Parser, service.CheckAsync);
+        Add("grpc.health.v1.Health/Watch", json: null, new StreamMethod(service.WatchAsync));
     }
 
     private void AddCluster(ClusterService service)
@@ -309,8 +313,9 @@ internal sealed class EtcdMethods
         where T : class, IMessage<T> => Add(grpc, json, new UnaryMethod<T>(parser, handler));
 
     /// <summary>
-    /// Adds a write method, which proposes from any node. Where a proposal is not enough, the call itself is forwarded
-    /// to the leader.
+    /// Adds a write method, with a limit on the size of its request. Its handler runs on any node, and usually just
+    /// proposes a transaction. <c>ForwardAs</c> records how to forward the call itself, in case the handler needs the
+    /// leader.
     /// </summary>
     private void AddWrite<T>(
         LeaderMethod method,
@@ -346,9 +351,14 @@ internal sealed class EtcdMethods
             (call, request) => LeaderCalls.RunOnLeaderAsync(call, () => handler(call, request))
         );
 
+    /// <summary>Registers a method under its paths, and sets its access rules.</summary>
+    /// <param name="grpc">Its service and name. Without a package, it is in <c>etcdserverpb</c>.</param>
+    /// <param name="json">Its path in the JSON gateway; null if only gRPC serves it.</param>
+    /// <param name="method">The method.</param>
     private void Add(string grpc, string? json, EtcdMethod method)
     {
         method.Name = grpc[(grpc.LastIndexOf('.') + 1)..];
+        // The number indexes the method's metrics. 0 is for unknown methods.
         method.Number = _byGrpc.Count + 1;
         method.RequiredRight = EtcdPermissions.Of(method.Name);
         method.Capability = EtcdPermissions.CapabilityOf(method.Name);

@@ -14,8 +14,8 @@ namespace RaftCluster.Node.Features.Etcd;
 internal sealed class EtcdProposals(NodeServices api)
 {
     /// <summary>
-    /// The call that is forwarded to make the leader reach revision 1. Any token may call it, and a leader that
-    /// responds is at revision 1 or later.
+    /// The etcd call that is sent if raising the revision must be forwarded to the leader. Listing the members serves
+    /// for that: any token may call it, and the leader reaches revision 1 before it responds.
     /// </summary>
     private static readonly LeaderMethod _members = new(
         "Cluster/MemberList",
@@ -23,6 +23,7 @@ internal sealed class EtcdProposals(NodeServices api)
         IsRepeatable: true
     );
 
+    // Caches the delegate of Conclude, so that a proposal does not allocate one.
     private Func<RequestContext, Proposal?, Result?, (Outcome?, EtcdStatus?)>? _conclude;
 
     /// <summary>
@@ -37,6 +38,7 @@ internal sealed class EtcdProposals(NodeServices api)
             return null;
         }
 
+        // StepAsync runs this as an internal request, with a timeout of its own.
         var reply = await call.StepAsync(RaiseRevisionAsync);
         return reply.Status == EtcdStatus.Ok ? null : reply.Status;
     }
@@ -67,6 +69,8 @@ internal sealed class EtcdProposals(NodeServices api)
     )
     {
         var result = await ProposeAsync(transaction, call, removesMany);
+        // With removesMany a follower forwards the whole etcd call, which such a leader rejects with NotCapable.
+        // Without it only the transaction is forwarded, which that leader accepts.
         return removesMany && result.Rejection == EtcdStatus.NotCapable
             ? await ProposeAsync(transaction, call)
             : result;
@@ -87,10 +91,15 @@ internal sealed class EtcdProposals(NodeServices api)
             LeaseRevokeResponse revoke => revoke.Header,
             _ => null,
         };
+        // Without a response there is no revision, and recording 0 changes nothing.
         api.Session.Acknowledge(header?.Revision ?? 0);
         return status;
     }
 
+    /// <summary>
+    /// Turns the end of a proposal into an outcome or a status. <paramref name="proposal"/> is null if the call was
+    /// rejected before it was proposed, or was forwarded as a whole. <paramref name="result"/> then says which.
+    /// </summary>
     private (Outcome?, EtcdStatus?) Conclude(RequestContext request, Proposal? proposal, Result? result)
     {
         if (proposal is not Proposal.Done done)
@@ -107,11 +116,12 @@ internal sealed class EtcdProposals(NodeServices api)
         return EtcdRejections.Of(done.Outcome) is { } rejection ? (null, rejection) : (done.Outcome, null);
     }
 
+    /// <summary>Raises the cluster to revision 1, and waits until this node has applied that.</summary>
     private async ValueTask<Reply> RaiseRevisionAsync(EtcdCall call)
     {
         _ = call.ForwardAs(_members, new MemberListRequest { Linearizable = true });
         var (outcome, rejection) = await ProposeAsync(
-            EntryCodec.EncodeTransaction(Compaction.Of(1, raises: true)),
+            EntryCodec.EncodeTransaction(Compaction.Of(revision: 1, raises: true)),
             call
         );
         // NotCapable means that some member runs a version that can't raise the revision directly.
@@ -120,6 +130,7 @@ internal sealed class EtcdProposals(NodeServices api)
             (outcome, rejection) = await GrantAndEndAsync(call);
         }
 
+        // A status with a response is no failure: the leader has handled the forwarded call, and there is no outcome.
         if (rejection is { Response: null })
         {
             return rejection;
@@ -138,10 +149,11 @@ internal sealed class EtcdProposals(NodeServices api)
     {
         var granted = await ProposeAsync(
             EntryCodec.EncodeTransaction(
-                Transaction.Of(new Operation.GrantLease(EtcdLimits.MinLease * 1000, Owner: null))
+                Transaction.Of(new Operation.GrantLease(TtlMs: EtcdLimits.MinLease * 1000, Owner: null))
             ),
             call
         );
+        // Term 0 marks the end as a revocation, which applies in any Raft term.
         return granted.Outcome is Outcome.Transacted { Results: [OperationResult.LeaseGranted lease] }
             ? await ProposeAsync(
                 EntryCodec.EncodeTransaction(Transaction.Of(new Operation.EndLeases([lease.Id], Term: 0))),

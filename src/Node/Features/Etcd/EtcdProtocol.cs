@@ -26,11 +26,14 @@ internal sealed class EtcdProtocol(EtcdMeters meters) : IOtherProtocol
     public Credentials CredentialsOf(HttpRequest request, NodeSecurity security) =>
         EtcdAccess.ReadCredentials(request, security);
 
-    /// <inheritdoc/>
+    /// <summary>Records a finished call in etcd's metrics, instead of those of HTTP.</summary>
     public void RecordCall(RpcMethod method, StatusCode code, TimeSpan took, string? traceParent) =>
         meters.End(method, code, took, traceParent);
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Sends an error as a gRPC status, because a gRPC client would not understand that of the HTTP API.
+    /// </summary>
+    /// <returns>False for a request that is not gRPC; the caller then sends the error itself.</returns>
     public bool TryReject(HttpContext http, Problem problem)
     {
         var isGrpc = GrpcStream.Matches(http.Request);

@@ -9,7 +9,9 @@ namespace RaftCluster.Node.Features.Etcd;
 /// Delays the reads of etcd's clients until this node is as up to date as they require, and provides views of the rows.
 /// </summary>
 /// <param name="api">The node's services.</param>
-/// <param name="proposals">Raises a new cluster to revision 1.</param>
+/// <param name="proposals">
+/// Raises a new cluster to revision 1, because to etcd's clients the revision 0 means "no revision".
+/// </param>
 internal sealed class EtcdReads(NodeServices api, EtcdProposals proposals)
 {
     /// <summary>Opens a view of this node's current rows.</summary>
@@ -24,6 +26,7 @@ internal sealed class EtcdReads(NodeServices api, EtcdProposals proposals)
             return EtcdStatus.TimedOut;
         }
 
+        // The result is ignored, because only reads of rows must not be served at revision 0.
         await proposals.EnsureFirstRevisionAsync(call);
         return null;
     }
@@ -36,9 +39,11 @@ internal sealed class EtcdReads(NodeServices api, EtcdProposals proposals)
     {
         if (isLocal)
         {
+            // Wait only for the writes that this node has acknowledged, so that a client sees its own.
             await api.Session.CatchUpAsync();
 
-            // A local read needs no leader, also on a node that has applied nothing.
+            // At revision 0, continue below to raise the revision. But that needs a leader, and a local read must work
+            // without one.
             if (api.Store.Applied.Revision > 0 || api.Consensus.Leadership.Leader is null)
             {
                 return null;
@@ -47,6 +52,7 @@ internal sealed class EtcdReads(NodeServices api, EtcdProposals proposals)
 
         if (await api.Session.ConfirmAsync(call.Deadline) != ReadGateResult.Open)
         {
+            // A local read is served even if the leader could not confirm it.
             return isLocal ? null : EtcdStatus.TimedOut;
         }
 

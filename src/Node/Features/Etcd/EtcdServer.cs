@@ -13,14 +13,18 @@ namespace RaftCluster.Node.Features.Etcd;
 /// Serves etcd's clients on the HTTP port: gRPC, the JSON gateway, and the endpoints that tools probe first. For each
 /// call it finds the method, authenticates the caller, applies the deadline and sends the response.
 /// </summary>
+/// <remarks>Each path records the method and its status in <c>call.Etcd</c>, for the request's metrics.</remarks>
 /// <param name="api">The node's services.</param>
 internal sealed class EtcdServer(Http.HttpServices api)
 {
     private const string GrpcRoot = "/etcdserverpb.";
-    private const int MaxWithoutToken = 64 << 10;
+    private const int MaxPublicMessageLength = 64 << 10;
 
     private static readonly string[] _jsonRoots = ["/v3/", "/v3beta/", "/v3alpha/"];
 
+    /// <summary>
+    /// A timer can't be set to more than about 49 days. A deadline from this far off is treated as none.
+    /// </summary>
     private static readonly TimeSpan _maxTimer = TimeSpan.FromDays(40);
 
     private readonly DecodeLimiter _decodeLimiter = new();
@@ -60,7 +64,8 @@ internal sealed class EtcdServer(Http.HttpServices api)
     /// The maximum message length for a method. One that needs no token accepts only short messages, or anybody could
     /// keep the node decompressing and parsing megabytes.
     /// </summary>
-    private int MaxLengthFor(EtcdMethod? method) => method is { IsPublic: true } ? MaxWithoutToken : _maxMessageLength;
+    private int MaxLengthFor(EtcdMethod? method) =>
+        method is { IsPublic: true } ? MaxPublicMessageLength : _maxMessageLength;
 
     private async ValueTask RespondWithGrpcAsync(Call call, string path)
     {
@@ -77,12 +82,12 @@ internal sealed class EtcdServer(Http.HttpServices api)
 
         if (method is null)
         {
-            var isKnown = path.StartsWith(GrpcRoot, StringComparison.Ordinal);
+            var isEtcdService = path.StartsWith(GrpcRoot, StringComparison.Ordinal);
             call.Etcd = (EtcdMethod.Unknown, StatusCode.Unimplemented);
             stream.End(
                 new EtcdStatus(
                     StatusCode.Unimplemented,
-                    isKnown ? $"unknown method {path}" : $"unknown service {path}"
+                    isEtcdService ? $"unknown method {path}" : $"unknown service {path}"
                 ),
                 hasMessage: false
             );
@@ -102,6 +107,7 @@ internal sealed class EtcdServer(Http.HttpServices api)
     private async ValueTask RespondWithJsonAsync(Call call, string name)
     {
         var method = _methods.Json.GetValueOrDefault(name);
+        // The gateway also serves streams over a WebSocket. Recognize tells whether the request opens one.
         if (method is { IsStream: true } && EditorSocket.Recognize(call.Http))
         {
             await RespondWithSocketAsync(call, method);
@@ -186,6 +192,7 @@ internal sealed class EtcdServer(Http.HttpServices api)
         return method.IsStream ? ServeStreamAsync(call, method, stream) : ServeAsync(call, method, stream);
     }
 
+    /// <summary>Serves a stream, and counts it in the metrics while it is open.</summary>
     private async ValueTask<Reply> ServeStreamAsync(Call call, EtcdMethod method, IEtcdStream stream)
     {
         var meters = api.Get<EtcdMeters>();
@@ -218,6 +225,7 @@ internal sealed class EtcdServer(Http.HttpServices api)
         var credentials = EtcdAccess.ReadCredentials(http.Request, api.Options.Security);
         if (!method.IsPublic)
         {
+            // Authenticate the caller, admit the call under the caller's rate limits, and then check its rights.
             (http.Caller, var rejection) = await _access.AuthenticateAsync(credentials);
             if (http.Caller is not null && http.EnterAccount(http.Caller, method.Kind) is { } limited)
             {
@@ -237,20 +245,24 @@ internal sealed class EtcdServer(Http.HttpServices api)
             }
         }
 
+        // A long-lived call must reserve memory. ReserveStream returns an error if there is none.
         if (method.StaysOpen && OpenRequests.ReserveStream(http) is not null)
         {
             return EtcdStatus.TooManyRequests;
         }
 
+        // Record that etcd's clients use this cluster, so that a restore raises the revision for them.
         if (method.IndicatesUsage)
         {
             _usageMarker.Record();
         }
 
+        // The deadline bounds the waits of one request, and is never longer than MaxWait. A stream outlives it, and
+        // ends only at its client's own timeout, if it has one (streamLimit).
         var usesClientTimeout = clientTimeout < EtcdLimits.MaxWait;
         using var deadline = Deadline.Start(usesClientTimeout ? clientTimeout!.Value : EtcdLimits.MaxWait, api.Time);
-        using var limit = method.IsStream && clientTimeout is { } time ? CancelAfter(time, http.Aborted) : null;
-        var call = new EtcdCall(http, deadline, limit?.Token ?? http.Aborted)
+        using var streamLimit = method.IsStream && clientTimeout is { } time ? CancelAfter(time, http.Aborted) : null;
+        var call = new EtcdCall(http, deadline, streamLimit?.Token ?? http.Aborted)
         {
             Caller = http.Caller,
             Credentials = credentials,
@@ -259,6 +271,8 @@ internal sealed class EtcdServer(Http.HttpServices api)
         };
         try
         {
+            // With the header "hasleader", a client wants an error from a node that has no leader. Wait for an
+            // election first.
             if (
                 call.NeedsLeader
                 && api.Consensus.Leadership.Leader is null
@@ -280,9 +294,10 @@ internal sealed class EtcdServer(Http.HttpServices api)
         }
         catch (OperationCanceledException)
             when (!http.Aborted.IsCancellationRequested
-                && (method.IsStream ? limit?.IsCancellationRequested == true : deadline.IsExpired)
+                && (method.IsStream ? streamLimit?.IsCancellationRequested == true : deadline.IsExpired)
             )
         {
+            // The client is still connected, so it was the timeout that cancelled the call.
             return EtcdStatus.DeadlineExceeded;
         }
     }

@@ -35,8 +35,10 @@ internal static class LeaderCalls
     {
         Reply? localReply = null;
         await LeaderPath.RunAsync(call, DecideAsync, isIdempotent: !call.MayChange);
+        // Without a local reply, the result is a rejection, or stands for the status that the leader has returned.
         return localReply ?? EtcdRejections.Of(call, call.Result);
 
+        // Null makes LeaderPath forward the call. RespondedElsewhere only ends its loop: the reply is in localReply.
         async ValueTask<Result?> DecideAsync(RequestContext request, CancellationToken cancellation)
         {
             var reply = await handleLocally();
@@ -69,7 +71,8 @@ internal static class LeaderCalls
             using var response = await forwarder.SendAsync(request, deadline.Token);
             var status = await ReadAsync(call, response, deadline.Token);
             // Report that nothing was done, so that the call is retried, if the node no longer leads, or if it is
-            // unavailable and a retry is harmless.
+            // unavailable and a retry is harmless. NotCapable (not supported) has the same code, but a retry would not
+            // help.
             var isUnavailable = status.Code == StatusCode.Unavailable && status != EtcdStatus.NotCapable;
             return status == EtcdStatus.NotLeader || (isUnavailable && method.IsRepeatable)
                 ? (Forwarded.NothingDone, null)
@@ -82,6 +85,9 @@ internal static class LeaderCalls
         }
     }
 
+    /// <summary>
+    /// Reads a gRPC response: at most one message, and then the status. A successful status carries the message.
+    /// </summary>
     private static async ValueTask<EtcdStatus> ReadAsync(
         EtcdCall call,
         HttpResponseMessage response,
@@ -96,10 +102,12 @@ internal static class LeaderCalls
             && await stream.ReadAtLeastAsync(prefix, prefix.Length, throwOnEndOfStream: false, limit) == prefix.Length
         )
         {
+            // The prefix is a compression flag (one byte) and the message's length.
             var length = BinaryPrimitives.ReadUInt32BigEndian(prefix.AsSpan(1));
             if (length > ResponseMeter.Small && call.Budget.Charge(length) is not null)
             {
-                // The leader has already run the call, so this must not be reported as a rejection.
+                // The budget has no memory for this long response. The leader has already run the call, so this must be
+                // reported as an unknown outcome, not as a rejection.
                 return EtcdStatus.ResponseLost;
             }
 
@@ -107,6 +115,7 @@ internal static class LeaderCalls
             await stream.ReadExactlyAsync(message, limit);
         }
 
+        // The status is in the trailers, which arrive only after the body has been read to its end.
         await stream.CopyToAsync(Stream.Null, limit);
         var status = GrpcStream.ReadStatus(response);
         return status == EtcdStatus.Ok

@@ -32,7 +32,8 @@ internal sealed class SubscriptionsFeature : IFeature
             () => HeldHistory.IsDiskLow(node.Consensus, node.Space?.GetRecent())
         )
         {
-            // A limit of revisions can drop history of any age.
+            // The time for which history is certain to stay. With a limit on the number of revisions that is zero,
+            // because many writes can push out history of any age.
             HistoryRetention = options.KeepRevisions is null ? options.KeepHistory : TimeSpan.Zero,
         };
         _subscriptions = new SubscriptionManager(services)
@@ -40,6 +41,7 @@ internal sealed class SubscriptionsFeature : IFeature
             Pusher = new WebhookPusher(options, node.Budgets, node.Time),
         };
         node.Add(_subscriptions);
+        // Keep compaction from dropping the revisions that a subscription has not delivered yet.
         node.HistoryHolders.Add(new SubscriptionHolds(_subscriptions));
 
         var metrics = node.Diagnosis.Metrics;
@@ -49,7 +51,7 @@ internal sealed class SubscriptionsFeature : IFeature
     /// <inheritdoc/>
     public Route? FindRoute(Call call) => SubscriptionRoutes.Find(call.Target.Path);
 
-    /// <inheritdoc/>
+    /// <summary>Writes the response for a result of this feature; null for any other result.</summary>
     public Task? TryRespond(Call call, Result result) =>
         result switch
         {

@@ -25,6 +25,7 @@ internal sealed class AllowedOrigins
         && request.Headers.AccessControlRequestMethod.Count > 0
         && HasAdmitted(request);
 
+    /// <summary>Allows the request that a browser has announced. The browser may cache that for ten minutes.</summary>
     public static ValueTask RespondWithPreflightAsync(Call call)
     {
         var requestHeaders = call.Request.Headers;
@@ -39,6 +40,7 @@ internal sealed class AllowedOrigins
             headers.AccessControlAllowHeaders = requestHeaders.AccessControlRequestHeaders;
         }
 
+        // Chrome asks this before a public page may reach an address in a private network.
         if (requestHeaders.ContainsKey("Access-Control-Request-Private-Network"))
         {
             headers["Access-Control-Allow-Private-Network"] = "true";
@@ -54,6 +56,8 @@ internal sealed class AllowedOrigins
     public void Admit(HttpContext http)
     {
         var headers = http.Request.Headers;
+        // The node's own pages need no CORS, so they are not marked even if their origin is listed. The mark is this
+        // object, stored as a feature of the request.
         if (headers.Origin is [{ } origin] && _origins.Contains(origin) && headers["Sec-Fetch-Site"] != "same-origin")
         {
             http.Features.Set(this);
@@ -66,6 +70,7 @@ internal sealed class AllowedOrigins
     private static Task SetHeaders(HttpContext http)
     {
         var headers = http.Response.Headers;
+        // The response depends on the origin, so a cache must not serve it to another one.
         if (!headers.Vary.Contains("Origin"))
         {
             headers.Append("Vary", "Origin");
@@ -74,6 +79,7 @@ internal sealed class AllowedOrigins
         if (HasAdmitted(http.Request))
         {
             headers.AccessControlAllowOrigin = http.Request.Headers.Origin;
+            // A page can read only the response headers that are listed here.
             headers.AccessControlExposeHeaders = string.Join(
                 ", ",
                 headers.Keys.Where(static name =>

@@ -42,12 +42,14 @@ internal sealed class BrowserGuard(
     public static BrowserGuard? Of(NodeOptions options, Func<IEnumerable<Uri>> members) =>
         options.Security switch
         {
+            // Without admin tokens, the node requires no token from anybody.
             { Admins: null } => new BrowserGuard(
                 IPAddress.IsLoopback(options.HttpEndPoint.Address),
                 options.HttpHosts,
                 () => members().Append(options.Http)
             ),
-            // With TLS, DNS rebinding fails because the name does not match the certificate.
+            // The node accepts client certificates. Host names need no check: with TLS, DNS rebinding fails because the
+            // name does not match the node's certificate.
             { Certificates.Clients: not null } => new BrowserGuard(isLocal: false, options.HttpHosts, members)
             {
                 IsForCertificates = true,
@@ -62,6 +64,7 @@ internal sealed class BrowserGuard(
     public Problem? Reject(HttpRequest request)
     {
         var headers = request.Headers;
+        // A caller that sends a token, or has no certificate, is not authenticated by a certificate.
         if (
             IsForCertificates
             && (headers.Authorization.Count > 0 || request.HttpContext.Connection.ClientCertificate is null)
@@ -87,12 +90,14 @@ internal sealed class BrowserGuard(
             _lastAcceptedHost = host;
         }
 
+        // The page's origin is listed in --allow-origin.
         if (AllowedOrigins.HasAdmitted(request))
         {
             return null;
         }
 
-        // The browser sets Sec-Fetch-Site itself, and a page can't forge it.
+        // The browser sets Sec-Fetch-Site itself, and a page can't forge it. "none" means that the user started the
+        // request, as by typing the address.
         if (headers.TryGetValue(FetchSiteHeader, out var site))
         {
             return site.ToString() is "same-origin" or "none" || IsNavigation(request)
@@ -100,6 +105,7 @@ internal sealed class BrowserGuard(
                 : Foreign(FetchSiteHeader, headers.Origin.ToString());
         }
 
+        // Without that header, Origin decides. A client that is no browser sends neither.
         return headers.Origin.Count == 0 || IsSameOrigin(headers, allowedHosts)
             ? null
             : Foreign("Origin", headers.Origin.ToString());
@@ -124,6 +130,9 @@ internal sealed class BrowserGuard(
         && request.Headers["Sec-Fetch-Mode"] == "navigate"
         && request.Headers["Sec-Fetch-Dest"] == "document";
 
+    /// <summary>
+    /// The error for a page of another site. It quotes the origin, unless that is missing or too long.
+    /// </summary>
     private static Problem Foreign(string field, string origin) =>
         new(
             ProblemCode.ForeignOrigin,

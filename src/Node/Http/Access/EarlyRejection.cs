@@ -6,9 +6,10 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Http.Access;
 
 /// <summary>
-/// Rejects a limited token by the request's URL alone, before the body is read and before any other error is revealed.
-/// Passing here grants nothing, because <c>Api</c> checks the parsed request again. Malformed keys are let through for
-/// the handler to reject.
+/// Rejects a token that is limited to some rows by the request's URL alone, before the body is read and before any
+/// other error is revealed. Passing here grants nothing, because <c>Api</c> checks the parsed request again. The checks
+/// and the parsers (<c>Read</c>) each return an error, or null. A URL that can't be parsed passes, for the handler to
+/// reject.
 /// </summary>
 internal static class EarlyRejection
 {
@@ -22,7 +23,9 @@ internal static class EarlyRejection
             ? RequestAccess.CheckRow(call, caller, table, key, LeaseNamed(call))
             : null;
 
-    /// <summary>Checks a request for a range, or for a new row whose key is not known yet.</summary>
+    /// <summary>
+    /// Checks a request for a range. A POST inserts a row whose key is not known yet, so it needs access to all keys.
+    /// </summary>
     public static Problem? CheckRows(Call call, Caller caller) =>
         TablePath.Read(call, out var table) is null
         && QueryParameters.Read(call.Target.Query, out var query) is null
@@ -69,7 +72,10 @@ internal static class EarlyRejection
     /// <summary>Checks nothing, for requests that name their rows in the body, or concern no rows.</summary>
     public static Problem? NoCheck(Call call, Caller caller) => null;
 
-    /// <summary>The lease that a request names; 0 if it names none, or the id is invalid.</summary>
+    /// <summary>
+    /// The lease that a request names; 0 if it names none, or the id is invalid. It is checked too, because a row on
+    /// another caller's lease could keep that lease alive or fill it up.
+    /// </summary>
     public static long LeaseNamed(Call call) =>
         QueryParameters.Read(call.Target.Query, out var query) is null && query.Take("lease") is { } text
             ? Numbers.Read(text, 1, long.MaxValue) ?? 0

@@ -17,23 +17,26 @@ internal static class HttpCredentials
     {
         if (request.Headers.ContainsKey(HeaderNames.ForwardedBy))
         {
-            // The connection is another node's, which names the original caller in a header.
+            // The connection is another node's, so its certificate is not the caller's. That node names the caller in a
+            // header, which counts only if the request proves that it comes from a node.
             return request.Headers[HeaderNames.Caller] is { Count: 1 } caller && security.IsFromNode(request)
-                ? new("", caller.ToString())
-                : new("");
+                ? new(Authorization: "", Name: caller.ToString())
+                : new(Authorization: "");
         }
 
-        // A browser presents its certificate for any page, so another site's page needs its own token.
+        // There are no credentials if the node trusts no CA for clients, or the client has presented no certificate.
+        // Nor are there for a page of another web origin (HasAdmitted): a browser presents its certificate for any
+        // page, so that page needs its own token.
         if (
             security.Certificates?.Clients is not { } clients
             || request.HttpContext.Connection.ClientCertificate is not { } certificate
             || AllowedOrigins.HasAdmitted(request)
         )
         {
-            return new("");
+            return new(Authorization: "");
         }
 
         var identity = clients.Identify(certificate);
-        return new("", identity.Name, identity.Error);
+        return new(Authorization: "", identity.Name, identity.Error);
     }
 }

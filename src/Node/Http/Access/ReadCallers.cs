@@ -1,6 +1,9 @@
 namespace RaftCluster.Node.Http.Access;
 
-/// <summary><c>GET /v1/node/callers</c>: who causes load on this node. It works in any state of the cluster.</summary>
+/// <summary>
+/// <c>GET /v1/node/callers</c>: the callers that caused the most load on this node in the last minute, the busiest
+/// first. It reads only local counters, so it works in any state of the cluster.
+/// </summary>
 internal static class ReadCallers
 {
     /// <summary>Handles the request.</summary>

@@ -9,7 +9,7 @@ namespace RaftCluster.Node.Http.Access;
 internal static class ReadTokens
 {
     /// <summary>Lists all tokens.</summary>
-    public static ValueTask RespondAsync(Call call) => RespondAsync(call, null, null);
+    public static ValueTask RespondAsync(Call call) => RespondAsync(call, name: null, problem: null);
 
     /// <summary>Returns one token.</summary>
     public static ValueTask RespondWithOneAsync(Call call)
@@ -18,12 +18,14 @@ internal static class ReadTokens
         return RespondAsync(call, name, problem);
     }
 
+    /// <summary>Writes the response for one token, once <see cref="ReadPath"/> has read it.</summary>
     public static ValueTask WriteResponseAsync(Call call, Result.TokenFound found)
     {
         call.SetHeaders(StatusCodes.Status200OK, found.Revision);
         return call.EndJsonAsync(json => WriteMembers(json, found.Token));
     }
 
+    /// <summary>Writes the list of tokens, once <see cref="ReadPath"/> has read it.</summary>
     public static ValueTask WriteResponseAsync(Call call, Result.TokensListed tokens)
     {
         call.SetHeaders(StatusCodes.Status200OK, tokens.Revision);
@@ -42,6 +44,10 @@ internal static class ReadTokens
         });
     }
 
+    /// <summary>
+    /// Reads one token, or all of them if <paramref name="name"/> is null. <paramref name="problem"/> is an error in
+    /// the path, if there is one.
+    /// </summary>
     private static ValueTask RespondAsync(Call call, string? name, Problem? problem)
     {
         problem ??=

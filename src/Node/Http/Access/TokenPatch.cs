@@ -4,7 +4,10 @@ using RaftCluster.Node.Core.Tables;
 
 namespace RaftCluster.Node.Http.Access;
 
-/// <summary><c>PATCH /v1/tokens/{name}</c>: changes a token's <c>limits</c> and <c>without</c>.</summary>
+/// <summary>
+/// <c>PATCH /v1/tokens/{name}</c>: changes a token's <c>limits</c>, and <c>without</c>, the list of the parts of the
+/// API that it may not use.
+/// </summary>
 internal static class TokenPatch
 {
     private const int MaxBodyLength = 4 << 10;
@@ -36,6 +39,10 @@ internal static class TokenPatch
         }
     }
 
+    /// <summary>
+    /// Validates the patch: reading its members records their errors in the reader, and <c>End</c> adds one for any
+    /// other member. Returns null if it is valid.
+    /// </summary>
     private static Problem? Check(JsonElement patch)
     {
         var reader = new ObjectReader(patch);

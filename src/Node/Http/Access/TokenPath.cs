@@ -25,6 +25,7 @@ internal static class TokenPath
     /// <summary>Rejects options that make no sense for a token.</summary>
     public static Problem? RejectOptions(RequestOptions options)
     {
+        // Condition is the name of a conditional header that was sent, such as If-Match.
         if (options.Condition is { } header)
         {
             return Problem.Malformed(header, $"{header} is about a row; a token is made or revoked whatever was there");

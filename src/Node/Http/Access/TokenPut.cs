@@ -18,6 +18,7 @@ internal static class TokenPut
     {
         var problem =
             TokenPath.Read(call, out var name) ?? call.Query.RejectUnknown() ?? TokenPath.RejectOptions(call.Options);
+        // This name is reserved for the tokens from the administrators' file.
         problem ??=
             name == Authenticator.FileTokenName
                 ? Problem.Malformed(
@@ -41,6 +42,7 @@ internal static class TokenPut
                 problem = Rejections.OfInput(fault);
             }
 
+            // The new token must not outlive the caller's own, or have a scope that ends in "*", which is no wildcard.
             problem ??= row is null
                 ? null
                 : call.Caller?.RequireNoLaterExpiry(row) ?? TokenWrite.CheckScopes(call, name, row);
@@ -53,6 +55,8 @@ internal static class TokenPut
         }
     }
 
+    // Parses the body. A client may send the SHA-256 of its own secret. Otherwise a secret is generated, and returned
+    // in "secret". The reader collects the first error in its Fault.
     private static ValidationError? Read(JsonElement json, DateTimeOffset now, out TokenRow row, out string? secret)
     {
         row = null!;
@@ -89,12 +93,14 @@ internal static class TokenPut
 
         var expires = ReadExpiry(reader, now);
         var limits = CallerLimits.Read(reader);
+        // "without" lists the parts of the API that the token may not use.
         var without = Capabilities.ReadWithout(reader);
         if (right == Right.Site && !limits.IsEmpty)
         {
             reader.Fail("limits", TokenChange.NotForSites);
         }
 
+        // Reject unknown members.
         reader.End();
         if (reader.Fault is not null)
         {
@@ -123,6 +129,7 @@ internal static class TokenPut
         {
             if (Duration.TryParse(ttl, out var time) && time >= TimeSpan.FromSeconds(1))
             {
+                // Round down to milliseconds.
                 return DateTimeOffset.FromUnixTimeMilliseconds((now + time).ToUnixTimeMilliseconds());
             }
 
@@ -141,6 +148,7 @@ internal static class TokenPut
         return null;
     }
 
+    // Reads "on": the tables or key prefixes to which the token is limited. Empty means no limit.
     private static ImmutableArray<Scope> ReadScopes(ObjectReader reader)
     {
         if (reader.Optional("on") is not { } list)

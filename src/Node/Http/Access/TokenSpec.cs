@@ -7,7 +7,7 @@ using static RaftCluster.Node.Http.OpenApi.Schema;
 
 namespace RaftCluster.Node.Http.Access;
 
-/// <summary>Describes <c>/v1/tokens</c>.</summary>
+/// <summary>Describes <c>/v1/tokens</c> for the OpenAPI document.</summary>
 internal static class TokenSpec
 {
     private static readonly Schema _role = Words(Rights.Names)
@@ -58,7 +58,7 @@ internal static class TokenSpec
                 Optional("without", LimitSpec.Without),
                 Optional(
                     "sha256",
-                    Hex(64),
+                    Hex(digits: 64),
                     "The SHA-256 of a secret that the caller generated from at least 32 random bytes; the "
                         + "token is then NAME.SECRET. If omitted, the node generates the secret and returns it once."
                 )

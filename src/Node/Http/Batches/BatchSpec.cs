@@ -6,7 +6,7 @@ using static RaftCluster.Node.Http.OpenApi.Schema;
 
 namespace RaftCluster.Node.Http.Batches;
 
-/// <summary>Describes <c>/v1/batch</c>.</summary>
+/// <summary>Describes <c>/v1/batch</c> for the OpenAPI document.</summary>
 internal static class BatchSpec
 {
     private static readonly Schema _batchItem = Named(
@@ -64,7 +64,8 @@ internal static class BatchSpec
                 + $"200 says only that each "
                 + "item has its own outcome. A malformed batch is rejected as a whole, "
                 + "and the response names the location: items[3].key.",
-            // A fence or another home rejects single items, not the batch.
+            // A header's Problems are listed as errors of the whole request. Those of Fence and Site are cleared,
+            // because a stale fence or another home site rejects single items, not the batch.
             Parameters =
             [
                 .. RequestHeaders.OfNode,

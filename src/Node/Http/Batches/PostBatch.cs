@@ -29,15 +29,19 @@ internal static class PostBatch
                 problem = Rejections.OfInput(fault);
             }
 
+            // Each operation counts as a request against the caller's rate limit, and each item as at least one.
             call.Account?.ChargeOperations(
                 problem is null ? items.Sum(static item => Math.Max(1, item.Input.OperationCount)) : 0
             );
+
+            // Serve the batch here, or at the home site of its rows if they have one.
             await (
                 problem is not null ? call.RejectAsync(problem) : HomeRequest.BatchAsync(call, items, request!.Body)
             );
         }
     }
 
+    /// <summary>Writes the response, which is 200 even if items have failed: each item has its own status.</summary>
     public static ValueTask WriteResponseAsync(Call call, Result.Batched batch)
     {
         var (revision, items, decisions) = batch;
@@ -79,6 +83,7 @@ internal static class PostBatch
         }
         else if (outcome is null)
         {
+            // With the durability "leader", the item is on the leader's disk but not applied yet, so it has no outcome.
             var accepted = (Proposal.Accepted)decision.Proposal!;
             json.WriteNumber("status", StatusCodes.Status202Accepted);
             json.WriteBoolean("accepted", true);

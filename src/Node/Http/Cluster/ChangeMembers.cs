@@ -9,7 +9,7 @@ namespace RaftCluster.Node.Http;
 /// <summary><c>/v1/members</c>: lists and changes the members. The leader serves these requests.</summary>
 internal static class ChangeMembers
 {
-    private const int MaximumBody = 4096;
+    private const int MaximumBodyBytes = 4096;
 
     /// <summary>Handles <c>GET /v1/members</c>.</summary>
     public static ValueTask ListAsync(Call call) =>
@@ -36,6 +36,7 @@ internal static class ChangeMembers
     public static async ValueTask AlterAsync(Call call)
     {
         var (problem, body, fields) = CheckName(call) is { } fault ? (fault, [], null) : await ReadAsync(call);
+        // A member's zone and weight belong to the placement of tables, and are no change of Raft's configuration.
         if (problem is null && MemberInput.SpecifiesPlacement(fields!))
         {
             await (
@@ -60,6 +61,7 @@ internal static class ChangeMembers
     /// <summary>Handles <c>DELETE /v1/members/{id}</c>.</summary>
     public static ValueTask RemoveAsync(Call call)
     {
+        // With dead=true, a member that does not respond is removed without handing its rows over.
         var flagProblem = call.Query.TakeFlag("dead", out var isDead);
         if ((CheckName(call) ?? flagProblem ?? call.Query.RejectUnknown("dead")) is { } problem)
         {
@@ -70,12 +72,15 @@ internal static class ChangeMembers
         return ClusterRequests.ChangeMembersAsync(call, removal, body: default);
     }
 
-    /// <summary>Handles <c>POST /v1/cluster/upgrade</c>.</summary>
+    /// <summary>
+    /// Handles <c>POST /v1/cluster/upgrade</c>: raises the state version to the newest that this node knows.
+    /// </summary>
     public static ValueTask FinishUpgradeAsync(Call call) =>
         call.Query.RejectUnknown() is { } problem
             ? call.RejectAsync(problem)
             : ClusterRequests.ChangeMembersAsync(call, new MemberChange.Raise(EntryCodec.Format), body: default);
 
+    /// <summary>Writes the list of members, which is the response to a change too.</summary>
     public static ValueTask WriteResponseAsync(Call call, Result.MembersListed members)
     {
         var body = JsonSerializer.SerializeToUtf8Bytes(members.Body, MembersJson.Default.MembersBody);
@@ -93,7 +98,10 @@ internal static class ChangeMembers
             ? null
             : Problem.Malformed("id", $"the id '{id}' is no member's name: {NodeName.Form}");
 
-    /// <summary>Returns the raw body, for forwarding to the leader, and its parsed fields.</summary>
+    /// <summary>
+    /// Returns the raw body, for forwarding to the leader, and its parsed fields. Both are valid only if there is no
+    /// problem.
+    /// </summary>
     private static async ValueTask<(Problem? Problem, byte[] Body, Dictionary<string, string>? Fields)> ReadAsync(
         Call call
     )
@@ -103,7 +111,7 @@ internal static class ChangeMembers
             return (unknown, [], null);
         }
 
-        var (problem, body) = await RequestBody.ReadJsonAsync(call, MaximumBody);
+        var (problem, body) = await RequestBody.ReadJsonAsync(call, MaximumBodyBytes);
         if (problem is not null)
         {
             return (problem, [], null);

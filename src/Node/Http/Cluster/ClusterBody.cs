@@ -6,6 +6,9 @@ using static System.Text.Json.Serialization.JsonIgnoreCondition;
 
 namespace RaftCluster.Node.Http;
 
+// The response of GET /v1/cluster and its parts. [Described] supplies the texts and constraints for OpenAPI.
+// Null members are left out of the JSON, except for those with JsonIgnore(Condition = Never).
+
 [Described("One node's view of the cluster.", Name = "Cluster")]
 internal sealed record ClusterBody(
     [Described(HexDigits = 16)] string Id,
@@ -47,6 +50,10 @@ internal sealed record ClusterBody(
     LoadBody Load
 );
 
+/// <summary>
+/// A member as the responding node sees it. <c>MatchIndex</c> is the last log entry that the member is known to have,
+/// <c>Lag</c> how many it lacks, and <c>LastContactMs</c> the time since it last responded. They are null if unknown.
+/// </summary>
 [Described(Name = "Member")]
 internal sealed record ClusterMemberBody(
     string Id,
@@ -66,8 +73,10 @@ internal sealed record ClusterMemberBody(
         SnapshotBody? Snapshot
 );
 
+/// <summary>A member's free disk space, and whether its disk is low.</summary>
 internal sealed record RoomBody([Described("Its free bytes.", Minimum = 0)] long Free, bool Low);
 
+/// <summary>A snapshot transfer: the log index of the snapshot, and how many of its bytes are transferred.</summary>
 internal sealed record SnapshotBody(
     long Index,
     long Bytes,

@@ -5,10 +5,11 @@ using static RaftCluster.Node.Http.OpenApi.Schema;
 
 namespace RaftCluster.Node.Http;
 
-/// <summary>Describes <c>/v1/cluster</c>.</summary>
+/// <summary>Describes <c>/v1/cluster</c> for the OpenAPI document.</summary>
 internal static class ClusterSpec
 {
-    // A survey relays each member's JSON unchanged, including what a newer version added, so there is no record for it.
+    // The response of a survey, in which one node queries all members. It relays each member's JSON unchanged,
+    // including what a newer version added. So there is no C# record to derive this schema from.
     private static readonly Schema _clusterNodes = Named(
         "ClusterNodes",
         ObjectOf(
@@ -116,6 +117,7 @@ internal static class ClusterSpec
             Problems = [LeaderNotChanged, NoLeader],
         };
 
+    /// <summary>An optional JSON body whose only allowed member names a node.</summary>
     private static Body NodeNameBody(string member, string description) =>
         Body.Json(ObjectOf(Optional(member, Text.OrNull(), description)).Closed()) with
         {

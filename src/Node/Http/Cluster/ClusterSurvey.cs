@@ -23,6 +23,7 @@ internal static class ClusterSurvey
         }
 
         var api = call.Api;
+        // Share the survey that is running or cached, if there is one. A response's view is null if its member failed.
         var (at, responses) = await api
             .Survey.NewestAsync(api, (member, cancellation) => FetchAsync(api, member, cancellation))
             .WaitAsync(call.Aborted);
@@ -42,7 +43,8 @@ internal static class ClusterSurvey
             ? ClusterView.ReadAsync(api, cancellation)
             : api.Forwarder.QueryAsync(member, "/v1/cluster", cancellation);
 
-    /// <returns>Null when the member did not respond in time.</returns>
+    /// <summary>Fetches a member's node report, and measures the offset of its clock.</summary>
+    /// <returns>Null when the member did not respond in time, or its response is unusable.</returns>
     private static async Task<Report?> ReportOfAsync(HttpServices api, MemberReply member)
     {
         using var limit = new CancellationTokenSource(MemberSurvey.TimeLimit, api.Time);
@@ -51,12 +53,13 @@ internal static class ClusterSurvey
         try
         {
             var body = await api.Forwarder.QueryAsync(member.Status.Member, "/v1/node", limit.Token);
+            // Assume that the member read its clock halfway through the request. That is off by this much at most.
             var halfRoundTrip = api.Time.GetElapsedTime(started) / 2;
             using var json = JsonDocument.Parse(body);
             return new Report(
                 body,
                 json.RootElement.GetProperty("now").GetDateTimeOffset() - (requestedAt + halfRoundTrip),
-                halfRoundTrip
+                ClockUncertainty: halfRoundTrip
             );
         }
         catch (Exception exception)

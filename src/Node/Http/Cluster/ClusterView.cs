@@ -115,7 +115,7 @@ internal static class ClusterView
             report.AnyError,
             report.IsEncrypted,
             segments?.ArchivedRevision,
-            segments is null ? null : Math.Round(segments.Lag.TotalSeconds, 3),
+            segments is null ? null : Math.Round(segments.Lag.TotalSeconds, digits: 3),
             segments?.Every.TotalSeconds,
             report.Upload is { } upload
                 ? new BackupUploadBody(

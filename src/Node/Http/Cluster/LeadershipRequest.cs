@@ -52,11 +52,14 @@ internal static class LeadershipRequest
 
         using var document = JsonDocument.Parse(body, StrictJson.Options);
         var reader = new ObjectReader(document.RootElement, inTextOrder: true);
+
+        // An explicit null means no id. It is still read, because End reports unread members as unknown.
         node = reader.Kind(name) == JsonValueKind.Null ? reader.Optional(name)?.GetString() : reader.Text(name);
         reader.End();
         return reader.Fault switch
         {
             null => null,
+            // The body is no object, or the id is no string. The message then shows an example.
             { Path: var path } when path.Length == 0 || path == name => Malformed(name),
             var unknown => Rejections.OfInput(unknown),
         };

@@ -16,6 +16,8 @@ internal static class LeadershipResponse
         call.Response.ContentType = "application/json";
         call.Response.Headers.CacheControl = "no-store";
         var leader = LeaderBody.Of(led.Leader);
+
+        // Only a request about draining sets IsDrained, and gets the longer body.
         return call.EndAsync(
             led.IsDrained is { } isDrained
                 ? JsonSerializer.SerializeToUtf8Bytes(

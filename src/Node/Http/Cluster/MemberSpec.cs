@@ -17,6 +17,7 @@ internal static class MemberSpec
 
     private static readonly Parameter _id = InPath("id", Identifier, "A member's name.");
 
+    // Closed() allows no other JSON properties than the listed ones.
     private static readonly Schema _newMember = Named(
         "NewMember",
         ObjectOf(
@@ -29,6 +30,7 @@ internal static class MemberSpec
             .Closed()
     );
 
+    // AtLeast(1) on the object requires at least one property.
     private static readonly Schema _alteredMember = Named(
         "AlteredMember",
         ObjectOf(

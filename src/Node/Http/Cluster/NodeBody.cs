@@ -31,6 +31,7 @@ internal sealed record NodeBody(
     decimal ElectionTimeoutMs,
     decimal HeartbeatIntervalMs,
     decimal MaxClockSkewMs,
+    // The limits on history, by age and by count. Null means no limit.
     [property: JsonIgnore(Condition = Never)] long? KeepHistoryMs,
     [property: JsonIgnore(Condition = Never)] long? KeepRevisions,
     [Described("The size of the heap, from which its budgets follow.")] long HeapBytes,
@@ -55,8 +56,13 @@ internal sealed record PeerBody(
         LatencyBody? RoundTrip
 );
 
+/// <summary>The range of revisions that are still readable, and the time of the oldest one.</summary>
 internal sealed record HistoryBody(long OldestRevision, long Revision, DateTimeOffset? OldestAt);
 
+/// <summary>
+/// The state of this node's replica of the tables without a leader. <c>Incomplete</c> counts the tables for which it
+/// may have lost writes. <c>CompareEveryMs</c> is the interval at which it compares its rows with the other replicas.
+/// </summary>
 internal sealed record OwnCopyBody(
     int Incomplete,
     double CompareEveryMs,
@@ -73,6 +79,10 @@ internal sealed record PlacedBody(
     [Described("The partitions of which the leader reaches no majority of the owners.")] int Unavailable
 );
 
+/// <summary>
+/// Another replica: the number of rows whose writes it has missed and that this node has yet to send (hints), and the
+/// time since the two last compared their rows.
+/// </summary>
 internal sealed record CopyPeerBody(string Node, int Hints, double ComparedAgoMs);
 
 internal sealed record CertificateBody(string Subject, DateTime NotBefore, DateTime NotAfter);

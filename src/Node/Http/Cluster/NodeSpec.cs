@@ -6,13 +6,15 @@ using static RaftCluster.Node.Http.OpenApi.Schema;
 
 namespace RaftCluster.Node.Http;
 
-/// <summary>Describes a node's report, log, health and metrics.</summary>
+/// <summary>Describes the endpoints of a node's report, log, health and metrics, for the OpenAPI document.</summary>
 internal static class NodeSpec
 {
+    // MayBeEmpty allows the parameter without a value, as in /readyz?verbose.
     private static readonly Parameter _verbose = InQuery("verbose", Bool, "A line for each check.") with
     {
         MayBeEmpty = true,
     };
+
     private static readonly Parameter _exclude = InQuery(
         "exclude",
         ArrayOf(Text),

@@ -38,6 +38,8 @@ internal static class NodeView
         }
 
         var linesText = call.Query.Take("lines");
+
+        // By default, all lines that the node retains. Numbers.Read returns null for a value outside the range.
         if ((linesText is null ? LogRing.Capacity : Numbers.Read(linesText, 1, LogRing.Capacity)) is not { } lines)
         {
             return call.RejectAsync(Problem.Malformed("lines", $"lines is an integer from 1 to {LogRing.Capacity}"));
@@ -107,9 +109,14 @@ internal static class NodeView
             pool.Rejected
         );
 
+    /// <summary>Converts microseconds since 1970; null for 0, which means that there was no write.</summary>
     private static DateTimeOffset? TimeOf(long microseconds) =>
         microseconds > 0 ? UnixTime.FromMicroseconds(microseconds) : null;
 
+    /// <summary>
+    /// The state of this node's replicas of tables without a leader; null if there are no such tables, and no files
+    /// with rows that it has set aside.
+    /// </summary>
     private static OwnCopyBody? ReadReplica(HttpServices api) =>
         api.Leaderless is { } node && (node.Tables.Leaderless.Count > 0 || node.LostFiles.Length > 0)
             ? ReadReplica(api, node, node.PendingHints)
@@ -130,6 +137,7 @@ internal static class NodeView
                     Math.Round(peer.Age.TotalMilliseconds)
                 )),
             ],
+            // Only the leader reports on placed tables. A table that was just dropped has no report.
             [
                 .. node
                     .Tables.Placed.Where(_ => api.Consensus.Leadership.Role == RaftCluster.Node.Consensus.Role.Leader)

@@ -6,8 +6,8 @@ using RaftCluster.StateMachine.Storage;
 namespace RaftCluster.Node.Http;
 
 /// <summary>
-/// <c>GET /v1/snapshot</c>: streams a backup of this node's rows. It is never forwarded, because a client that chooses
-/// a follower wants to spare the leader.
+/// <c>GET /v1/snapshot</c>: streams a backup of this node's rows; with <c>?since=REVISION</c>, an incremental one. It
+/// is never forwarded, because a client that chooses a follower wants to spare the leader.
 /// </summary>
 internal static class SendBackup
 {
@@ -26,16 +26,21 @@ internal static class SendBackup
             return;
         }
 
-        // Older clients reject the newest format, and name no format in Accept.
+        // A client names the newest format that it can read in Accept, as the parameter "format". Older clients name
+        // none, and would reject the newest format.
         var supportsNewestFormat = call
             .Request.GetTypedHeaders()
             .Accept.Any(type =>
                 NameValueHeaderValue.Find(type.Parameters, "format") is { } format
-                && Numbers.Read(format.GetUnescapedValue().ToString(), BackupFormat.Version, int.MaxValue) is not null
+                && Numbers.Read(format.GetUnescapedValue().ToString(), min: BackupFormat.Version, max: int.MaxValue)
+                    is not null
             );
         await BackupRequest.RunAsync(call, since, supportsNewestFormat);
     }
 
+    /// <summary>
+    /// Streams the backup, followed by its hash in a trailer, because the hash is known only at the end.
+    /// </summary>
     public static async ValueTask WriteResponseAsync(Call call, Result.BackupReady ready)
     {
         var backup = ready.Backup;
@@ -45,6 +50,8 @@ internal static class SendBackup
         headers.ContentDisposition = $"attachment; filename=\"{backup.FileName}\"";
         headers.CacheControl = "no-store";
         headers.Trailer = Digest;
+
+        // Kestrel sends trailers only in HTTP/2. For HTTP/1.1, ChunkedBody writes the chunks and the trailer itself.
         var chunks = call.Request.Protocol == HttpProtocol.Http11 ? new ChunkedBody(call.Response.Body) : null;
         if (chunks is not null)
         {
@@ -80,10 +87,11 @@ internal static class SendBackup
             return null;
         }
 
-        since = Numbers.Read(text, 0, long.MaxValue);
+        since = Numbers.Read(text, min: 0, max: long.MaxValue);
         return since is null ? Problem.Malformed(Since, "since is not a revision: an integer is expected") : null;
     }
 
+    /// <summary>Rejects a conditional header, such as <c>If-Match</c>.</summary>
     private static Problem? CheckOptions(RequestOptions options) =>
         options.Condition is { } header
             ? Problem.Malformed(header, $"{header} is about one row; a backup has no entity tag")

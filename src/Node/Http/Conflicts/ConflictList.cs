@@ -46,7 +46,7 @@ internal static class ConflictList
             return null;
         }
 
-        if (Numbers.Read(text, 1, MaxRows) is not { } specified)
+        if (Numbers.Read(text, min: 1, max: MaxRows) is not { } specified)
         {
             return Problem.Malformed("limit", $"limit is an integer from 1 to {MaxRows}, not '{text}'");
         }
@@ -71,6 +71,7 @@ internal static class ConflictList
 
         void Write(Utf8JsonWriter json)
         {
+            // The next page starts at the first row that did not fit, or else where the read ended.
             var next = count < page.Items.Count ? page.Items[count].Key : page.Next;
             json.WriteStartArray("items");
             foreach (var row in page.Items.Take(count))
@@ -87,6 +88,9 @@ internal static class ConflictList
     }
 
     /// <summary>Checks that the request stays within the rows that its token may read.</summary>
+    /// <returns>
+    /// The error; null if it does. Also null for a malformed query or one without a table, which is rejected later.
+    /// </returns>
     public static Problem? CheckScope(Call call, Caller caller) =>
         QueryParameters.Read(call.Target.Query, out var query) is null && query.Take("table") is { } table
             ? RequestAccess.CheckRows(call, caller, table, KeyRange.Prefix(query.TakeBytes("prefix")))

@@ -6,7 +6,7 @@ using static RaftCluster.Node.Http.OpenApi.Schema;
 
 namespace RaftCluster.Node.Http.Conflicts;
 
-/// <summary>Describes <c>/v1/conflicts</c>.</summary>
+/// <summary>Describes <c>/v1/conflicts</c> for the OpenAPI document.</summary>
 internal static class ConflictSpec
 {
     private static readonly Schema _version = Named(

@@ -7,8 +7,12 @@ namespace RaftCluster.Node.Http.Conflicts;
 /// <summary>Writes the versions of a row as JSON, for responses about conflicts.</summary>
 internal static class VersionResponses
 {
+    /// <summary>About how many bytes of JSON a version has besides its value.</summary>
     private const int OverheadPerVersion = 256;
 
+    /// <summary>
+    /// Responds with the versions of one row. A row that is deleted has no revision, and so no entity tag.
+    /// </summary>
     public static ValueTask WriteResponseAsync(Call call, Result.VersionsFound found)
     {
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);

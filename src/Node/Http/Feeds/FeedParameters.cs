@@ -54,7 +54,8 @@ internal static class FeedParameters
             return problem;
         }
 
-        // A reconnecting browser repeats its URL and sends its position in the header, so the header wins.
+        // A reconnecting browser repeats its URL and sends its position in the header, so the header wins. The query
+        // also gets the name of the position's source, for error messages.
         var filter = new ChangeFilter(table, prefix, operations);
         feed = last is { } seen
             ? new FeedQuery(seen + 1, HeaderNames.LastEventId, filter) { IsDebezium = isDebezium }
@@ -62,6 +63,10 @@ internal static class FeedParameters
         return null;
     }
 
+    /// <summary>
+    /// Reads where a feed that starts with all rows (<c>from=0</c>) continues after an interruption: after the row
+    /// <c>REVISION/TABLE/KEY</c>.
+    /// </summary>
     private static Problem? ReadResume(in QueryParameters query, long? from, out SnapshotPosition? position)
     {
         position = null;
@@ -107,6 +112,10 @@ internal static class FeedParameters
             : null;
     }
 
+    /// <summary>
+    /// Reads the revision in <c>Last-Event-ID</c>. After a restore or a recovery, an id is <c>REVISION@MARK</c>, and
+    /// the mark must be that of this history.
+    /// </summary>
     private static Problem? ReadLast(IHeaderDictionary headers, History history, out long? last)
     {
         last = null;
@@ -140,7 +149,12 @@ internal static class FeedParameters
     private static Problem? ReadTable(in QueryParameters query, out string? table)
     {
         table = query.Take("table");
-        var length = table is null ? 1 : Encoding.UTF8.GetByteCount(table);
+        if (table is null)
+        {
+            return null;
+        }
+
+        var length = Encoding.UTF8.GetByteCount(table);
         return length is >= 1 and <= FieldLimits.MaximumTableLength
             ? null
             : Problem.Malformed(

@@ -9,6 +9,7 @@ namespace RaftCluster.Node.Http.Feeds;
 /// <summary>Describes <c>/v1/changes</c>.</summary>
 internal static class FeedSpec
 {
+    /// <summary>A row before or after a change.</summary>
     private static readonly Schema _row = AnyObject
         .OrNull()
         .Described(
@@ -16,6 +17,10 @@ internal static class FeedSpec
                 + "value and content type. null also where it was dropped from the history."
         );
 
+    /// <summary>
+    /// The change of one row. <c>Key64</c> adds the field for a key that is not UTF-8. <c>AsText</c> adds a field that
+    /// repeats a large id as a string, because JavaScript would round the number.
+    /// </summary>
     private static readonly Schema _change = Named(
         "Change",
         ObjectOf(
@@ -43,6 +48,9 @@ internal static class FeedSpec
         )
     );
 
+    /// <summary>
+    /// A change with <c>format=debezium</c>. Its op is c (create), u (update), d (delete) or r (an initial row).
+    /// </summary>
     private static readonly Schema _envelope = Named(
         "DebeziumEnvelope",
         ObjectOf(
@@ -145,10 +153,11 @@ internal static class FeedSpec
                 new(
                     204,
                     "Nothing came within the wait (application/json only).",
-                    null,
+                    Body: null,
                     new Header(HeaderNames.Next, Long, "Where the next batch begins.")
                 )
                 {
+                    // A HEAD request never gets this response.
                     IsOfGetOnly = true,
                 },
             ],

@@ -15,7 +15,8 @@ internal sealed class FeedStream(Call call, Feed feed, FeedWriter writer)
     private readonly ChangeHub _hub = call.Api.Feeds;
     private volatile bool _progressIsDue;
 
-    // Whether its connection was full at some point since it last caught up.
+    // Whether the reader's connection was full at some point since it last caught up. Only such a reader is closed as
+    // slow when it falls behind.
     private bool _hadToWait;
 
     /// <summary>Runs until the reader disconnects or can't keep up, or the node stops.</summary>
@@ -43,6 +44,7 @@ internal sealed class FeedStream(Call call, Feed feed, FeedWriter writer)
                 return;
             }
 
+            // The reader's token may have been revoked meanwhile, so check it again with each periodic progress notice.
             if (_progressIsDue && !call.Route!.IsStillAuthorized(call))
             {
                 _hub.ClosedRejected.Add();
@@ -50,6 +52,8 @@ internal sealed class FeedStream(Call call, Feed feed, FeedWriter writer)
                 return;
             }
 
+            // A caller that is over its rate limit is paused briefly, and reads nothing in this round. Otherwise it is
+            // charged for the bytes that were written or scanned, whichever are more.
             var isPaused = await call.PauseAsync(Limit.ReadBytes);
             var written = writer.Written;
             var step = isPaused ? FeedStep.More : await feed.ReadAsync(writer, call.Aborted);
@@ -59,12 +63,12 @@ internal sealed class FeedStream(Call call, Feed feed, FeedWriter writer)
             _hadToWait &= !isPaused;
             if (step == FeedStep.Compacted)
             {
-                await FailAsync();
+                await EndCompactedAsync();
                 return;
             }
 
             // The feed has fallen out of the shared buffer of events. Close it only if its own connection was the
-            // cause.
+            // cause. Otherwise it continues from the store.
             if (step == FeedStep.LeftBehind && _hadToWait)
             {
                 _hub.ClosedSlow.Add();
@@ -91,6 +95,7 @@ internal sealed class FeedStream(Call call, Feed feed, FeedWriter writer)
             }
 
             writer.ReleaseMemory();
+            // The read ended early, because the memory budget of all responses is used up.
             if (writer.LacksMemory)
             {
                 // If it falls behind during this wait, other readers were slow, not this one.
@@ -121,7 +126,11 @@ internal sealed class FeedStream(Call call, Feed feed, FeedWriter writer)
         writer.Progress(Math.Min(sent, applied), resumable: sent <= applied);
     }
 
-    private async ValueTask FailAsync()
+    /// <summary>
+    /// Ends the feed with the error that the revisions which it needs are compacted. In the middle of an event, it can
+    /// only close the connection.
+    /// </summary>
+    private async ValueTask EndCompactedAsync()
     {
         _hub.ClosedCompacted.Add();
         if (feed.IsInsideTransaction)
@@ -184,6 +193,7 @@ internal sealed class FeedStream(Call call, Feed feed, FeedWriter writer)
     /// </summary>
     private async ValueTask EndSlowAsync(Task<FlushResult> pendingFlush)
     {
+        // The connection is aborted, unless the reader reads both the pending data and the notice in time.
         if (!feed.IsInsideTransaction)
         {
             writer.Closed(feed.Next, "slow", Slow);

@@ -11,23 +11,33 @@ using RaftCluster.Node.Platform.Budgets;
 namespace RaftCluster.Node.Http.Feeds;
 
 /// <summary>
-/// Writes the events of a change feed into a response's body, as Server-Sent Events, lines or a batch. It counts unsent
-/// bytes against a memory budget.
+/// Writes the events of a change feed into a response's body, as Server-Sent Events, lines or a batch. It reserves
+/// memory for each event before it writes it. If that fails, the caller flushes what was written, waits for memory, and
+/// tries the event again.
 /// </summary>
+/// <param name="body">The response's body.</param>
+/// <param name="form">The format. <see cref="FeedForm.Events"/> is Server-Sent Events.</param>
+/// <param name="historyMark">
+/// Follows the revision in an event's id, and identifies the cluster's history to which the revision belongs.
+/// </param>
+/// <param name="budget">This response's memory reservation.</param>
 internal sealed class FeedWriter(PipeWriter body, FeedForm form, string historyMark, ResponseSlice budget)
     : IFeedOutput,
         IBufferWriter<byte>
 {
-    /// <inheritdoc/>
+    /// <summary>How many bytes were written in total.</summary>
     public long Written { get; private set; }
 
     /// <summary>How many bytes were written but not flushed.</summary>
     public long Unsent { get; private set; }
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// The bytes that the producer of events has buffered itself, and will write next. It sets this, so that the
+    /// reservation covers them too.
+    /// </summary>
     public long PendingBytes { get; set; }
 
-    /// <inheritdoc/>
+    /// <summary>Whether the last <see cref="TryReserve"/> failed.</summary>
     public bool LacksMemory => budget.LacksMemory;
 
     /// <summary>How many events were written.</summary>
@@ -51,18 +61,26 @@ internal sealed class FeedWriter(PipeWriter body, FeedForm form, string historyM
         }
     }
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Reserves memory for <paramref name="length"/> further bytes; false if the budget has too little.
+    /// </summary>
     public bool TryReserve(long length) => budget.TryAdd(Unsent + PendingBytes, length);
 
-    /// <summary>Releases the reserved memory that unsent bytes do not use. Called before and after a flush.</summary>
+    /// <summary>
+    /// Releases the reserved memory that unsent bytes do not use. The caller calls it once a flush has completed.
+    /// </summary>
     public void ReleaseMemory() => budget.ShrinkTo(Unsent + PendingBytes);
 
-    /// <summary>Waits for the memory that the last slice lacked, for one progress interval at most.</summary>
+    /// <summary>
+    /// Waits for the memory that <see cref="TryReserve"/> failed to get, but only until the next progress notice is
+    /// due.
+    /// </summary>
     /// <returns>Whether the memory is now available.</returns>
     public ValueTask<bool> WaitForMemoryAsync(ChangeHub hub, CancellationToken cancellation) =>
         budget.WaitAsync(hub.Limits.ProgressInterval, hub.Time, cancellation);
 
-    /// <inheritdoc/>
+    /// <summary>Writes the changes of an event that pass a filter. If none passes, it writes nothing.</summary>
+    /// <returns>False if there is no memory for the event, so that the caller must try it again.</returns>
     public bool Write(RenderedEvent rendered, ChangeFilter filter)
     {
         var matching = rendered.CountWanted(filter);
@@ -77,6 +95,7 @@ internal sealed class FeedWriter(PipeWriter body, FeedForm form, string historyM
         }
 
         var isAll = rendered.IsAll(matching);
+        // The event was rendered as a Server-Sent Event, so such a reader gets its bytes as they are.
         if (isAll && form == FeedForm.Events)
         {
             Events++;
@@ -99,7 +118,10 @@ internal sealed class FeedWriter(PipeWriter body, FeedForm form, string historyM
         return true;
     }
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Begins an event whose data the caller writes in pieces to the returned writer. The revision becomes the event's
+    /// id; 0 is for an event from which a reader can't resume.
+    /// </summary>
     public IBufferWriter<byte> BeginEvent(long revision)
     {
         BeginEvent();
@@ -163,6 +185,7 @@ internal sealed class FeedWriter(PipeWriter body, FeedForm form, string historyM
     /// <param name="next">Where the next one begins.</param>
     public void EndBatch(long next)
     {
+        // The first event opens the list, so a batch without events must open it here.
         this.Write(Events == 0 ? "{\"events\":["u8 : default);
         this.Write(Encoding.ASCII.GetBytes(string.Create(CultureInfo.InvariantCulture, $"],\"next\":{next}}}")));
     }
@@ -189,6 +212,7 @@ internal sealed class FeedWriter(PipeWriter body, FeedForm form, string historyM
     /// <inheritdoc/>
     public Span<byte> GetSpan(int sizeHint = 0) => body.GetSpan(sizeHint);
 
+    /// <summary>Counts an event. In a batch, it also opens the list or writes the separator.</summary>
     private void BeginEvent()
     {
         if (form == FeedForm.Batch)
@@ -201,7 +225,7 @@ internal sealed class FeedWriter(PipeWriter body, FeedForm form, string historyM
 
     /// <summary>
     /// Writes a notice: an event that is not a transaction. Its data repeats its name, because lines have no other
-    /// place for that.
+    /// place for that. A browser that reconnects resumes after the revision <paramref name="id"/>, if there is one.
     /// </summary>
     private void WriteNotice(string name, long? id, string members)
     {

@@ -4,7 +4,8 @@ namespace RaftCluster.Node.Http;
 
 /// <summary>
 /// The body of a forwarded write, which records when sending starts. Before that the leader can't have acted on the
-/// request, so a failure has certainly changed nothing. A write without a body gets an empty one, for the same reason.
+/// request, so a failure has certainly changed nothing. A write without a body gets an empty one, so that its start is
+/// recorded too.
 /// </summary>
 internal sealed class ForwardedBody(ReadOnlyMemory<byte> body) : HttpContent
 {

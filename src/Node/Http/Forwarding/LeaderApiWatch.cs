@@ -15,13 +15,14 @@ internal sealed partial class LeaderApiWatch(
     ILogger log
 )
 {
+    /// <summary>The leader counts as unreachable after this many failed probes in a row.</summary>
     private const int FailuresInARow = 3;
 
     private static readonly TimeSpan _probeInterval = TimeSpan.FromSeconds(2);
 
     private volatile Failure? _failure;
 
-    /// <summary>Why this node can't forward to a leader; null when it can.</summary>
+    /// <summary>Why this node can't forward to the leader with this id; null when it can.</summary>
     public string? UnreachableReason(string id) =>
         _failure is { Count: >= FailuresInARow } failure && failure.Leader == id ? failure.Why : null;
 

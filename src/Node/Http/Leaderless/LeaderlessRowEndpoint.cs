@@ -13,6 +13,11 @@ namespace RaftCluster.Node.Http.Leaderless;
 /// The HTTP handlers and responses for one row of a table without a leader. They parse the request, and call
 /// <see cref="ReplicaRowRequests"/>.
 /// </summary>
+/// <remarks>
+/// Each step of a <c>??</c> chain parses one part of the request, and returns its error or null. <c>TakeN</c> reads the
+/// number of replicas that the client expects the table to have. <c>ReserveForDefaults</c> reserves memory for the
+/// column defaults that a write may add.
+/// </remarks>
 internal static class LeaderlessRowEndpoint
 {
     /// <summary>Reads a row.</summary>
@@ -44,6 +49,7 @@ internal static class LeaderlessRowEndpoint
         var problem =
             ReplicaOptions.OfWrite(call, table, ReplicaParameters.TakeN(call), out options)
             ?? ReplicaParameters.RejectLease(call)
+            // An import writes back exported rows, which have their keys.
             ?? (key is null ? null : call.Query.TakeFlag("import", out isImport))
             ?? ReplicaParameters.ReadTtl(call, out ttl)
             ?? call.Query.RejectUnknown("ttl");
@@ -60,8 +66,8 @@ internal static class LeaderlessRowEndpoint
 
         using (request)
         {
-            // In a table whose rows are spread over the members, a write may have to go through one that stores the
-            // row.
+            // In a placed table, a write may have to go through a member that stores the row. True means that it was
+            // forwarded or redirected, and the response is sent.
             if (problem is null && await OwnerForwarding.TryAsync(call, table, key, request!.Body))
             {
                 return;
@@ -133,14 +139,7 @@ internal static class LeaderlessRowEndpoint
             {
                 await call.RejectAsync(problem);
             }
-            else if (
-                request is null
-                || (
-                    ttl is not null
-                    && request.Json is { ValueKind: JsonValueKind.Object } json
-                    && json.GetPropertyCount() == 0
-                )
-            )
+            else if (request is null || (ttl is not null && IsEmptyObject(request.Json)))
             {
                 await ReplicaRowRequests.MoveExpiryAsync(
                     call,
@@ -170,6 +169,7 @@ internal static class LeaderlessRowEndpoint
     {
         var (table, found) = result;
         var row = found.Row;
+        // This sets the status and the entity tag, and returns true if no body is to follow.
         if (
             Conditional.SetHeaders(
                 call,
@@ -185,6 +185,7 @@ internal static class LeaderlessRowEndpoint
             return default;
         }
 
+        // Present the row with the columns that the table has now.
         var value = new RowShape(table.Definition).Apply(row.Value);
         var headers = call.Response.Headers;
         // With concurrent versions the context is withheld, because it would replace versions that the client has not
@@ -205,6 +206,7 @@ internal static class LeaderlessRowEndpoint
 
         headers.ContentType = "application/json";
         headers.ContentLength = value.Length;
+        // The value comes from a client, so a browser must not run it as a page of this node.
         headers.XContentTypeOptions = "nosniff";
         headers.ContentSecurityPolicy = "sandbox";
         if (!call.IsHead)
@@ -250,6 +252,7 @@ internal static class LeaderlessRowEndpoint
 
     public static ValueTask WriteResponseAsync(Call call, Result.ReplicaRowRemoved result)
     {
+        // A delete removes only the versions that its context covers. If others remain, so does the row.
         var removed = result.Outcome;
         SetHeaders(call, StatusCodes.Status200OK, removed.Replicas, removed.HadFullQuorums);
         return call.EndJsonAsync(
@@ -257,10 +260,14 @@ internal static class LeaderlessRowEndpoint
         );
     }
 
+    private static bool IsEmptyObject(JsonElement json) =>
+        json.ValueKind == JsonValueKind.Object && json.GetPropertyCount() == 0;
+
     private static bool HasBody(Call call) =>
         call.Request.ContentLength != 0
         && call.Request.HttpContext.Features.Get<IHttpRequestBodyDetectionFeature>()?.CanHaveBody != false;
 
+    // The member "sums": the new totals of the sums that a patch added to. Its other steps have empty entries.
     private static string SumsJson(RowOutcome.Written written) =>
         written
             .Sums?.Where(static sum => !sum.IsEmpty)
@@ -270,15 +277,15 @@ internal static class LeaderlessRowEndpoint
             ? $",\"sums\":[{string.Join(',', sums)}]"
             : "";
 
-    private static void SetHeaders(Call call, int status, ReplicaCount replicas, bool isEnough)
+    private static void SetHeaders(Call call, int status, ReplicaCount replicas, bool hadFullQuorums)
     {
         // A sloppy write that has reached fewer replicas than its quorum gets 202.
-        call.SetHeaders(isEnough ? status : StatusCodes.Status202Accepted, call.Api.Store.Applied.Revision);
+        call.SetHeaders(hadFullQuorums ? status : StatusCodes.Status202Accepted, call.Api.Store.Applied.Revision);
         call.Response.Headers[HeaderNames.Copies] = string.Create(
             CultureInfo.InvariantCulture,
             $"{replicas.Acknowledged}/{replicas.Total}"
         );
-        if (replicas.StandIns > 0 && !isEnough)
+        if (replicas.StandIns > 0 && !hadFullQuorums)
         {
             call.Response.Headers[HeaderNames.StandIns] = replicas.StandIns.ToString(CultureInfo.InvariantCulture);
         }

@@ -4,13 +4,20 @@ using RaftCluster.Node.Platform.Budgets;
 
 namespace RaftCluster.Node.Http.Leaderless;
 
-/// <summary><c>GET</c> of the rows of a table without a leader, page by page; <c>POST</c> of a new one.</summary>
+/// <summary>
+/// The requests for all rows of a table without a leader: <c>GET</c> lists or counts them, <c>POST</c> creates one, and
+/// <c>DELETE</c> is rejected.
+/// </summary>
 internal static class LeaderlessRowsEndpoint
 {
-    /// <summary>Lists rows.</summary>
+    /// <summary>
+    /// Lists or counts rows. The scan fetches its first page from the replicas, and then
+    /// <see cref="WriteResponseAsync"/> is called.
+    /// </summary>
     public static ValueTask GetAsync(Call call, Table table)
     {
-        if (ReplicaOptions.OfRead(call, table, ReplicaParameters.TakeN(call), out var options) is { } optionsProblem)
+        var expectedReplicas = ReplicaParameters.TakeN(call);
+        if (ReplicaOptions.OfRead(call, table, expectedReplicas, out var options) is { } optionsProblem)
         {
             return call.RejectAsync(optionsProblem);
         }
@@ -23,6 +30,10 @@ internal static class LeaderlessRowsEndpoint
         return ReplicaScan.RunAsync(call, table, query, options);
     }
 
+    /// <summary>
+    /// Streams the rows to the client, and fetches each further page from the replicas once the last one is sent. For a
+    /// count it sends only the total.
+    /// </summary>
     public static async ValueTask WriteResponseAsync(Call call, Result.ReplicaRange range)
     {
         var (table, query, scan) = range;
@@ -38,26 +49,32 @@ internal static class LeaderlessRowsEndpoint
             return;
         }
 
+        // The length of a response with values is not known in advance, so it counts as the longest possible.
         if (!query.CountOnly && !query.KeysOnly && call.RejectIfOverBudget(long.MaxValue) is { } overloaded)
         {
             await call.RejectAsync(overloaded);
             return;
         }
 
+        // The slice reserves memory for what is written and not yet sent. A count writes no rows, so it has no output.
         using var memorySlice = new ResponseSlice(call.Api.Budgets.Responses, call.BudgetOwner);
         using var output = query.CountOnly
             ? null
             : new RangeWriter(call.Response.BodyWriter, isNdjson, query.KeysOnly, new RowForm(table), memorySlice);
+        // Only a JSON response ends with a token from which the client can continue.
         scan.CanResume = output is not null && !isNdjson;
         output?.Begin(revision);
+        // ConsumePage writes or counts the rows of the fetched page, and returns whether another page is needed.
         while (scan.ConsumePage(output, revision))
         {
             output?.Flush();
+            // SendAsync returns false if the response can't continue.
             if (output is not null && !await SlicedResponse.SendAsync(call, memorySlice, scan.CanEndEarly))
             {
                 return;
             }
 
+            // The caller's access token has lost its rights during a throttled response. End it as a shorter page.
             if (scan.CanEndEarly && SlicedResponse.HasOutlastedToken(call))
             {
                 scan.EndEarly(revision);

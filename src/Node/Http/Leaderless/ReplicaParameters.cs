@@ -17,11 +17,13 @@ internal static class ReplicaParameters
                 options.Resolve = value;
                 return null;
             case RequestOption.Sloppy:
+                // A parameter without a value, as in ?sloppy, means true.
                 options.Sloppy = value is "true" or "";
                 return options.Sloppy == true || value == "false"
                     ? null
                     : Problem.Malformed(name, $"{name} is 'true' or 'false', not '{value}'");
             default:
+                // The remaining options are the quorums, W and R.
                 var count = CountOf(value);
                 if (option == RequestOption.W)
                 {
@@ -71,6 +73,7 @@ internal static class ReplicaParameters
     /// </summary>
     public static int? TakeN(Call call) => call.Query.Take("n") is { } n ? CountOf(n) ?? 0 : null;
 
+    /// <summary>Parses a number of replicas; null if it is invalid. The words map to special values.</summary>
     private static int? CountOf(string value) =>
         value switch
         {

@@ -18,6 +18,8 @@ internal static class TableDispatch
     /// <param name="leaderless">The handler for tables without a leader.</param>
     public static Handler Table(Handler leader, LeaderlessHandler leaderless)
     {
+        // Serves the request in this cluster, if the table is not known to be without a leader. This node's definitions
+        // may be behind, so it looks up the newest one where the request suggests such a table.
         Handler local = call =>
         {
             if (FirstLeaderlessOption(call) is not null)
@@ -36,6 +38,7 @@ internal static class TableDispatch
                 return leaderless(call, table);
             }
 
+            // TryRespond takes over a request for a shared row whose home may be another site.
             return HomeRequest.TryRespond(call, local, out var response) ? response : local(call);
         };
     }
@@ -51,6 +54,9 @@ internal static class TableDispatch
             )
             : null;
 
+    private static bool HasValidTableName(Call call, out string name) => TablePath.Read(call, out name) is null;
+
+    /// <summary>The name of the request's first option for tables without a leader; null if it has none.</summary>
     private static string? FirstLeaderlessOption(Call call) =>
         call.Options.Replicas?.FirstOptionName ?? (call.Query.Has("conflicts") ? "conflicts" : null);
 
@@ -60,7 +66,8 @@ internal static class TableDispatch
     /// </summary>
     private static string? UnknownTable(Call call) =>
         (HttpMethods.IsPatch(call.Method) || call.Query.Has("ttl"))
-        && TablePath.Read(call, out var name) is null
+        && HasValidTableName(call, out var name)
+        // Only kv has no objects as rows, and it always exists.
         && TableNames.HasObjects(name)
         && RequestRouter.Find(call.Api, name) is null
             ? name
@@ -80,7 +87,7 @@ internal static class TableDispatch
 
     /// <summary>The table in the path, when it has no leader as far as this node knows.</summary>
     private static Table? FindLeaderless(Call call) =>
-        RequestRouter.HasLeaderless(call.Api) && TablePath.Read(call, out var name) is null
+        RequestRouter.HasLeaderless(call.Api) && HasValidTableName(call, out var name)
             ? RequestRouter.Leaderless(call.Api, name)
             : null;
 
@@ -90,7 +97,7 @@ internal static class TableDispatch
     /// </summary>
     private static async ValueTask DispatchWithLeaderlessOptionAsync(Call call, LeaderlessHandler leaderless)
     {
-        if (TablePath.Read(call, out var name) is not null)
+        if (!HasValidTableName(call, out var name))
         {
             await call.RejectAsync(Reject(call)!);
             return;
@@ -102,7 +109,8 @@ internal static class TableDispatch
             {
                 null => call.RejectAsync(TableChecks.Absent(name)),
                 { Definition.Leaderless: not null } table => leaderless(call, table),
-                // A shared table has conflicts too, so it accepts conflicts=true and Raft-Resolve.
+                // A shared table has conflicts too, so it accepts conflicts=true (which leaves Replicas null) and
+                // Raft-Resolve.
                 { Definition.Sites.IsEmpty: false } shared
                     when call.Options.Replicas is null or { Resolve: not null } => SharedRow.RespondAsync(call, shared),
                 _ => call.RejectAsync(Reject(call)!),

@@ -16,9 +16,10 @@ internal static class TableReplicas
             ? call.RejectAsync(problem)
             : ReplicaTableRequests.ListAsync(call, table);
 
+    /// <summary>Writes the response to <c>GET</c>. A replica's state is null if its node has not responded.</summary>
     public static ValueTask WriteResponseAsync(Call call, Result.ReplicasListed listed)
     {
-        var (table, waiting, replicas) = listed;
+        var (table, hintsByNode, replicas) = listed;
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
         var items = Array.ConvertAll(
             replicas,
@@ -29,14 +30,16 @@ internal static class TableReplicas
                 replica.State?.Deleted,
                 replica.State?.IsComplete,
                 replica.State?.Hash.ToString("x16", CultureInfo.InvariantCulture),
-                waiting.GetValueOrDefault(replica.Node),
+                hintsByNode.GetValueOrDefault(replica.Node),
                 replica.State?.HintedRows
             )
         );
         return ResponseJson.EndAsync(call, new(table, items), ResponseJson.Default.CopiesBody);
     }
 
-    /// <summary>Compares the replicas now.</summary>
+    /// <summary>
+    /// Compares the replicas now. With <c>accept-loss</c>, the table then continues without the disks that were lost.
+    /// </summary>
     public static ValueTask PostAsync(Call call)
     {
         if (call.Query.TakeFlag("accept-loss", out var acceptsLoss) is { } invalid)
@@ -52,6 +55,7 @@ internal static class TableReplicas
         return ReplicaTableRequests.CompareAsync(call, table, acceptsLoss);
     }
 
+    /// <summary>Writes the response to <c>POST</c>: the result of the comparison with each other node.</summary>
     public static ValueTask WriteResponseAsync(Call call, Result.ReplicasCompared compared)
     {
         var (table, results) = compared;
@@ -60,6 +64,7 @@ internal static class TableReplicas
             results,
             other => new ComparisonBody(
                 other.Node,
+                // A comparison is one-way if the other node rejected the rows that it was sent, as on a low disk.
                 Whole: other.Result is { IsFinished: true, IsOneWay: false },
                 other.Result.Rows,
                 other.Result.Fetched,

@@ -31,18 +31,21 @@ internal static class GrantLease
             return;
         }
 
+        // The lease records its creator's scopes, which later decide who may use it.
         await WritePath.RunAsync(call, new LeaseGrant(grant with { On = LeaseScopes.DescribeCreator(call) }), body);
     }
 
     private static Problem? Read(byte[] body, out Operation.GrantLease grant)
     {
-        grant = new Operation.GrantLease(0, null);
+        grant = new Operation.GrantLease(0, null); // A placeholder for the error paths.
         if (StrictJson.Check(body) is { } fault)
         {
             return Rejections.OfInput(fault with { Kind = ValidationErrorKind.Malformed });
         }
 
         using var json = JsonDocument.Parse(body, StrictJson.Options);
+        // In text order, a misspelled member is reported before the missing one that it was meant to be. End rejects
+        // unknown members.
         var reader = new ObjectReader(json.RootElement, inTextOrder: true);
         var ttl = reader.Text("ttl");
         var owner = reader.Text("owner");

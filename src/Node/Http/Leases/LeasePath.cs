@@ -13,7 +13,7 @@ internal static class LeasePath
     /// <returns>The error; null if it is valid.</returns>
     public static Problem? Read(Call call, out long id)
     {
-        var number = Numbers.Read(call.Target.Path[Root.Length..], 1, long.MaxValue);
+        var number = Numbers.Read(call.Target.Path[Root.Length..], min: 1, max: long.MaxValue);
         id = number ?? 0;
         return number is null ? Problem.Malformed("id", "id is not a lease: an integer from 1 is expected") : null;
     }
@@ -22,6 +22,7 @@ internal static class LeasePath
     /// Rejects options that make no sense for a lease or a lock: a condition on an entity tag, or a response before the
     /// commit.
     /// </summary>
+    /// <returns>The error; null if the options are valid.</returns>
     public static Problem? RejectOptions(RequestOptions options)
     {
         if (options.Condition is { } header)

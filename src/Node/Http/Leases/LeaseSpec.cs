@@ -18,6 +18,7 @@ internal static class LeaseSpec
         ObjectOf(Required("id", Long), Required("ttl", Period), Required("revision", Long))
     );
 
+    // AsText adds the field idText, which repeats a large id as a string, because JavaScript would round the number.
     private static readonly Schema _leaseKept = Named(
         "LeaseKept",
         ObjectOf(Required("id", Long), CommonSpec.AsText("id"), Required("ttl", Period), Required("remainingMs", Long))
@@ -84,6 +85,7 @@ internal static class LeaseSpec
         new("readLease", "Returns a lease's remaining time, rows and locks; the leader responds.")
         {
             Parameters = [_id, .. RequestHeaders.OfLeader],
+            // IsTypedForHead: the HEAD operation lists the body's type too, because generated clients already have it.
             Responses =
             [
                 new(200, "The lease.", Body.Json(ResponseJson.Default.LeaseStateBody)) { IsTypedForHead = true },

@@ -21,13 +21,14 @@ internal static class ReadLease
         return problem is not null ? call.RejectAsync(problem) : LeaseRequests.ReadAsync(call, id);
     }
 
+    /// <summary>Writes the response. Locks are rows of a system table, and are listed separately, by name.</summary>
     public static ValueTask WriteResponseAsync(Call call, Result.LeaseFound found)
     {
         call.SetHeaders(StatusCodes.Status200OK, found.Revision);
         var (_, id, lease, remaining, rows, hasMore) = found;
         var body = new LeaseStateBody(
             id,
-            ExactJson.TextOf(id),
+            IdText: ExactJson.TextOf(id),
             LeasePath.FormatTtl(lease.TtlMs),
             (long)remaining.TotalMilliseconds,
             lease.Owner,
@@ -51,6 +52,7 @@ internal sealed record LeaseStateBody(
     [Described("Whether there are more than the 1,000 that are listed.")] bool More
 );
 
+/// <summary>A row on the lease. A key that is not UTF-8 is also given as base64.</summary>
 internal sealed record LeasedRowBody(string Table, string Key, [Described(CommonSpec.Key64Text)] byte[]? Key64)
 {
     public static LeasedRowBody Of(RowName row) =>

@@ -20,15 +20,15 @@ internal static class ReadLeases
             return call.RejectAsync(problem);
         }
 
+        // Numbers.Read returns null unless the text is an integer within the two bounds.
         var first = start is null ? null : Numbers.Read(start, 1, long.MaxValue);
         if (start is not null && first is null)
         {
             return call.RejectAsync(Problem.Malformed("start", "start is not a lease: an integer from 1 is expected"));
         }
 
-        if (
-            (limit is null ? LeaseListing.MaxPageSize : Numbers.Read(limit, 1, LeaseListing.MaxPageSize)) is not { } max
-        )
+        var pageSize = limit is null ? LeaseListing.MaxPageSize : Numbers.Read(limit, 1, LeaseListing.MaxPageSize);
+        if (pageSize is not { } max)
         {
             return call.RejectAsync(
                 Problem.Malformed("limit", $"limit is an integer from 1 to {LeaseListing.MaxPageSize}")
@@ -40,8 +40,10 @@ internal static class ReadLeases
             return LeaseListing.PageAsync(call, first, (int)max);
         }
 
+        // An invalid id becomes 0, which no lease has.
         var leaseIds = ids.Split(',').Select(static id => Numbers.Read(id, 1, long.MaxValue) ?? 0).ToHashSet();
-        return leaseIds.Contains(0) || leaseIds.Count > LeaseListing.MaxIds || (start ?? limit) is not null
+        var hasPaging = start is not null || limit is not null;
+        return leaseIds.Contains(0) || leaseIds.Count > LeaseListing.MaxIds || hasPaging
             ? call.RejectAsync(
                 Problem.Malformed(
                     "ids",
@@ -66,7 +68,10 @@ internal static class ReadLeases
         return ResponseJson.EndAsync(call, new(page.Revision, items, next), ResponseJson.Default.LeaseListBody);
     }
 
-    /// <summary>Returns the remaining milliseconds of the leases of a response's rows, by lease id.</summary>
+    /// <summary>
+    /// Returns the remaining milliseconds of the leases of a response's rows, by lease id. Only the leader knows them,
+    /// so a follower queries it. Leases whose time is unknown are omitted.
+    /// </summary>
     /// <param name="call">The read.</param>
     /// <param name="ids">The leases.</param>
     /// <param name="revision">A revision by which all of them were created.</param>

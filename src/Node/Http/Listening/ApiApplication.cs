@@ -8,7 +8,7 @@ namespace RaftCluster.Node.Http.Listening;
 
 /// <summary>Handles one request.</summary>
 /// <param name="http">The request.</param>
-/// <param name="lacksSlot">Whether its connection has not reserved memory for it yet.</param>
+/// <param name="lacksSlot">Whether the handler must first reserve a slot (memory for one request) for it.</param>
 internal delegate Task RequestHandler(HttpContext http, bool lacksSlot);
 
 /// <summary>
@@ -21,6 +21,7 @@ internal sealed class ApiApplication(RequestHandler handler) : IHttpApplication<
     /// <inheritdoc/>
     public ServedContext CreateContext(IFeatureCollection contextFeatures)
     {
+        // A server that can't keep a context with the connection needs a new one for each request.
         if (contextFeatures is not IHostContextContainer<ServedContext> connection)
         {
             return new ServedContext(contextFeatures);
@@ -48,7 +49,10 @@ internal sealed class ServedContext(IFeatureCollection features)
     /// <summary>The current request.</summary>
     public DefaultHttpContext Http { get; } = new(features);
 
-    /// <summary>Whether its connection has yet to make a reservation for it.</summary>
+    /// <summary>
+    /// Whether the request needs a reservation before it may run: its connection has more requests than reserved slots,
+    /// or the port is crowded and the connection counts against no caller's share yet.
+    /// </summary>
     public bool LacksSlot => _connection is { LacksSlots: true } or { LacksOwner: true };
 
     /// <summary>Starts a request.</summary>
@@ -62,6 +66,7 @@ internal sealed class ServedContext(IFeatureCollection features)
     public void End()
     {
         Http.Uninitialize();
+        // Stop counting the request's buffered bytes. Only HTTP/2 counts them, so the request has a stream id.
         _connection?.Unread?.Remove(_stream!.StreamId);
         _connection?.End();
     }

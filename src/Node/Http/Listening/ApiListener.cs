@@ -45,13 +45,14 @@ internal sealed class ApiListener : IDisposable
 
         if (protection is { Plaintext: null })
         {
-            // With TLS, client and server negotiate the version of HTTP, so one listener is enough.
+            // The port accepts only TLS, in which client and server negotiate the version of HTTP. So one listener is
+            // enough.
             options.Listen(address, ConfigureSecure);
             return new ApiListener(await BareServer.StartAsync(options, sockets, new ApiApplication(handler), logging));
         }
 
         // Without TLS nothing negotiates the version, so the port is shared, and each connection is dispatched by its
-        // first bytes.
+        // first bytes. HTTP/1.1 uses the plain address, and each other protocol gets an endpoint of its own.
         WireProtocol[] separateProtocols = protection is null
             ? [WireProtocol.Http2]
             : [WireProtocol.Http2, WireProtocol.Tls];
@@ -68,6 +69,9 @@ internal sealed class ApiListener : IDisposable
         var transport = new SharedPortTransport(sockets, [address], separateProtocols, time);
         return new ApiListener(await BareServer.StartAsync(options, transport, new ApiApplication(handler), logging));
 
+        // Besides TLS, a connection passes these filters. HandshakeLimiter bounds the memory of handshakes.
+        // AuthorityReader repairs a header that old etcd clients send. GatheredOutput batches HTTP/2 responses into
+        // fewer socket writes. MeteredInput charges buffered input to the memory budget.
         void ConfigureSecure(ListenOptions listen)
         {
             listen.Protocols = HttpProtocols.Http1AndHttp2;
@@ -84,13 +88,14 @@ internal sealed class ApiListener : IDisposable
         void ConfigurePlaintext(ListenOptions listen, HttpProtocols version)
         {
             listen.Protocols = version;
+            // On a port that also offers TLS, this records who still connects in plaintext.
             BareServer.ConfigureTls(listen, protection, isSecure: false);
             if (version == HttpProtocols.Http2)
             {
                 listen.Use(AuthorityReader.Before).Use(GatheredOutput.Before);
             }
 
-            listen.Use(next => MeteredInput.Before(next, version == HttpProtocols.Http2));
+            listen.Use(next => MeteredInput.Before(next, isHttp2: version == HttpProtocols.Http2));
         }
     }
 

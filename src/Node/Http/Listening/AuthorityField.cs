@@ -4,12 +4,16 @@ namespace RaftCluster.Node.Http.Listening;
 
 /// <summary>
 /// Finds a literal <c>:authority</c> in an HTTP/2 header block. It is a minimal HPACK decoder (RFC 7541) for
-/// <see cref="AuthorityReader"/>.
+/// <see cref="AuthorityReader"/>, which removes the <c>http://</c> that some etcd clients put into that field.
 /// </summary>
 internal static class AuthorityField
 {
+    /// <summary>The index of <c>:authority</c> in HPACK's static table.</summary>
     private const int AuthorityIndex = 1;
 
+    /// <summary>
+    /// The longest Huffman code that is decoded, in bits. No character of an address has a longer one.
+    /// </summary>
     private const int MaxCodeLength = 13;
 
     /// <summary>
@@ -82,8 +86,10 @@ internal static class AuthorityField
 
         var prefixMax = (1 << bits) - 1;
         number = block[at++] & prefixMax;
+        // A prefix with all bits set means that more bytes follow. The last one has its top bit clear.
         for (var shift = 0; number >= prefixMax; shift += 7)
         {
+            // Three further bytes, of 7 bits each, are accepted. A longer number could overflow.
             if (at >= block.Length || shift > 14)
             {
                 return false;
@@ -100,6 +106,9 @@ internal static class AuthorityField
         return true;
     }
 
+    /// <summary>
+    /// Reads an HPACK string: one bit that says whether it is Huffman-coded, its length, and its bytes.
+    /// </summary>
     private static bool TryReadText(
         ReadOnlySpan<byte> block,
         ref int at,
@@ -109,7 +118,7 @@ internal static class AuthorityField
     {
         isHuffman = at < block.Length && block[at] >= 0x80;
         text = default;
-        if (!TryReadNumber(block, ref at, 7, out var length) || length > block.Length - at)
+        if (!TryReadNumber(block, ref at, bits: 7, out var length) || length > block.Length - at)
         {
             return false;
         }
@@ -119,6 +128,9 @@ internal static class AuthorityField
         return true;
     }
 
+    /// <summary>
+    /// Decodes Huffman-coded text bit by bit; null if it has a character that is not in <see cref="Symbols"/>.
+    /// </summary>
     private static string? Decode(ReadOnlySpan<byte> coded)
     {
         var text = new StringBuilder(coded.Length * 8 / 5);
@@ -128,7 +140,8 @@ internal static class AuthorityField
         {
             code = (code << 1) | ((coded[bit >> 3] >> (7 - (bit & 7))) & 1);
             length++;
-            // The code is canonical: subtract the first code of this length, and add the index of its first symbol.
+            // Codes of one length are consecutive numbers. So subtract the first code of this length, and add the index
+            // of its first symbol. -1 means that the code is not complete yet.
             var symbol = length switch
             {
                 5 when code < 10 => code,

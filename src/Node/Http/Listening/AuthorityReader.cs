@@ -13,21 +13,26 @@ namespace RaftCluster.Node.Http.Listening;
 /// <param name="input">What the client sends.</param>
 internal sealed class AuthorityReader(PipeReader input) : PipeReader
 {
+    // From HTTP/2 (RFC 9113): the length of a frame's header, the default limit of its payload, the type of a HEADERS
+    // frame, and two of its flags.
     private const int HeaderLength = 9;
     private const int MaxPayloadLength = 16 << 10;
-    private const byte Headers = 1;
-    private const byte Padded = 8;
-    private const byte Priority = 0x20;
+    private const byte HeadersType = 1;
+    private const byte PaddedFlag = 8;
+    private const byte PriorityFlag = 0x20;
 
     /// <summary>Frames that were inspected, and not yet consumed.</summary>
     private readonly ArrayBufferWriter<byte> _frames = new();
 
+    // What the last read returned to the server, and how many bytes of _frames the server has consumed.
     private ReadOnlySequence<byte> _lastBuffer;
     private int _consumed;
 
     // Whether the server has examined all buffered frames, so that its next read must wait for new ones.
     private bool _isExamined = true;
     private bool _hasPreface;
+
+    // Whether some request had a scheme in its authority, so that all later ones are inspected too.
     private bool _hasScheme;
 
     /// <summary>Whether the last read returned <see cref="_frames"/> rather than the input's buffer.</summary>
@@ -156,12 +161,17 @@ internal sealed class AuthorityReader(PipeReader input) : PipeReader
         input.AdvanceTo(rest.Start, read.Buffer.End);
     }
 
+    /// <summary>
+    /// Moves the connection's preface, or one frame, to <see cref="_frames"/>. False if it has not arrived completely,
+    /// or if this reader has switched to passing bytes through.
+    /// </summary>
     private bool TryBufferFrame(ref ReadOnlySequence<byte> rest)
     {
         if (!_hasPreface)
         {
             Span<byte> begin = stackalloc byte[(int)Math.Min(rest.Length, Preface.Length)];
             rest.Slice(0, begin.Length).CopyTo(begin);
+            // A client that does not start with the preface does not speak HTTP/2.
             _isPassThrough = !Preface.StartsWith(begin);
             _hasPreface = begin.Length == Preface.Length;
             if (_isPassThrough || !_hasPreface)
@@ -192,7 +202,7 @@ internal sealed class AuthorityReader(PipeReader input) : PipeReader
         }
 
         var frame = rest.Slice(0, length);
-        if (header[3] == Headers)
+        if (header[3] == HeadersType)
         {
             var headers = frame.ToArray();
             var changed = WithoutScheme(headers);
@@ -218,7 +228,9 @@ internal sealed class AuthorityReader(PipeReader input) : PipeReader
     /// </summary>
     private static byte[]? WithoutScheme(byte[] frame)
     {
-        var begin = HeaderLength + ((frame[4] & Padded) != 0 ? 1 : 0) + ((frame[4] & Priority) != 0 ? 5 : 0);
+        // The header fields follow the length of the padding (1 byte) and the priority (5 bytes), if those are present.
+        var flags = frame[4];
+        var begin = HeaderLength + ((flags & PaddedFlag) != 0 ? 1 : 0) + ((flags & PriorityFlag) != 0 ? 5 : 0);
         if (begin > frame.Length || AuthorityField.Find(frame.AsSpan(begin)) is not { } field)
         {
             return null;
@@ -231,6 +243,7 @@ internal sealed class AuthorityReader(PipeReader input) : PipeReader
             return null;
         }
 
+        // Replace the value and its length prefix, which field.At spans. Then correct the payload's length.
         byte[] changed =
         [
             .. frame.AsSpan(0, begin + field.At.Start.Value),

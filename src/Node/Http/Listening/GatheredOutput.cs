@@ -35,6 +35,7 @@ internal static class GatheredOutput
                 return;
             }
 
+            // The server writes into a pipe instead of the socket, and SendAsync copies from there.
             var transport = connection.Transport;
             var responses = new Pipe(_options);
             var sending = SendAsync(responses.Reader, transport.Output);
@@ -60,6 +61,9 @@ internal static class GatheredOutput
             }
         };
 
+    /// <summary>
+    /// Copies all waiting responses to the socket with one flush, until the server or the client has finished.
+    /// </summary>
     private static async Task SendAsync(PipeReader responses, PipeWriter output)
     {
         try
@@ -86,6 +90,7 @@ internal static class GatheredOutput
         }
     }
 
+    /// <summary>Runs the sender at the end of the thread pool's global queue; at once if no work is waiting.</summary>
     private sealed class BehindWaitingWork : PipeScheduler
     {
         public override void Schedule(Action<object?> action, object? state)

@@ -14,14 +14,20 @@ namespace RaftCluster.Node.Http.Listening;
 /// <param name="unread">Counts the bytes by request.</param>
 internal sealed class MeteredFrames(PipeReader input, UnreadBytes unread) : MeteredInput(input)
 {
+    // A connection starts with a fixed preface, and continues with frames (RFC 9113). The header of a frame is
+    // payload length:u24, kind:u8, flags:u8, a reserved bit and stream id:u31. Each request has its own stream.
     private const int PrefaceLength = 24;
     private const int HeaderLength = 9;
+
+    // The kinds of frames that carry a request.
     private const byte Data = 0;
     private const byte Headers = 1;
     private const byte Continuation = 9;
+
+    // The flag of a padded frame. The first byte of its payload is the length of the padding.
     private const byte Padded = 8;
 
-    /// <summary>A compressed byte of a header becomes up to 1.6 characters of UTF-16.</summary>
+    /// <summary>A compressed byte of a header becomes up to 1.6 characters of UTF-16: about 3 bytes.</summary>
     private const int PerHeaderByte = 3;
 
     /// <summary>The header of the frame that is arriving, and then the first byte of its payload.</summary>
@@ -30,13 +36,14 @@ internal sealed class MeteredFrames(PipeReader input, UnreadBytes unread) : Mete
     /// <summary>How many bytes of that frame have arrived; negative within the connection's preface.</summary>
     private int _arrived = -PrefaceLength;
 
+    // Stream ids rise, so headers with a higher id than this one start a new request.
     private int _newestStream;
     private volatile bool _isEnding;
 
     private int PayloadLength => BinaryPrimitives.ReadInt32BigEndian(_start) >>> 8;
 
     /// <inheritdoc/>
-    /// <remarks>The server does this only when the connection ends.</remarks>
+    /// <remarks>The server does this only when the connection ends. So a wait for memory must end too.</remarks>
     public override void CancelPendingRead()
     {
         _isEnding = true;
@@ -44,10 +51,10 @@ internal sealed class MeteredFrames(PipeReader input, UnreadBytes unread) : Mete
         unread.Wake();
     }
 
-    /// <inheritdoc/>
+    /// <summary>Called before each read: waits until the budget covers the bytes that are still unread.</summary>
     protected override ValueTask ReserveAsync() => unread.IsReserved ? default : WaitForMemoryAsync();
 
-    /// <inheritdoc/>
+    /// <summary>Follows the frames in the bytes that the server has consumed, and counts each complete one.</summary>
     protected override void Count(in ReadOnlySequence<byte> consumed, long left)
     {
         foreach (var segment in consumed)
@@ -62,6 +69,7 @@ internal sealed class MeteredFrames(PipeReader input, UnreadBytes unread) : Mete
 
     private async ValueTask WaitForMemoryAsync()
     {
+        // Reserve returns null on success, and otherwise a task that completes when requests have read some bytes.
         while (unread.Reserve() is { } memoryReleased && !_isEnding)
         {
             await memoryReleased;
@@ -79,6 +87,7 @@ internal sealed class MeteredFrames(PipeReader input, UnreadBytes unread) : Mete
             _ => HeaderLength + PayloadLength,
         };
         var taken = Math.Min(bytes.Length, end - _arrived);
+        // Keep the header and the payload's first byte, which CountFrame needs.
         if (_arrived is >= 0 and <= HeaderLength)
         {
             bytes[..Math.Min(taken, _start.Length - _arrived)].CopyTo(_start.AsSpan(_arrived));

@@ -13,14 +13,21 @@ namespace RaftCluster.Node.Http.Listening;
 /// <param name="connection">The connection.</param>
 internal sealed class MeteredHeads(PipeReader input, TrackedConnection connection) : MeteredInput(input)
 {
-    /// <summary>The server's limit. What it consumes beyond that is the rest of a body, which it drops.</summary>
+    /// <summary>
+    /// The server's limit for headers. What it consumes beyond that is the rest of a body, which it drops.
+    /// </summary>
     private const int MaxHeadersLength = 32 << 10;
 
+    // The connection's count of requests when the two numbers below were last reset.
     private long _requests;
+
+    // The bytes of the head that the server has parsed, and the longest incomplete line that it has had to buffer.
     private long _consumed;
     private long _longestLine;
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Called before each read: reserves memory for the head (request line and headers) that has arrived so far.
+    /// </summary>
     protected override ValueTask ReserveAsync()
     {
         // While a request runs, the incoming bytes are not its head.
@@ -31,12 +38,14 @@ internal sealed class MeteredHeads(PipeReader input, TrackedConnection connectio
 
         if (_requests != connection.Requests)
         {
+            // A request has run since the last check, so a new head starts.
             _requests = connection.Requests;
             _consumed = 0;
             _longestLine = 0;
         }
 
-        // The server keeps them as UTF-16.
+        // The server keeps the head as UTF-16, which doubles its size. The fixed charge for a connection already covers
+        // the first UnchargedBytes.
         var bytes = 2 * (_longestLine + Math.Min(_consumed, MaxHeadersLength));
         if (connection.Input?.TryResize(Math.Max(0, bytes - UnreadBytes.UnchargedBytes)) == false)
         {
@@ -46,7 +55,10 @@ internal sealed class MeteredHeads(PipeReader input, TrackedConnection connectio
         return default;
     }
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Records what the server has consumed. It consumes only complete lines, so <paramref name="left"/> is the length
+    /// of an incomplete one.
+    /// </summary>
     protected override void Count(in ReadOnlySequence<byte> consumed, long left)
     {
         _consumed += consumed.Length;

@@ -14,6 +14,7 @@ namespace RaftCluster.Node.Http.Listening;
 /// <param name="input">What the client sends.</param>
 internal abstract class MeteredInput(PipeReader input) : PipeReader
 {
+    // What the last read returned. AdvanceTo needs it to tell the consumed bytes from the remaining ones.
     private ReadOnlySequence<byte> _buffer;
 
     /// <summary>The connection middleware that installs the meter.</summary>
@@ -25,10 +26,12 @@ internal abstract class MeteredInput(PipeReader input) : PipeReader
             var tls = connection.Features.Get<ITlsApplicationProtocolFeature>();
             var tracked = connection.Features.Get<TrackedConnection>()!;
             var transport = connection.Transport;
-            MeteredInput metered =
-                tls?.ApplicationProtocol.Span.SequenceEqual("h2"u8) ?? isHttp2
-                    ? new MeteredFrames(transport.Input, tracked.CountUnread())
-                    : new MeteredHeads(transport.Input, tracked);
+            // With TLS, the handshake has chosen the protocol.
+            var speaksHttp2 = tls?.ApplicationProtocol.Span.SequenceEqual("h2"u8) ?? isHttp2;
+            // HTTP/2 is charged for the unread bytes of each request, and HTTP/1.1 for long request lines and headers.
+            MeteredInput metered = speaksHttp2
+                ? new MeteredFrames(transport.Input, unread: tracked.CountUnread())
+                : new MeteredHeads(transport.Input, tracked);
             connection.Transport = new DuplexPipe(metered, transport.Output);
             return next(connection);
         };

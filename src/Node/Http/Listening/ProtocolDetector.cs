@@ -31,7 +31,7 @@ internal static class ProtocolDetector
     private static ReadOnlySpan<byte> Tls => [0x16, 0x03];
 
     /// <summary>Waits until enough bytes have arrived to tell the protocol.</summary>
-    /// <returns>Null when the connection ended first.</returns>
+    /// <returns>Null when the connection ended without any bytes.</returns>
     public static async ValueTask<WireProtocol?> ReadAsync(PipeReader input, CancellationToken stop)
     {
         while (true)
@@ -49,6 +49,9 @@ internal static class ProtocolDetector
         }
     }
 
+    /// <summary>
+    /// Returns null while the bytes are too few to tell, because they could still become either prefix.
+    /// </summary>
     private static WireProtocol? Decide(in ReadOnlySequence<byte> buffer)
     {
         Span<byte> prefix = stackalloc byte[Http2.Length];

@@ -73,6 +73,7 @@ internal sealed class SharedPort(IReadOnlyCollection<WireProtocol> separateProto
         {
             while (await sockets.AcceptAsync(CancellationToken.None) is { } connection)
             {
+                // Kestrel needs a memory pool that returns a full block even when it rents zero bytes.
                 connection.Features.Set<IMemoryPoolFeature>(BlockPool.Instance);
                 Interlocked.Increment(ref _pending);
                 BackgroundTasks.Forget("new connection", OnFailure.Log, DispatchAsync(connection));
@@ -85,7 +86,7 @@ internal sealed class SharedPort(IReadOnlyCollection<WireProtocol> separateProto
             return;
         }
 
-        End();
+        CountFinished();
     }
 
     /// <summary>Waits for the first bytes of one connection; others are accepted meanwhile.</summary>
@@ -95,6 +96,7 @@ internal sealed class SharedPort(IReadOnlyCollection<WireProtocol> separateProto
         {
             using var limit = new CancellationTokenSource(_firstBytesTimeout, time);
             using var stop = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, _stop.Token);
+            // Null means that the client closed without sending. TryWrite fails once the listeners have ended.
             var protocol = await ProtocolDetector.ReadAsync(connection.Transport.Input, stop.Token);
             if (
                 protocol is not { } detected
@@ -117,12 +119,14 @@ internal sealed class SharedPort(IReadOnlyCollection<WireProtocol> separateProto
         }
         finally
         {
-            End();
+            CountFinished();
         }
     }
 
-    /// <summary>The listeners end when the last accepted connection has been dispatched.</summary>
-    private void End()
+    /// <summary>
+    /// Counts the end of one dispatch, or of the accept loop. After the last of them, the listeners end.
+    /// </summary>
+    private void CountFinished()
     {
         if (Interlocked.Decrement(ref _pending) == 0)
         {

@@ -35,8 +35,10 @@ internal sealed class SharedPortTransport(
         switch (endpoint)
         {
             case ProtocolEndPoint protocolEndPoint:
+                // This endpoint has no socket. It receives the connections of its protocol from the shared port.
                 return PortOf(protocolEndPoint.Shared).ListenerFor(protocolEndPoint);
             case IPEndPoint address when _shared.Contains(address):
+                // The shared address itself: bind its one socket, whose connections the port then distributes.
                 var port = PortOf(address);
                 var listener = await sockets.BindAsync(endpoint, cancellationToken);
                 return port.Start(listener);

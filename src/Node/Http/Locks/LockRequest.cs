@@ -13,6 +13,7 @@ internal static class LockRequest
     /// <returns>The error; null if it is valid.</returns>
     public static Problem? Read(Call call, out Operation.AcquireLock acquire, out TimeSpan wait)
     {
+        // Take consumes a query parameter. All are consumed even after an error, and the first error is returned.
         var options = call.Options;
         wait = options.WaitParameter ?? TimeSpan.Zero;
         var problem = LockPath.Read(call, out var name);
@@ -33,9 +34,10 @@ internal static class LockRequest
             ?? LeasePath.RejectOptions(options);
         if (problem is null && options.WaitParameter is not null && !options.IsForwarded)
         {
-            // The wait is for the lock. The commit gets its own time in addition.
-            var both = wait + call.Api.Options.Wait;
-            options.Wait = both < RequestOptions.MaxWait ? both : RequestOptions.MaxWait;
+            // The parameter wait is the time to wait for the lock. The request's timeout adds the node's usual one, for
+            // the commit. A forwarded request already has that sum, from the node that forwarded it.
+            var timeout = wait + call.Api.Options.Wait;
+            options.Wait = timeout < RequestOptions.MaxWait ? timeout : RequestOptions.MaxWait;
         }
 
         acquire = new Operation.AcquireLock(

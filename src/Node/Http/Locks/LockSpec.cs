@@ -11,7 +11,7 @@ using static RaftCluster.Node.Http.OpenApi.Schema;
 
 namespace RaftCluster.Node.Http.Locks;
 
-/// <summary>Describes <c>/v1/locks</c>.</summary>
+/// <summary>Describes <c>/v1/locks</c> for the OpenAPI document.</summary>
 internal static class LockSpec
 {
     private static readonly Parameter _name = InPath(
@@ -62,6 +62,7 @@ internal static class LockSpec
             Parameters = [_name, .. RequestHeaders.OfReads],
             Responses =
             [
+                // HEAD lists this type too, although it sends no body, so that generated clients keep their types.
                 new(200, "The lock.", Body.Json(ResponseJson.Default.LockStateBody)) { IsTypedForHead = true },
             ],
             Problems = [Absent, CommitTimeout],

@@ -18,6 +18,7 @@ internal static class ReadLock
         return problem is not null ? call.RejectAsync(problem) : ReadPath.RunAsync(call, new LockLookup(name));
     }
 
+    /// <summary>Writes the response, once the read path has found the lock.</summary>
     public static ValueTask WriteResponseAsync(Call call, Result.LockFound found)
     {
         call.SetHeaders(StatusCodes.Status200OK, found.Revision);

@@ -6,8 +6,8 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Http.Locks;
 
 /// <summary>
-/// <c>GET /v1/locks</c> and <c>HEAD</c>: all locks that are held, and those that guard rows while nobody holds them, by
-/// name.
+/// <c>GET /v1/locks</c> and <c>HEAD</c>: lists, in the order of their names, all locks that are held, and those that
+/// guard rows while nobody holds them.
 /// </summary>
 internal static class ReadLocks
 {
@@ -16,16 +16,18 @@ internal static class ReadLocks
 
     public const int MaxPageSize = 1000;
 
-    /// <summary>Handles the request.</summary>
+    /// <summary>Validates the query and runs the read, whose result goes to <see cref="WriteResponseAsync"/>.</summary>
     public static ValueTask RespondAsync(Call call)
     {
+        // Each check returns its error or null, and the first error is reported. An invalid limit is null.
         byte[]? start = null;
         var problem = call.Query.TakeBound("prefix", out var prefix) ?? call.Query.TakeBound("start", out start);
-        var limit = call.Query.Take("limit") is { } text ? Numbers.Read(text, 1, MaxPageSize) : MaxPageSize;
+        var limit = call.Query.Take("limit") is { } text ? Numbers.Read(text, min: 1, MaxPageSize) : MaxPageSize;
         problem =
             problem
             ?? (limit is null ? Problem.Malformed("limit", $"limit is an integer from 1 to {MaxPageSize}") : null)
             ?? call.Query.RejectUnknown(_parameters)
+            // As for leases, a condition on an entity tag and a response before the commit make no sense.
             ?? LeasePath.RejectOptions(call.Options);
         return problem is not null
             ? call.RejectAsync(problem)

@@ -23,6 +23,8 @@ internal static class ReleaseLock
     {
         var problem = LockPath.Read(call, out var name);
         var owner = call.Query.Take("owner");
+
+        // The fence that the holder must have; 0 if none is specified.
         var number = 0L;
         if (call.Query.Take("fence") is { } fence)
         {
@@ -43,7 +45,7 @@ internal static class ReleaseLock
             owner is null && number == 0 && !force
                 ? Problem.Malformed("owner", "specify owner, fence or force=true to say which grant to release")
                 : null;
-        release = new Operation.ReleaseLock(name, owner, number, force, guard.Count > 0);
+        release = new Operation.ReleaseLock(name, owner, number, force, DropGuard: guard.Count > 0);
         return problem;
     }
 }

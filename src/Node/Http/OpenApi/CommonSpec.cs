@@ -8,7 +8,13 @@ using static RaftCluster.Node.Http.OpenApi.Schema;
 
 namespace RaftCluster.Node.Http.OpenApi;
 
-/// <summary>Describes the parameters, bodies and responses that several resources share.</summary>
+/// <summary>
+/// Describes the parameters, bodies and responses that several resources share, for the OpenAPI document.
+/// </summary>
+/// <remarks>
+/// <c>SharedAs</c> and <c>Named</c> make an item a named component, which the endpoints refer to. <c>Causing</c> lists
+/// the errors that a parameter can cause. The arguments after a response's body are its headers.
+/// </remarks>
 internal static class CommonSpec
 {
     public const string Key64Text =
@@ -105,7 +111,7 @@ internal static class CommonSpec
     public static readonly Response NotModified = new Response(
         304,
         "If-None-Match names the row's ETag.",
-        null,
+        Body: null,
         ETag,
         WriteCount,
         OnLease,
@@ -115,7 +121,7 @@ internal static class CommonSpec
     public static readonly Response Redirect = new Response(
         307,
         "Raft-Forward: never, and another node leads.",
-        null,
+        Body: null,
         Location
     ).SharedAs("Redirect");
 

@@ -7,6 +7,12 @@ namespace RaftCluster.Node.Http.OpenApi;
 /// <summary>Writes the OpenAPI document as JSON, with the components that it refers to.</summary>
 internal static class DocumentWriter
 {
+    /// <summary>Returns the document as indented JSON.</summary>
+    /// <param name="document">The document without its components. A <c>Map</c> is a JSON object.</param>
+    /// <param name="components">
+    /// The member <c>components</c>. Each <c>Component</c> (the target of a <c>$ref</c>) that the document uses is
+    /// added to it.
+    /// </param>
     public static byte[] Write(Map document, Map components)
     {
         Collect(document, components);

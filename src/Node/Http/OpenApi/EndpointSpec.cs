@@ -15,7 +15,9 @@ internal sealed record EndpointSpec(string Id, string Summary)
     /// <summary>The id of the HEAD that goes with a GET: <c>headRow</c> for <c>getRow</c>.</summary>
     public string HeadId { get; init; } = $"head{string.Concat(Id.SkipWhile(char.IsLower))}";
 
-    /// <summary>Generated clients may pass them by position, so a new one goes last.</summary>
+    /// <summary>
+    /// The request's parameters. Generated clients may pass them by position, so a new one goes last.
+    /// </summary>
     public Parameter[] Parameters { get; init; } = [];
 
     public Body? Body { get; init; }

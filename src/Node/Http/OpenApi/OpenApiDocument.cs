@@ -4,7 +4,7 @@ namespace RaftCluster.Node.Http.OpenApi;
 
 /// <summary>
 /// Generates the OpenAPI document. The build runs this too, so a description that does not fit its route fails the
-/// build.
+/// build. A <see cref="Map"/> is a JSON object that omits the members whose value is null.
 /// </summary>
 internal static class OpenApiDocument
 {
@@ -47,6 +47,7 @@ internal static class OpenApiDocument
                 ["license"] = new Map { ["name"] = "MIT", ["identifier"] = "MIT" },
             },
             ["servers"] = new Map[] { new() { ["url"] = "/" } },
+            // Alternatives: a token, or none. In OpenAPI, an empty object means no authentication.
             ["security"] = new Map[]
             {
                 new() { ["token"] = Array.Empty<string>() },
@@ -64,6 +65,9 @@ internal static class OpenApiDocument
         return DocumentWriter.Write(document, new() { ["securitySchemes"] = new Map { ["token"] = token } });
     }
 
+    /// <summary>
+    /// Describes all methods of a route. <paramref name="ids"/> collects the operation ids, which must be unique.
+    /// </summary>
     private static Map DescribePath(Route route, HashSet<string> ids)
     {
         var placeholders = route.Path.Split('/').Where(part => part.StartsWith('{')).Select(part => part[1..^1]);
@@ -113,6 +117,7 @@ internal static class OpenApiDocument
     {
         var right = verb.IsHead || HttpMethods.IsGet(verb.Verb) ? route.RightToRead : route.RightToWrite;
         List<Response> responses = [.. spec.Responses, .. ProblemSpec.Responses(ProblemsOf(verb, spec, right))];
+        // With that header a client can request a redirect to the leader instead of forwarding.
         if (spec.Parameters.Contains(RequestHeaders.Forward))
         {
             responses.Add(CommonSpec.Redirect);
@@ -147,6 +152,9 @@ internal static class OpenApiDocument
                 : $"A token needs at least the role {Rights.Text(right)}."
         ) + (route.ForSites is null ? "" : " A site's token is good for the tables that are shared with that site.");
 
+    /// <summary>
+    /// The errors that an endpoint can return: the common ones, its own, and those of its parameters.
+    /// </summary>
     private static HashSet<ProblemCode> ProblemsOf(RouteVerb verb, EndpointSpec spec, Right right)
     {
         HashSet<ProblemCode> problems =
@@ -168,6 +176,7 @@ internal static class OpenApiDocument
             problems.UnionWith([ProblemCode.RequestTimeout, ProblemCode.TooLarge, ProblemCode.UnsupportedMediaType]);
         }
 
+        // Only a handler whose requests go to the audit log has a name there.
         if (Audited.NameOf(verb.Handler) is not null)
         {
             problems.Add(ProblemCode.AuditFailed);

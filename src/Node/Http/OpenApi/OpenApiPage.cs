@@ -3,8 +3,8 @@ namespace RaftCluster.Node.Http.OpenApi;
 /// <summary><c>GET /openapi.json</c>: serves the OpenAPI document.</summary>
 internal static class OpenApiPage
 {
-    // Generated at the first request rather than at startup, and on another thread, because the request's may serve
-    // other connections.
+    // The document is generated at the first request, which keeps startup fast. That runs on another thread, because
+    // the request's thread may serve other connections too.
     private static Task<byte[]>? _document;
     private static object? _documentLock;
 

@@ -14,6 +14,7 @@ internal sealed record Parameter(string Location, string Name, Schema Schema, st
     /// <summary>The errors that any endpoint with this parameter can return.</summary>
     public ProblemCode[] Problems { get; init; } = [];
 
+    /// <summary>Its definition under <c>components</c>, to which endpoints refer; null if each repeats it.</summary>
     private Component? Shared { get; init; }
 
     public static Parameter InPath(string name, Schema schema, string description) =>
@@ -30,6 +31,7 @@ internal sealed record Parameter(string Location, string Name, Schema Schema, st
     /// <summary>Makes it a shared component of the document, under this name.</summary>
     public Parameter SharedAs(string name) => this with { Shared = new("parameters", name, ToMap()) };
 
+    /// <summary>Its JSON object in the document, which omits the members that are null.</summary>
     public Map ToMap() =>
         Shared?.Reference()
         ?? new()

@@ -12,6 +12,7 @@ internal static class ProblemSpec
 {
     private static readonly Schema _code = WordsOf<ProblemCode>(code => HttpCodes.Text(code).Code);
 
+    /// <summary>The JSON body of every error response.</summary>
     public static readonly Schema Details = Named(
         "Problem",
         ObjectOf(
@@ -77,6 +78,9 @@ internal static class ProblemSpec
         ObjectOf(Required("code", Text), Required("status", Int), Required("title", Text))
     );
 
+    /// <summary>
+    /// One response for each HTTP status. The document defines it once, and the endpoints refer to it.
+    /// </summary>
     private static readonly Dictionary<int, Response> _byStatus = Enum.GetValues<ProblemCode>()
         .GroupBy(HttpCodes.StatusOf)
         .ToDictionary(
@@ -90,6 +94,7 @@ internal static class ProblemSpec
                 ).SharedAs($"Problem{codes.Key}")
         );
 
+    /// <summary>Describes <c>GET /problems/{code}</c>, to which the <c>type</c> of a problem links.</summary>
     public static EndpointSpec Get() =>
         new("getProblemType", "Describes a problem code.")
         {
@@ -98,7 +103,10 @@ internal static class ProblemSpec
             Problems = [NoSuchResource],
         };
 
-    /// <summary>One response for each status that these problems have.</summary>
+    /// <summary>
+    /// The error responses of an endpoint that can have these problems: one for each status, with a description that
+    /// lists only these problems.
+    /// </summary>
     public static IEnumerable<Response> Responses(IEnumerable<ProblemCode> problems) =>
         problems
             .Order()
@@ -111,6 +119,7 @@ internal static class ProblemSpec
             codes.Select(code => $"{HttpCodes.Text(code).Code}: {HttpCodes.Text(code).Title}. {Remark(code)}".TrimEnd())
         );
 
+    /// <summary>What the description adds to a code's title; null for nothing.</summary>
     private static string? Remark(ProblemCode code) =>
         code switch
         {
@@ -134,6 +143,10 @@ internal static class ProblemSpec
             _ => null,
         };
 
+    /// <summary>
+    /// The headers of an error response. <c>Replayed</c> is there for the rejections that are stored under an
+    /// idempotency key, and so can be returned again to a retry.
+    /// </summary>
     private static Header[] HeadersOf(int status) =>
         status switch
         {

@@ -163,6 +163,10 @@ internal static class RequestHeaders
     /// <summary>The headers that compare entity tags.</summary>
     public static readonly Parameter[] Conditions = [IfMatch, IfNoneMatch];
 
+    /// <summary>
+    /// Describes a header that can also be sent as a query parameter. The document defines it once, and adds its
+    /// <paramref name="problems"/> to every endpoint that accepts it.
+    /// </summary>
     private static Parameter Option(string header, Schema schema, string description, params ProblemCode[] problems) =>
         Parameter
             .InHeader(header, schema, $"{description} Also the parameter {RequestOptionNames.ParameterOf(header)}.")

@@ -5,14 +5,16 @@ namespace RaftCluster.Node.Http.OpenApi;
 /// </summary>
 internal sealed record Response(int Status, string Description, Body? Body, params Header[] Headers)
 {
-    /// <summary>Whether HEAD never gets it.</summary>
+    /// <summary>Whether only GET has this response, so that the HEAD operation of the same route omits it.</summary>
     public bool IsOfGetOnly { get; init; }
 
     /// <summary>
-    /// Whether HEAD names the body too, though it sends none: clients generated from 0.1.0 have that type.
+    /// Whether the HEAD operation lists the body's type too, although it sends no body. Clients that were generated
+    /// from the document of release 0.1.0 have that type, and keep it this way.
     /// </summary>
     public bool IsTypedForHead { get; init; }
 
+    /// <summary>Its definition under <c>components</c>; null if it is written out where it is used.</summary>
     private Component? Shared { get; init; }
 
     /// <summary>
@@ -20,6 +22,10 @@ internal sealed record Response(int Status, string Description, Body? Body, para
     /// </summary>
     public Response SharedAs(string name) => this with { Shared = new("responses", name, ToMap(isHead: false)) };
 
+    /// <summary>
+    /// The response as a JSON object of the document. A shared one is a <c>$ref</c>, which has a description only if
+    /// that differs from the shared one.
+    /// </summary>
     public Map ToMap(bool isHead) =>
         Shared?.Reference(Equals(Shared.Content["description"], Description) ? null : Description)
         ?? new()

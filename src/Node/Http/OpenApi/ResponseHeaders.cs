@@ -4,9 +4,13 @@ using static RaftCluster.Node.Http.OpenApi.Schema;
 
 namespace RaftCluster.Node.Http.OpenApi;
 
-/// <summary>Describes the headers of responses.</summary>
+/// <summary>
+/// Describes the headers of responses for the OpenAPI document: each with its name, the schema of its value, and its
+/// description. <c>Header.Common</c> makes it a shared component, to which endpoints refer.
+/// </summary>
 internal static class ResponseHeaders
 {
+    /// <summary>The headers that are added to the description of every response.</summary>
     public static readonly Header[] OfAll =
     [
         Header.Common(

@@ -27,6 +27,7 @@ internal sealed class Schema
 
     public static Schema Long { get; } = Int.With("format", "int64");
 
+    /// <summary>An integer that is not negative.</summary>
     public static Schema Amount { get; } = Long.AtLeast(0);
 
     public static Schema Text { get; } = Any.With("type", "string");
@@ -51,12 +52,14 @@ internal sealed class Schema
     /// <summary>The name of a node, a token or a site.</summary>
     public static Schema Identifier { get; } = Text.Matching("^[A-Za-z0-9_.-]{1,64}$");
 
+    /// <summary>The schema's JSON members, such as <c>type</c> and <c>format</c>.</summary>
     public Map Keywords { get; }
 
     public static Schema Hex(int digits) => Text.Matching($"^[0-9a-f]{{{digits}}}$");
 
     public static Schema Exactly(object value) => Any.With("const", value);
 
+    /// <summary>A string that is one of the given words.</summary>
     public static Schema Words(params IEnumerable<string> words) => Text.With("enum", words);
 
     /// <summary>All values of an enum, as <paramref name="word"/> writes them; in kebab case without it.</summary>
@@ -87,10 +90,10 @@ internal sealed class Schema
             );
 
     public static Field Required(string name, Schema schema, string? description = null) =>
-        new(name, schema.Described(description), true);
+        new(name, schema.Described(description), IsRequired: true);
 
     public static Field Optional(string name, Schema schema, string? description = null) =>
-        new(name, schema.Described(description), false);
+        new(name, schema.Described(description), IsRequired: false);
 
     /// <summary>
     /// A schema that is a shared component of the document. Generated clients use this name for a type, so it never
@@ -119,11 +122,16 @@ internal sealed class Schema
     /// <summary>Allows no other members than its own.</summary>
     public Schema Closed() => With("additionalProperties", false);
 
+    /// <summary>
+    /// Also allows null. A schema with one plain type gets a list of types. Any other needs <c>oneOf</c>: an
+    /// <c>enum</c>, for example, would still reject null.
+    /// </summary>
     public Schema OrNull() =>
         Keywords.GetValueOrDefault("type") is string type && !Keywords.ContainsKey("enum")
             ? With("type", new[] { type, "null" })
             : OneOf(this, Any.With("type", "null"));
 
+    /// <summary>The keyword for the bound "min" or "max" of this schema's type, such as <c>minLength</c>.</summary>
     private string Bound(string side) =>
         Keywords["type"] switch
         {
@@ -136,6 +144,7 @@ internal sealed class Schema
             ),
         };
 
+    /// <summary>Returns a copy with a keyword. A null value adds nothing.</summary>
     private Schema With(string keyword, object? value) =>
         value is null ? this : new(new Map(Keywords) { [keyword] = value });
 }

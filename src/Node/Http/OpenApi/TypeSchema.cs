@@ -8,18 +8,20 @@ using static RaftCluster.Node.Http.OpenApi.Schema;
 namespace RaftCluster.Node.Http.OpenApi;
 
 /// <summary>
-/// Derives the schema of what the serialiser writes for a type. <c>JsonSchemaExporter</c> describes what it reads
-/// instead: there a member that is left out when null is required and nullable.
+/// Derives the OpenAPI schema of the JSON that the serializer writes for a type. .NET's <c>JsonSchemaExporter</c>
+/// describes what the serializer reads instead, and so would call a member required and nullable that responses omit
+/// when it is null.
 /// </summary>
 internal static class TypeSchema
 {
-    // The document rejects two schemas of one name, so each record gets one.
+    // The schemas by type. A record's schema is built only once, because the OpenAPI document rejects two schemas of
+    // one name.
     private static readonly ConcurrentDictionary<Type, Schema> _known = new()
     {
         [typeof(bool)] = Bool,
         [typeof(int)] = Int,
         [typeof(long)] = Long,
-        // Generated clients read an integer into 64 bits with a sign.
+        // Generated clients read an integer as a signed 64-bit value, which a ulong may exceed.
         [typeof(ulong)] = Number,
         [typeof(double)] = Number,
         [typeof(decimal)] = Number,
@@ -54,6 +56,7 @@ internal static class TypeSchema
         return described?.Name is { } name ? Named(name, schema) : schema;
     }
 
+    // A member's [Described] attribute, on its constructor parameter or its property, refines its type's schema.
     private static Field FieldOf(JsonPropertyInfo member)
     {
         var described =
@@ -62,30 +65,27 @@ internal static class TypeSchema
         var plain = Of(member.Options.GetTypeInfo(member.PropertyType));
         var schema = described switch
         {
+            // The allowed strings: the names of an enum (Words), or a list (Values).
             { Words: { } words } => WordsOf(words),
             { Values: { } values } => Words(values),
             { IsUrl: true } => Url,
             { IsDuration: true } => Period,
             { IsTimestamp: true } => Timestamp,
             { HexDigits: > 0 } => Hex(described.HexDigits),
+            // A negative minimum means no bound.
             { Minimum: >= 0 } => plain.AtLeast(described.Minimum),
             _ => plain,
         };
         // A member that the serializer may omit is optional. Any other is required, and may be null if its type is
         // nullable.
-        return (
-            Find<JsonIgnoreAttribute>(member.AttributeProvider)?.Condition ?? member.Options.DefaultIgnoreCondition,
-            member.IsGetNullable
-        ) switch
-        {
-            (JsonIgnoreCondition.WhenWritingNull, true) or (JsonIgnoreCondition.WhenWritingDefault, _) => Optional(
-                member.Name,
-                schema,
-                described?.Text
-            ),
-            (_, true) => Required(member.Name, schema.OrNull(), described?.Text),
-            _ => Required(member.Name, schema, described?.Text),
-        };
+        var omission =
+            Find<JsonIgnoreAttribute>(member.AttributeProvider)?.Condition ?? member.Options.DefaultIgnoreCondition;
+        var mayBeOmitted =
+            omission == JsonIgnoreCondition.WhenWritingDefault
+            || (omission == JsonIgnoreCondition.WhenWritingNull && member.IsGetNullable);
+        return mayBeOmitted
+            ? Optional(member.Name, schema, described?.Text)
+            : Required(member.Name, member.IsGetNullable ? schema.OrNull() : schema, described?.Text);
     }
 
     private static T? Find<T>(ICustomAttributeProvider? provider)

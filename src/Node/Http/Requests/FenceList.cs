@@ -6,8 +6,8 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Http;
 
 /// <summary>
-/// Parses the locks that a writer claims to hold: <c>name;N</c>, separated by commas. A name is percent-encoded as in a
-/// path, so that it may contain a comma too.
+/// Parses the locks that a writer claims to hold: <c>name;N</c>, separated by commas, where N is the fence of the
+/// writer's grant. A name is percent-encoded as in a path, so that it may contain a comma too.
 /// </summary>
 internal static class FenceList
 {
@@ -40,12 +40,15 @@ internal static class FenceList
         return null;
     }
 
+    /// <summary>
+    /// Parses one <c>name;N</c>. Returns null if the name is empty, too long or not UTF-8, or N is not positive.
+    /// </summary>
     private static Fence? ReadOne(string text)
     {
         var end = text.LastIndexOf(';');
         if (
             end <= 0
-            || Numbers.Read(text[(end + 1)..], 1, long.MaxValue) is not { } number
+            || Numbers.Read(text[(end + 1)..], min: 1, max: long.MaxValue) is not { } number
             || PercentEncoding.Decode(text.AsSpan(0, end)) is not { Length: <= MaxNameLength } name
             || !System.Text.Unicode.Utf8.IsValid(name)
         )

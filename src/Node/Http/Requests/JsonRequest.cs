@@ -76,7 +76,8 @@ internal sealed record JsonRequest(byte[] Body, JsonDocument Document) : IDispos
                 && (charset.Length == 0 || _charsets.Contains(charset, StringComparer.OrdinalIgnoreCase));
             if (isAccepted && charset.Length > 0 && !charset.Equals(_charsets[0], StringComparison.OrdinalIgnoreCase))
             {
-                // From here on it is UTF-8, for the leader as well.
+                // ReadJsonAsync converts the body to UTF-8. Drop the charset, which would be wrong if the converted
+                // body is forwarded to the leader.
                 request.ContentType = type.MediaType.Value;
             }
         }

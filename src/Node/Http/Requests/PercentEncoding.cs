@@ -97,5 +97,6 @@ internal static class PercentEncoding
         return text.ToString();
     }
 
+    // Setting the bit 0x20 makes an ASCII letter lowercase.
     private static int Digit(char hex) => char.IsAsciiDigit(hex) ? hex - '0' : (hex | 0x20) - 'a' + 10;
 }

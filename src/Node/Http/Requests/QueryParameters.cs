@@ -48,6 +48,7 @@ internal struct QueryParameters
             }
 
             var text = equalsAt < 0 ? "" : pair[(equalsAt + 1)..];
+            // The value is null if it is not UTF-8. Only a key may be that, and is then kept as bytes.
             var value = PercentEncoding.DecodeQuery(text);
             var bytes = value is null && _keyParameters.Contains(name) ? PercentEncoding.DecodeQueryBytes(text) : null;
             if (value is null && bytes is null)
@@ -78,7 +79,10 @@ internal struct QueryParameters
     public readonly byte[]? TakeBytes(string name) =>
         TakeParameter(name) is { } parameter ? parameter.Bytes ?? Encoding.UTF8.GetBytes(parameter.Value) : null;
 
-    /// <summary>Uses a loop, because a lambda would allocate in each request, even in one without a query.</summary>
+    /// <summary>
+    /// The position of a parameter; -1 if it is missing. It uses a loop, because a lambda would allocate in each
+    /// request, even in one without a query.
+    /// </summary>
     private readonly int IndexOf(string name)
     {
         for (var at = 0; at < _parameters?.Count; at++)
@@ -180,7 +184,11 @@ internal struct QueryParameters
     /// <param name="Bytes">The value, when it is not UTF-8.</param>
     private readonly record struct Parameter(string Name, string Value, byte[]? Bytes);
 
-    /// <summary>Consumes and validates a bound or a prefix.</summary>
+    /// <summary>Consumes and validates the start, the end or the prefix of a range of keys.</summary>
+    /// <param name="field">The parameter's name.</param>
+    /// <param name="key">Its bytes; null when it is missing.</param>
+    /// <param name="table">The table, because keys of <c>kv</c> may be any bytes; null if it is no row's key.</param>
+    /// <returns>The error; null if it is valid or missing.</returns>
     public readonly Problem? TakeBound(string field, out byte[]? key, string? table = null)
     {
         key = TakeBytes(field);

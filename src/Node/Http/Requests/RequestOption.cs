@@ -33,7 +33,7 @@ internal enum RequestOption
     /// <summary>Whether the row's home site serves the request, or this one.</summary>
     Site,
 
-    /// <summary>Set by a node that forwards.</summary>
+    /// <summary>Set by a node that forwards. Clients may send only the options that are listed before this.</summary>
     ForwardedBy,
 
     /// <summary>Set by a site that sends a request to the home of its rows.</summary>

@@ -19,7 +19,8 @@ internal sealed class RequestOptions : CallerOptions
 
     private readonly SessionHistory _history;
 
-    // One bit for each RequestOption that the request has specified.
+    // One bit for each RequestOption that a header has specified. A query parameter sets the bit only for the options
+    // whose presence matters later: consistency, maximum staleness and durability.
     private uint _specified;
 
     private RequestOptions(SessionHistory history, TimeSpan wait)
@@ -36,9 +37,9 @@ internal sealed class RequestOptions : CallerOptions
     /// </summary>
     public TimeSpan? WaitParameter { get; private set; }
 
-    public override bool SpecifiesConsistency => (_specified & (1u << (int)RequestOption.Consistency)) != 0;
+    public override bool SpecifiesConsistency => IsSpecified(RequestOption.Consistency);
 
-    public override bool SpecifiesDurability => (_specified & (1u << (int)RequestOption.Durability)) != 0;
+    public override bool SpecifiesDurability => IsSpecified(RequestOption.Durability);
 
     /// <summary>Parses the headers, and consumes the query parameters that are equivalent to headers.</summary>
     /// <param name="headers">The request's headers.</param>
@@ -79,6 +80,8 @@ internal sealed class RequestOptions : CallerOptions
         return (query.IsEmpty ? null : query.TakeEach(options.SetParameter)) ?? options.CheckCombination();
     }
 
+    private bool IsSpecified(RequestOption option) => (_specified & (1u << (int)option)) != 0;
+
     private Problem? SetHeader(RequestOption option, string name, StringValues values)
     {
         _specified |= 1u << (int)option;
@@ -87,6 +90,8 @@ internal sealed class RequestOptions : CallerOptions
             return Set(option, name, values[0]!);
         }
 
+        // The header is repeated. That is fine for a response header that the client has copied, which is ignored, and
+        // for a list, whose parts are joined.
         return option switch
         {
             RequestOption.OfAnswers => null,
@@ -99,6 +104,9 @@ internal sealed class RequestOptions : CallerOptions
         };
     }
 
+    /// <summary>
+    /// Applies a query parameter. <c>Known</c> is false if it is no option, and so is left to the endpoint.
+    /// </summary>
     private (bool Known, Problem? Problem) SetParameter(string name, string value)
     {
         if (
@@ -106,17 +114,18 @@ internal sealed class RequestOptions : CallerOptions
             || IsLockParameter(parameter.Term, value)
         )
         {
-            return (false, null);
+            return (Known: false, Problem: null);
         }
 
-        if (parameter.Term == RequestOption.Wait && Duration.TryParse(value, out var wait))
+        var option = parameter.Term;
+        if (option == RequestOption.Wait && Duration.TryParse(value, out var wait))
         {
             WaitParameter = wait;
         }
 
-        if ((_specified & (1u << (int)parameter.Term)) == 0)
+        if (!IsSpecified(option))
         {
-            return (true, Set(parameter.Term, name, value));
+            return (true, Set(option, name, value));
         }
 
         // A forwarding node puts the remaining wait into the header, which then overrides the parameter.
@@ -184,11 +193,15 @@ internal sealed class RequestOptions : CallerOptions
         }
     }
 
+    /// <summary>
+    /// Parses the header with which another site forwards a write to the home of its rows: the site's name, and
+    /// optionally the hash of the client's original request.
+    /// </summary>
     private Problem? SetFrom(string name, string value)
     {
         From = value.Split(' ') switch
         {
-            [var site] => new SendingSite(site, null),
+            [var site] => new SendingSite(site, Hash: null),
             [var site, { Length: 32 } hash] when hash.All(char.IsAsciiHexDigit) => new SendingSite(
                 site,
                 StateMachine.Hash128.Read(Convert.FromHexString(hash))
@@ -303,7 +316,7 @@ internal sealed class RequestOptions : CallerOptions
             );
         }
 
-        var bounded = (_specified & (1u << (int)RequestOption.MaxStaleness)) != 0;
+        var bounded = IsSpecified(RequestOption.MaxStaleness);
         return (Consistency, bounded) switch
         {
             (ReadConsistency.Bounded, false) => Problem.Malformed(

@@ -15,7 +15,8 @@ internal readonly record struct RequestTarget(string Path, string Query)
     {
         if (raw.Length > 0 && raw[0] != '/' && raw.IndexOf("://", StringComparison.Ordinal) is > 0 and var scheme)
         {
-            var root = raw.IndexOfAny(['/', '?'], scheme + 3);
+            // Cut off the scheme and the host. A missing path becomes "/".
+            var root = raw.IndexOfAny(['/', '?'], scheme + "://".Length);
             if (root < 0)
             {
                 raw = "/";

@@ -36,6 +36,7 @@ internal sealed class ChunkedBody(Stream body) : Stream
         CancellationToken cancellationToken = default
     )
     {
+        // A chunk of length 0 would end the body.
         if (buffer.IsEmpty)
         {
             return;

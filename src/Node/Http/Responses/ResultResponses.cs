@@ -33,7 +33,7 @@ internal static class ResultResponses
                 written.Existed
             ),
             Result.Transacted transacted => Transact.WriteResponseAsync(call, transacted, view: null),
-            Result.RespondedElsewhere => default,
+            Result.RespondedElsewhere => ValueTask.CompletedTask,
             Result.Deleted deleted => RowResponses.DeletedAsync(call, deleted.Revision),
             Result.Rejected rejected => call.RejectAsync(rejected.Problem),
             Result.Accepted accepted => WriteResponseAsync(call, accepted),
@@ -82,6 +82,7 @@ internal static class ResultResponses
             _ => RespondByFeatureAsync(call, result),
         };
 
+    /// <summary>Offers a result that the core does not know to the features, which define further kinds.</summary>
     private static ValueTask RespondByFeatureAsync(Call call, Result result)
     {
         foreach (var feature in call.Api.Features)
@@ -116,6 +117,7 @@ internal static class ResultResponses
             && Encoding.UTF8.GetString(key).Split('/').Any(MayBeNormalized)
         )
         {
+            // The key is the end of the path. Replace it with its fully escaped form, and keep the query after it.
             var end = call.Target.Path.Length;
             target = target[..(end - call.KeyText.Length)] + PercentEncoding.EncodeSegment(key) + target[end..];
         }
@@ -142,8 +144,9 @@ internal static class ResultResponses
 
     private static ValueTask WriteResponseAsync(Call call, Result.Inserted created)
     {
-        // Nothing in such a key needs an escape.
         RowResponses.SetWritten(call, created.Revision, created.Version);
+
+        // The key was generated, as a UUID or a number, so it needs no escaping in the URL or in JSON.
         call.Response.Headers.Location = $"/v1/tables/{created.Table}/rows/{created.Key}";
         return call.EndJsonAsync(
             $"{{\"revision\":{created.Revision},\"version\":{created.Version},"
@@ -179,6 +182,7 @@ internal static class ResultResponses
     private static ValueTask WriteResponseAsync(Call call, Result.TokenCreated created)
     {
         RowResponses.SetWritten(call, created.Revision, created.Version);
+        // The response may contain the token's secret, which no cache may keep.
         call.Response.Headers.CacheControl = "no-store";
         return call.EndJsonAsync(json =>
         {

@@ -30,13 +30,17 @@ internal static class SlicedResponse
         }
 
         budget.ShrinkTo(0);
-        var hasEnded = HasOutlastedToken(call);
-        while (!hasEnded && await call.PauseAsync(Limit.ReadBytes))
+
+        // While the caller is over its read rate, pause for up to a second at a time, and check its token in between.
+        var isTokenInvalid = HasOutlastedToken(call);
+        while (!isTokenInvalid && await call.PauseAsync(Limit.ReadBytes))
         {
-            hasEnded = HasOutlastedToken(call);
+            isTokenInvalid = HasOutlastedToken(call);
         }
 
-        if (hasEnded ? canEndEarly : await budget.WaitAsync(_maxWait, call.Api.Time, call.Aborted))
+        // Without a valid token, the response continues only to end its page, which needs no memory for more rows.
+        var canContinue = isTokenInvalid ? canEndEarly : await budget.WaitAsync(_maxWait, call.Api.Time, call.Aborted);
+        if (canContinue)
         {
             return true;
         }
@@ -46,7 +50,10 @@ internal static class SlicedResponse
         return false;
     }
 
-    /// <summary>Whether the token of a caller with a limit on its reads has expired or lost its rights.</summary>
+    /// <summary>
+    /// Whether the token of a caller with a limit on its reads has expired or lost its rights. The limit can stretch
+    /// such a caller's response far beyond its token's lifetime.
+    /// </summary>
     public static bool HasOutlastedToken(Call call) =>
         call.Account is not null && call.Caller?.Limits[Limit.ReadBytes] is not null && !call.IsStillAuthorized;
 
@@ -69,18 +76,23 @@ internal static class SlicedResponse
     {
         var body = call.Response.BodyWriter;
         var stall = call.Api.LongestStall;
-        var rejected = call.Api.Budgets.Responses.Rejected;
-        // With the default, that is one more second for each 64 KiB.
+        var rejectedBefore = call.Api.Budgets.Responses.Rejected;
+
+        // The client gets the stall time, plus a sixtieth of it for each 64 KiB. By default that is a minute, plus a
+        // second for each 64 KiB. After that, the timer checks ten times per stall time whether others lack memory.
         var allowedTime = stall * (1 + ((body.UnflushedBytes >> 16) / 60.0));
         var flush = body.FlushAsync();
         await using var timer =
             holdsMemory && !flush.IsCompleted
-                ? call.Api.Time.CreateTimer(_ => AbortIfContended(call, rejected), null, allowedTime, stall / 10)
+                ? call.Api.Time.CreateTimer(_ => AbortIfContended(call, rejectedBefore), null, allowedTime, stall / 10)
                 : null;
         var isClosed = (await flush).IsCompleted;
         return !isClosed && !call.IsAborted && !call.Aborted.IsCancellationRequested;
     }
 
+    /// <summary>
+    /// Disconnects the client if others lack memory for responses, or a reservation was rejected since the flush began.
+    /// </summary>
     private static void AbortIfContended(Call call, long rejectedBefore)
     {
         var pool = call.Api.Budgets.Responses;

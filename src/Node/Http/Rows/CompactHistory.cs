@@ -8,11 +8,12 @@ namespace RaftCluster.Node.Http;
 /// <summary>
 /// <c>POST /v1/compact</c> <c>{"revision":N}</c> or <c>{"olderThan":"1h"}</c>: drops the history below a revision, or
 /// what is older by the leader's clock; never current rows. With <c>"raise":true</c> N may be a revision that has not
-/// happened yet.
+/// happened yet: the current revision then jumps to N. <c>"force":true</c> also drops the history that subscriptions
+/// still need.
 /// </summary>
 internal static class CompactHistory
 {
-    private const string Member = HistoryCompaction.RevisionMember;
+    private const string RevisionMember = HistoryCompaction.RevisionMember;
     private const string Raise = HistoryCompaction.Raise;
     private const string Age = HistoryCompaction.Age;
     private const string Force = HistoryCompaction.Force;
@@ -61,6 +62,7 @@ internal static class CompactHistory
             ? Problem.Malformed(header, $"{header} is about one row; history has no entity tag")
             : null;
 
+    /// <summary>Parses and validates the request's body. The revision is 0 if the body names none.</summary>
     private static Problem? Read(
         JsonElement json,
         out long revision,
@@ -70,8 +72,8 @@ internal static class CompactHistory
     )
     {
         var reader = new ObjectReader(json, inTextOrder: true);
-        revision = reader.Integer(Member, 1, long.MaxValue) ?? 0;
-        age = reader.Parse<TimeSpan?>(Age, ReadAge, null);
+        revision = reader.Integer(RevisionMember, min: 1, max: long.MaxValue) ?? 0;
+        age = reader.Parse<TimeSpan?>(Age, ReadAge, absent: null);
         raises = reader.Flag(Raise);
         isForced = reader.Flag(Force);
         reader.End();

@@ -9,6 +9,7 @@ internal static class DeleteRange
     /// <summary>Handles the request.</summary>
     public static ValueTask RespondAsync(Call call)
     {
+        // Each check returns null if it passes. The first problem skips the remaining checks.
         var problem = TablePath.ReadForWriting(call, out var table);
         byte[]? prefix = null;
         var all = false;
@@ -24,6 +25,8 @@ internal static class DeleteRange
             ),
             _ => null,
         };
+
+        // Condition is the name of the request's If-Match or If-None-Match header, if it has one.
         problem ??= call.Options.Condition is { } header
             ? Problem.Malformed(header, $"{header} is about one row; a range has no entity tag")
             : null;

@@ -5,7 +5,7 @@ using static RaftCluster.Node.Http.OpenApi.Schema;
 
 namespace RaftCluster.Node.Http;
 
-/// <summary>Describes compaction and backups.</summary>
+/// <summary>Describes the endpoints for compaction and backups, for the OpenAPI document.</summary>
 internal static class HistorySpec
 {
     public static EndpointSpec Compact() =>
@@ -13,6 +13,7 @@ internal static class HistorySpec
         {
             Description = "Current rows are never removed.",
             Parameters = RequestHeaders.OfWrites,
+            // The object has 1 to 3 of these members, and no others.
             Body = Body.Json(
                 ObjectOf(
                         Optional("revision", Long.AtLeast(1), "The oldest revision that stays readable."),

@@ -165,6 +165,7 @@ internal static class RangeParameters
     private static Problem? ReadFilters(in QueryParameters query, string table, out ImmutableArray<Where> filters)
     {
         filters = [];
+        // The rows of kv have no columns, so "where" stays unread, and is rejected as an unknown parameter.
         if (!TableNames.HasObjects(table))
         {
             return null;
@@ -187,6 +188,10 @@ internal static class RangeParameters
             : Problem.Malformed("where", $"where is specified more than {MaxFilters} times");
     }
 
+    /// <summary>
+    /// A hash of the query, except its limit. A page token carries it, so that the token is rejected with another query
+    /// or history. The lengths in it keep adjacent texts from running together.
+    /// </summary>
     private static ulong HashOf(
         string table,
         ImmutableArray<Where> filters,

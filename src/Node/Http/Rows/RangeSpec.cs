@@ -9,6 +9,7 @@ namespace RaftCluster.Node.Http;
 /// <summary>Describes the requests for a range of rows.</summary>
 internal static class RangeSpec
 {
+    /// <summary>The query parameters that select the rows to read.</summary>
     private static readonly Parameter[] _selection =
     [
         InQuery("prefix", Text, "Only rows with this key prefix. It can't be combined with start or end."),
@@ -34,6 +35,7 @@ internal static class RangeSpec
         InQuery("order", Words("asc", "desc").Default("asc"), "The order of the rows. Keys are compared bytewise."),
     ];
 
+    /// <summary>The query parameters that select the rows to delete.</summary>
     private static readonly Parameter[] _removal =
     [
         InQuery("prefix", Text, "The prefix of the keys; an empty one needs all=true."),
@@ -50,6 +52,10 @@ internal static class RangeSpec
         ObjectOf(Required("revision", Long), Required("count", Long))
     );
 
+    /// <summary>
+    /// A row of the table <c>kv</c>. <c>Key64</c> adds the field for a key that is not UTF-8. <c>AsText</c> adds a
+    /// field that repeats a large id as a string, because JavaScript would round the number.
+    /// </summary>
     private static readonly Schema _item = Named(
         "Item",
         ObjectOf(
@@ -73,6 +79,7 @@ internal static class RangeSpec
         ObjectOf(Required("revision", Long), Required("items", ArrayOf(_item)), Required("next", Text.OrNull()))
     );
 
+    /// <summary>A row of a table with JSON rows.</summary>
     private static readonly Schema _jsonItem = Named(
         "JsonItem",
         ObjectOf(
@@ -151,6 +158,7 @@ internal static class RangeSpec
             Problems = [TableAbsent, ConflictOpen, NotHome, DiskFull],
         };
 
+    /// <summary>The response to a read: a page of rows, or only their count, or one item per line.</summary>
     private static Response Page(Schema rows, Schema item) =>
         new(
             200,

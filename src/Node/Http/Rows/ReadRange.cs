@@ -23,6 +23,7 @@ internal sealed class ReadRange(RangeQuery rangeQuery) : RowsRead
                 call,
                 new ReadRange(query)
                 {
+                    // A later page is read at the revision of the first, which its page token ("after") carries.
                     Revision = query.After?.Revision ?? query.Revision,
                     RevisionField = query.After is null ? "rev" : "after",
                 }
@@ -38,7 +39,8 @@ internal sealed class ReadRange(RangeQuery rangeQuery) : RowsRead
     {
         if (RequestRouter.Leaderless(call.Api, rangeQuery.Table) is { } leaderless)
         {
-            // The table was created without a leader while this request was on its way.
+            // The table was created without a leader while this request was on its way, so read it from its replicas
+            // instead.
             view.Dispose();
             return ReplicaOptions.OfRead(call, leaderless, n: null, out var options) is { } error
                 ? call.RejectAsync(error)
@@ -81,7 +83,9 @@ internal sealed class ReadRange(RangeQuery rangeQuery) : RowsRead
 
     private async ValueTask StreamAsync(Call call, RangeScan scan, IRowReader view, long revision, bool lines)
     {
+        // The pace gives a long read time slices on separate threads, so that it does not hold up other requests.
         var pace = call.BeginRead();
+        // JSON lines can carry the next page's token only in a header, so it must be found before any row is sent.
         if (lines && rangeQuery.Limit is { } limit)
         {
             string? next = null;
@@ -101,6 +105,7 @@ internal sealed class ReadRange(RangeQuery rangeQuery) : RowsRead
             }
         }
 
+        // The length is not known yet. long.MaxValue asks whether the budget has memory for any long response.
         if (!rangeQuery.KeysOnly && call.RejectIfOverBudget(long.MaxValue) is { } overloaded)
         {
             view.Dispose();
@@ -117,6 +122,7 @@ internal sealed class ReadRange(RangeQuery rangeQuery) : RowsRead
         {
             using (view)
             {
+                // Wait for the next time slice if this one is used up, or if the read already runs on those threads.
                 if (pace.IsLong || pace.IsLate)
                 {
                     await pace.YieldAsync(call.Aborted);
@@ -125,6 +131,7 @@ internal sealed class ReadRange(RangeQuery rangeQuery) : RowsRead
                 slice = await scan.WriteSliceAsync(call, pace, rows, view, revision, slice);
             }
 
+            // Rows with leases were buffered, so that one query finds the remaining times of all their leases.
             if (rows.Leases is { } leases)
             {
                 rows.WritePending(await ReadLeases.TimesAsync(call, leases, revision));
@@ -136,6 +143,7 @@ internal sealed class ReadRange(RangeQuery rangeQuery) : RowsRead
                 break;
             }
 
+            // A page may end before its limit if its body can still get a page token, which needs a last key.
             var canEndEarly = !lines && rangeQuery.Limit is not null && !slice.LastKey.IsEmpty;
             if (!await SlicedResponse.SendAsync(call, budget, canEndEarly))
             {
@@ -144,7 +152,8 @@ internal sealed class ReadRange(RangeQuery rangeQuery) : RowsRead
 
             if (canEndEarly && SlicedResponse.HasOutlastedToken(call))
             {
-                // The client requests the next page with a renewed token, and so makes progress.
+                // The caller's access token has expired or lost its rights during the response. End the page here, so
+                // that the client can request the next one with a renewed access token.
                 slice = slice with
                 {
                     HasMore = true,

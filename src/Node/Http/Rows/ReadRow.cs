@@ -26,7 +26,10 @@ internal sealed class ReadRow(string table, byte[] key) : RowsRead
             : ReadPath.RunAsync(call, new ReadRow(table, key) { Revision = revision });
     }
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Checks that the caller may read the row. A caller that gets the table of tokens without the hashes of passwords
+    /// needs no further right.
+    /// </summary>
     public override Problem? Authorize(RequestContext request, Caller caller) =>
         RequestAccess.HidesPasswords(request, table)
             ? null
@@ -41,6 +44,7 @@ internal sealed class ReadRow(string table, byte[] key) : RowsRead
             if (problem is not null)
             {
                 var rejection = call.RejectAsync(problem);
+                // A shared row that reads as absent may still have concurrent versions, which the 404 reports.
                 SetConflicts(call, row is null ? conflicts : 0);
                 return rejection;
             }
@@ -67,6 +71,7 @@ internal sealed class ReadRow(string table, byte[] key) : RowsRead
         }
     }
 
+    /// <summary>Responds with a row that is on a lease, and adds the lease's id and remaining milliseconds.</summary>
     private static async ValueTask WriteLeasedAsync(Call call, Row row, Table table, long revision)
     {
         var times = await ReadLeases.TimesAsync(call, [row.Lease], row.Revision);
@@ -89,7 +94,9 @@ internal sealed class ReadRow(string table, byte[] key) : RowsRead
 
     private static void WriteResponse(Call call, Row row, Table table, long revision)
     {
-        // Rows are formatted by their table's newest definition, so a client's copy from before that may differ.
+        // If the client has this revision of the row already, the status is 304, without a body. But rows are formatted
+        // by their table's newest definition, so that must not happen if the definition is newer than the row. An
+        // opaque table (kv) has no formatting.
         var isUnchanged = Conditional.SetHeaders(
             call,
             row.Revision,
@@ -104,6 +111,7 @@ internal sealed class ReadRow(string table, byte[] key) : RowsRead
 
         var value = new RowForm(table) { HidesPasswords = RequestAccess.HidesPasswords(call, table.Name) }.ValueOf(row);
         var headers = call.Response.Headers;
+        // Check returns an error for a stored type that is not valid in a header.
         headers.ContentType =
             row.ContentType is { } type && MediaTypes.Check(type) is null ? type : "application/octet-stream";
         headers.ContentLength = value.Length;

@@ -12,11 +12,14 @@ internal static class RowResponses
     /// <param name="revision">The revision that wrote it.</param>
     /// <param name="version">How often it was written.</param>
     /// <param name="lease">The lease it is on; 0 for none.</param>
-    /// <param name="existed">Whether the resource existed before its first write.</param>
+    /// <param name="existed">
+    /// Whether the resource existed although its version is 1, as the table <c>kv</c> does before its first definition.
+    /// The status is then 200.
+    /// </param>
     public static ValueTask WrittenAsync(Call call, long revision, long version, long lease = 0, bool existed = false)
     {
         SetWritten(call, revision, version, existed);
-        // Most requests end here, so no string is made. Three numbers of 19 digits fit.
+        // This is the most frequent response, so it is formatted on the stack. Three numbers of 19 digits fit.
         Span<byte> body = stackalloc byte[96];
         _ = Utf8.TryWrite(
             body,

@@ -8,7 +8,11 @@ using static RaftCluster.Node.Http.OpenApi.Schema;
 
 namespace RaftCluster.Node.Http;
 
-/// <summary>Describes the requests for one row.</summary>
+/// <summary>
+/// Describes the requests for one row, for the OpenAPI document. The methods whose names end in <c>InTable</c> are for
+/// the rows of any table, and the others for <c>/v1/kv/{key}</c>. In a response, the arguments after the body, such as
+/// <c>ETag</c>, are its headers.
+/// </summary>
 internal static class RowSpec
 {
     private static readonly Parameter _key = InPath(
@@ -300,6 +304,12 @@ internal static class RowSpec
             Problems = [TableAbsent, Absent, TableConflict, DiskFull],
         };
 
+    /// <summary>
+    /// The response 202, which has two meanings: only the leader has the write so far, or a sloppy write has reached
+    /// fewer replicas than its quorum.
+    /// </summary>
+    /// <param name="sloppy">The body in the second case.</param>
+    /// <param name="headers">The endpoint's additional headers.</param>
     private static Response AcceptedOr(Schema sloppy, params Header[] headers) =>
         new(
             202,

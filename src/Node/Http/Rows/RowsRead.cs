@@ -4,7 +4,8 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Http;
 
 /// <summary>
-/// A read that writes rows from the view straight into the HTTP response, without building a <see cref="Result"/>.
+/// A read that writes rows from a view (a snapshot of the store) straight into the HTTP response, without building a
+/// <see cref="Result"/>.
 /// </summary>
 internal abstract class RowsRead : GatedRead
 {
@@ -12,10 +13,10 @@ internal abstract class RowsRead : GatedRead
     public sealed override ValueTask RespondAsync(RequestContext request, IRowReader view) =>
         WriteResponseAsync((Call)request, view);
 
-    /// <summary>Writes the response from a view that was taken after the gate opened, and disposes the view.</summary>
+    /// <summary>Writes the response, and disposes the view. The view is as fresh as the request requires.</summary>
     public abstract ValueTask WriteResponseAsync(Call call, IRowReader view);
 
-    /// <summary>Reads the parameter <c>rev</c>.</summary>
+    /// <summary>Reads the parameter <c>rev</c>; the revision is null without it. Returns the error, or null.</summary>
     public static Problem? ReadRevision(in QueryParameters query, out long? revision)
     {
         revision = null;
@@ -24,7 +25,7 @@ internal abstract class RowsRead : GatedRead
             return null;
         }
 
-        var number = Numbers.Read(text, 1, long.MaxValue);
+        var number = Numbers.Read(text, min: 1, max: long.MaxValue);
         revision = number;
         return number is null ? Problem.Malformed("rev", "rev is not a revision: an integer from 1 is expected") : null;
     }

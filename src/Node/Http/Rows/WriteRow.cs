@@ -10,7 +10,10 @@ internal static class WriteRow
 {
     private static readonly string[] _leaseParameters = ["ttl", "lease"];
 
-    /// <summary>Writes a row: the body is its value.</summary>
+    /// <summary>
+    /// Writes a row: the body is its value. The flag <c>import</c> marks a row from an export, which may be larger than
+    /// usual.
+    /// </summary>
     public static ValueTask PutAsync(Call call)
     {
         var problem = TablePath.ReadForWriting(call, out var table);
@@ -98,6 +101,7 @@ internal static class WriteRow
         return WritePath.RunAsync(call, TableRowDelete.Of(table, key, call.Options.When), body: default);
     }
 
+    /// <summary>Puts a row of <c>kv</c>, whose value is any bytes. The rows of other tables are JSON objects.</summary>
     private static async ValueTask PutValueAsync(Call call, string table, byte[] key, LeaseChoice lease, bool isImport)
     {
         var (problem, value) = await ReadValueAsync(call, isImport);
@@ -108,7 +112,8 @@ internal static class WriteRow
         }
 
         var type = call.Request.ContentType;
-        // These puts are encoded later or differently, so they need their own copy of the value.
+        // A put with a lease is encoded differently. An untyped put (curl labels every body as a form) is encoded
+        // later, when the type of the existing row is known, which it keeps. So both need their own copy of the value.
         if (lease != default || type == UntypedPut.Form)
         {
             var copy = value.ToArray();
@@ -185,6 +190,10 @@ internal static class WriteRow
         }
     }
 
+    /// <summary>
+    /// Checks the media type, and reads the body. The bytes stay in the request's pipe, so the caller must call
+    /// <c>AdvanceTo</c> when it has copied them.
+    /// </summary>
     private static ValueTask<(Problem? Problem, ReadOnlySequence<byte> Body)> ReadValueAsync(
         Call call,
         bool isImport
@@ -203,6 +212,7 @@ internal static class WriteRow
                     + "with a ttl"
             );
 
+    /// <summary>Reads the lease, and then rejects any query parameter that is left over. So call it last.</summary>
     private static Problem? ReadLease(Call call, out LeaseChoice lease) =>
         TakeLease(call, out lease) ?? call.Query.RejectUnknown(_leaseParameters);
 
@@ -226,12 +236,13 @@ internal static class WriteRow
         if (ttl is not null)
         {
             var problem = LeaseChecks.ReadRowTtl(ttl, out var milliseconds);
-            lease = new LeaseChoice(0, milliseconds);
+            lease = new LeaseChoice(Id: 0, TtlMs: milliseconds);
             return problem;
         }
 
-        var number = id is null ? 0 : Numbers.Read(id, 1, long.MaxValue);
-        lease = new LeaseChoice(number ?? 0, 0);
+        // The number is 0 for no lease, and null for a malformed id.
+        var number = id is null ? 0 : Numbers.Read(id, min: 1, max: long.MaxValue);
+        lease = new LeaseChoice(Id: number ?? 0, TtlMs: 0);
         return number is null
             ? Problem.Malformed("lease", "lease is not a lease: an integer from 1 is expected")
             : null;

@@ -4,7 +4,9 @@ using RaftCluster.Node.Consensus;
 
 namespace RaftCluster.Node.Http.SignIn;
 
-/// <summary>Handles the requests at <c>/v1/issuers</c>.</summary>
+/// <summary>
+/// Handles the requests at <c>/v1/issuers</c>. An issuer is an identity provider whose JWTs the cluster accepts.
+/// </summary>
 internal static class IssuerEndpoint
 {
     /// <summary>The prefix of the paths that name an issuer.</summary>
@@ -19,7 +21,10 @@ internal static class IssuerEndpoint
     public static bool IsRefresh(string path) =>
         path.AsSpan(Root.Length).EndsWith(RefreshSuffix, StringComparison.Ordinal);
 
-    /// <summary>The target by which a follower reports an unknown key to the leader.</summary>
+    /// <summary>
+    /// The path and query that a follower requests when a JWT names an unknown key, so that the leader fetches the
+    /// issuer's keys again. It is throttled, because anybody can send such a JWT.
+    /// </summary>
     public static string ThrottledRefreshOf(string name) => $"{Root}{name}{RefreshSuffix}?throttled=true";
 
     public static ValueTask ListAsync(Call call) =>
@@ -35,6 +40,7 @@ internal static class IssuerEndpoint
             ? call.RejectAsync(problem)
             : WritePath.RunAsync(call, new IssuerDeletion(name), body: default);
 
+    /// <summary>Makes the leader fetch an issuer's public keys again.</summary>
     public static ValueTask RefreshAsync(Call call)
     {
         var flagProblem = call.Query.TakeFlag("throttled", out var isThrottled);
@@ -46,6 +52,10 @@ internal static class IssuerEndpoint
             );
     }
 
+    /// <summary>
+    /// Defines an issuer. A caller whose token expires may not, because it could sign JWTs that outlive it. A
+    /// definition that can never have a usable key is rejected too.
+    /// </summary>
     public static async ValueTask PutAsync(Call call)
     {
         if ((ReadName(call, out var name) ?? CheckOptions(call) ?? IssuerWrite.CheckCaller(call.Caller)) is { } early)

@@ -8,7 +8,9 @@ using static RaftCluster.Node.Http.OpenApi.Schema;
 
 namespace RaftCluster.Node.Http.SignIn;
 
-/// <summary>Describes <c>/v1/issuers</c>.</summary>
+/// <summary>
+/// Describes <c>/v1/issuers</c>, the identity providers whose JWTs the cluster accepts, for the OpenAPI document.
+/// </summary>
 internal static class IssuerSpec
 {
     private static readonly Parameter _name = InPath("name", Identifier, "The issuer's name.");
@@ -31,6 +33,7 @@ internal static class IssuerSpec
             .Closed()
     );
 
+    // The fields that an operator specifies. Responses repeat them, and add the state of the keys.
     private static readonly Field[] _specified =
     [
         Required("issuer", Text, "What iss must equal."),
@@ -60,6 +63,7 @@ internal static class IssuerSpec
     public static EndpointSpec List() =>
         new("listIssuers", "All issuers of JWTs.")
         {
+            // The operation id of the HEAD request that goes with this GET.
             HeadId = "headListIssuers",
             Parameters = RequestHeaders.OfReads,
             Responses =

@@ -20,7 +20,7 @@ internal static class WhoAmI
             return call.RejectAsync(problem);
         }
 
-        // The caller of a GET has only its rights to read.
+        // In a GET, call.Caller has been reduced to its rights to read. So look it up again, to list all its rights.
         var credentials = HttpCredentials.Of(call.Request, call.Api.Options.Security);
         var caller = call.Api.Authenticator?.Find(credentials) ?? call.Caller ?? _anyone;
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
@@ -65,6 +65,10 @@ internal static class WhoAmI
             Required("ignored", ArrayOf(Text), "The values of a JWT's claims that gave no scope, each with the reason.")
         );
 
+    /// <summary>
+    /// Writes up to three items. A JWT can have different scopes (tables or key prefixes) for writing and for reading,
+    /// and the right to monitor besides.
+    /// </summary>
     private static void WriteRights(Utf8JsonWriter json, Caller caller)
     {
         var writer = caller.AsWriter();
@@ -75,16 +79,20 @@ internal static class WhoAmI
             WriteRight(json, writer.Right, writer.On);
         }
 
+        // Writing includes reading, so list only the readable scopes that the item above does not cover.
         var onlyRead = reader.On.Where(scope => !writes || !writer.Covers(scope)).ToList();
-        if (reader.Right is > Right.None and < Right.Write && (!reader.IsLimited || onlyRead.Count > 0))
+        var hasRightBelowWrite = reader.Right is > Right.None and < Right.Write;
+        if (hasRightBelowWrite && (!reader.IsLimited || onlyRead.Count > 0))
         {
             WriteRight(json, reader.Right, onlyRead);
         }
 
-        // A limited JWT may monitor only by a rule of that role.
-        if (reader is { RuleNotes.WhyNoRights: null, IsLimited: true } && !reader.Without.HasFlag(Capability.Monitor))
+        // A JWT that is limited to scopes may monitor only if a rule for all rows allows that, so it is listed
+        // separately. Only JWTs have RuleNotes.
+        var isLimitedJwtWithRights = reader is { RuleNotes.WhyNoRights: null, IsLimited: true };
+        if (isLimitedJwtWithRights && !reader.Without.HasFlag(Capability.Monitor))
         {
-            WriteRight(json, Right.Monitor, []);
+            WriteRight(json, Right.Monitor, on: []);
         }
     }
 

@@ -31,14 +31,19 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
             _ => $"/v1/tables/{row.Table}/rows/{PercentEncoding.EncodeSegment(row.Key)}",
         };
 
-    /// <inheritdoc/>
+    /// <summary>The local lease that a request for a single row names; 0 for none.</summary>
     public long Lease => row is null ? 0 : EarlyRejection.LeaseNamed(call);
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Sends the request to a site. The condition and the lease (0 for none) use that site's revisions and lease ids.
+    /// </summary>
     public ValueTask<HomeReply> SendAsync(SiteRow site, Precondition when, Deadline deadline, long lease = 0) =>
         ExchangeAsync(site, call.Method, Path + Query(lease), HeadersFor(site, when), deadline);
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Queries a site for the row's revision there, and optionally for the id of its version, which only a read with
+    /// <c>conflicts=true</c> returns.
+    /// </summary>
     public ValueTask<HomeReply> QueryRowAsync(SiteRow site, bool withVersion, Deadline deadline) =>
         withVersion
             ? ExchangeAsync(site, HttpMethods.Get, $"{Path}?conflicts=true", [], deadline, readsVersion: true)
@@ -47,20 +52,27 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
     /// <inheritdoc/>
     public ValueTask RespondLocallyAsync() => serveLocally();
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Relays a site's response to the client. Its entity tag is left out, because that site's revisions mean nothing
+    /// here.
+    /// </summary>
     public ValueTask RelayAsync(HomeReply reply)
     {
         var response = (HomeResponse)reply;
         call.SetHeaders(response.Status, call.Api.Store.Applied.Revision);
         var headers = call.Response.Headers;
         headers.ContentType = response.ContentType;
+        // The body comes from another cluster, so a browser must not run it as a page of this one.
         headers.XContentTypeOptions = "nosniff";
         headers.ContentSecurityPolicy = "sandbox";
         headers[HeaderNames.Conflicts] = response.Conflicts;
         return call.EndAsync(response.Body);
     }
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Responds to a write that has been replicated back to this site: with the home's response, but the local
+    /// <paramref name="revision"/> and the version of the local <paramref name="row"/>.
+    /// </summary>
     public ValueTask RespondToWriteAsync(HomeReply reply, long revision, Row? row)
     {
         var response = (HomeResponse)reply;
@@ -119,6 +131,7 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
             return new HomeReply(HomeOutcome.Unsent, "to which this restored site does not talk yet");
         }
 
+        // The texts of these replies continue an error message, after the name of the site.
         var why = "it does not respond in time";
         var client = call.Api.Sites!.Client;
         var isWrite = !HttpMethods.IsGet(method) && !HttpMethods.IsHead(method);
@@ -198,20 +211,24 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
         ];
         if (when.Kind != PreconditionKind.None)
         {
+            // The condition has been translated for the home: it names one revision there, or none.
             var tag = when.Kind == PreconditionKind.RevisionIn ? Call.ETag(when.Revisions[0]) : "*";
             headers.Add((when.Kind == PreconditionKind.Absent ? HeaderNames.IfNoneMatch : HeaderNames.IfMatch, tag));
         }
 
-        // The home sees one token for all callers of this site, so the key must identify the caller.
-        var key = call.Options.IdempotencyKey is { } specified ? Proposals.KeyOf(call, specified, 0)?.Key : null;
+        // The home sees one token for all callers of this site, so the idempotency key must identify the caller. KeyOf
+        // adds that. Only its name is used here, so it needs no hash.
+        var key = call.Options.IdempotencyKey is { } specified ? Proposals.KeyOf(call, specified, hash: 0)?.Key : null;
         if (key is not null)
         {
             headers.Add((HeaderNames.IdempotencyKey, key));
         }
 
+        // A site that accepts only the first page format runs a release that does not know this header.
         if (site.Format >= PageFormats.Second)
         {
-            // Each attempt may translate the tags differently. The hash shows that it is still the same request.
+            // Each attempt may translate If-Match to another revision of the home. The hash of the client's own request
+            // shows the home that a retry is still the same request.
             var hash = key is not null && !call.Options.When.Revisions.IsEmpty ? $" {call.HashOf(body)}" : "";
             headers.Add((HeaderNames.FromSite, RequestRouter.LocalSiteOf(call.Api) + hash));
         }

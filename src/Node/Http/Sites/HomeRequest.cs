@@ -21,6 +21,7 @@ internal static class HomeRequest
     {
         response = default;
         byte[] key = [];
+        // Read and ReadKey return an error. An invalid request is left to the local handler, which rejects it.
         if (!RequestRouter.MayRouteToHome(call) || TablePath.Read(call, out var table) is not null)
         {
             return false;
@@ -30,13 +31,14 @@ internal static class HomeRequest
         var isForOneRow =
             call.KeyText.Length > 0 ? Routes.ReadKey(call, out key) is null : HttpMethods.IsPost(call.Method);
 
-        // A revision only has a meaning in this cluster.
+        // A read at a revision is served here, because revisions differ between sites.
         if (!isForOneRow || (!call.IsWrite && call.Query.Has("rev")))
         {
             return false;
         }
 
-        // If this site is the home, only the retry of a write that was sent to a former home needs more.
+        // Serve it locally if the row has no home, or this site is its home. The exception is the retry of a write that
+        // was sent to a former home, which may have applied it.
         if (
             RequestRouter.HomeOf(call, table, key) is not { } route
             || (route.IsLocal && !HomeIdempotencyKeys.WasSent(call))
@@ -81,6 +83,7 @@ internal static class HomeRequest
 
     private static ValueTask SendBatchAsync(Call call, HomeRoute route, BatchItem[] items, byte[] body)
     {
+        // The keys are null if no item has an idempotency key. A limited caller is one that may use only some rows.
         var keys = HomeIdempotencyKeys.Of(call, items, body);
         var sent =
             keys is not null && call.Caller is { IsLimited: true } caller ? WithCallerScopedKeys(body, caller) : body;
@@ -90,11 +93,14 @@ internal static class HomeRequest
 
     private static async ValueTask RespondAsync(Call call, HomeRoute route, Handler serveLocally)
     {
+        // The home sees only this site's token, so the caller's rights are checked here.
         var problem = RequestAccess.CheckKeys(
             call,
             StateMachine.TouchedKeys.Row(route.Table, route.Key, call.MayChange)
         );
-        // Only a PUT that names a valid lease can have it translated to the home's lease.
+
+        // Lease ids differ between sites. If the home is another site, only a PUT with a valid lease id (not 0) can
+        // have it translated to the home's lease.
         if (
             problem is null
             && route.Site is { } site

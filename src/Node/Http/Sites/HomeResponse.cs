@@ -20,11 +20,13 @@ internal sealed record HomeResponse(int Status, byte[] Body, HomeOutcome Outcome
 
     public string? Location { get; private init; }
 
+    /// <summary>The header with the number of the row's other concurrent versions; null if it is missing.</summary>
     public string? Conflicts { get; private init; }
 
     /// <summary>The body of a successful write; otherwise null.</summary>
     public JsonObject? Json { get; private init; }
 
+    /// <summary>Classifies a response by its status and its error code, and reads its headers.</summary>
     public static HomeResponse Of(HttpResponseMessage response, byte[] body)
     {
         var type = response.Content.Headers.ContentType;
@@ -37,9 +39,11 @@ internal sealed record HomeResponse(int Status, byte[] Body, HomeOutcome Outcome
             >= HttpStatusCode.InternalServerError => HomeOutcome.Unavailable,
             _ => HomeOutcome.Other,
         };
+
+        // The entity tag is the row's revision at that site. Tag and Lease are 0 for none.
         var tag =
             outcome == HomeOutcome.Done
-                ? Numbers.Read(response.Headers.ETag?.Tag.Trim('"') ?? "", 1, long.MaxValue)
+                ? Numbers.Read(response.Headers.ETag?.Tag.Trim('"') ?? "", min: 1, max: long.MaxValue)
                 : null;
         return new HomeResponse(
             (int)response.StatusCode,
@@ -55,14 +59,15 @@ internal sealed record HomeResponse(int Status, byte[] Body, HomeOutcome Outcome
                 : null,
             Tag = tag ?? 0,
             Lease = response.Headers.TryGetValues(HeaderNames.Lease, out var lease)
-                ? Numbers.Read(lease.First(), 1, long.MaxValue) ?? 0
+                ? Numbers.Read(lease.First(), min: 1, max: long.MaxValue) ?? 0
                 : 0,
             IsReplayed = response.Headers.Contains(HeaderNames.Replayed),
         };
     }
 
     /// <summary>
-    /// Lists a response object, its items and their results, each with its own revision or else that of its parent.
+    /// Lists a response object with everything nested in it: the items of a batch, and the results of a transaction.
+    /// Each comes with its own revision, or else that of its parent.
     /// </summary>
     public static IEnumerable<(JsonObject Part, long Revision)> FlattenResults(JsonObject part, long revision = 0)
     {
@@ -104,7 +109,9 @@ internal sealed record HomeResponse(int Status, byte[] Body, HomeOutcome Outcome
         };
     }
 
-    /// <summary>Adds the id of the row's newest version.</summary>
+    /// <summary>
+    /// Adds the id of the row's newest version, from a response to a read with <c>?conflicts=true</c>.
+    /// </summary>
     public HomeReply WithVersionId() =>
         Outcome == HomeOutcome.Done ? this with { Version = (string?)Parse(Body)?["versions"]?[0]?["id"] } : this;
 
@@ -120,6 +127,7 @@ internal sealed record HomeResponse(int Status, byte[] Body, HomeOutcome Outcome
     {
         try
         {
+            // A response wraps rows that may have the maximum depth themselves, so it needs a higher limit.
             return JsonNode.Parse(
                     body,
                     documentOptions: new() { MaxDepth = 2 * Core.Tables.StrictJson.Options.MaxDepth }

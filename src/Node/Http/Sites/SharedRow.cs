@@ -6,7 +6,10 @@ namespace RaftCluster.Node.Http.Sites;
 /// <summary>The HTTP handlers that read the versions of a shared table's row, and resolve its conflict.</summary>
 internal static class SharedRow
 {
-    /// <summary>Serves a request that is about the versions of a row.</summary>
+    /// <summary>
+    /// Serves a request that is about the versions of a row: a read with <c>?conflicts=true</c>, or a write whose
+    /// header <c>Raft-Resolve</c> has the context of the versions that it replaces.
+    /// </summary>
     public static ValueTask RespondAsync(Call call, Table table)
     {
         if (!call.IsWrite)
@@ -28,10 +31,12 @@ internal static class SharedRow
     {
         var problem = Routes.ReadKey(call, out var key) ?? call.Query.RejectUnknown();
         var removes = HttpMethods.IsDelete(call.Method);
-        problem ??=
-            removes || HttpMethods.IsPut(call.Method)
-                ? null
-                : Problem.Malformed(HeaderNames.Resolve, "Raft-Resolve goes with PUT and DELETE");
+        if (problem is null && !removes && !HttpMethods.IsPut(call.Method))
+        {
+            problem = Problem.Malformed(HeaderNames.Resolve, "Raft-Resolve goes with PUT and DELETE");
+        }
+
+        // A delete has no body. Its null value makes the resolution remove the row.
         JsonRequest? request = null;
         if (problem is null && !removes)
         {
@@ -60,6 +65,7 @@ internal static class SharedRow
         var problem = call.Query.TakeFlag("conflicts", out var wantsVersions);
         if (problem is null && !wantsVersions)
         {
+            // With conflicts=false it is an ordinary read.
             return ReadRow.RespondAsync(call);
         }
 

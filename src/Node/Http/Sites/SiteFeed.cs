@@ -10,10 +10,13 @@ namespace RaftCluster.Node.Http.Sites;
 /// <summary>
 /// <c>GET /v1/sites/{name}/changes</c>: the site of this name pulls changes from this one. <c>from=REVISION</c> follows
 /// the change log, and waits for changes as long as <c>wait</c> allows.
-/// <c>copy=TABLE&amp;at=REVISION&amp;after=POSITION</c> reads a table page by page.
+/// <c>copy=TABLE&amp;at=REVISION&amp;after=POSITION</c> reads a table page by page, and with <c>digest</c> returns only
+/// a hash of each page's rows. <c>id</c> and <c>lineage</c> identify the requesting site.
 /// </summary>
 internal static class SiteFeed
 {
+    private const int MaxPositionLength = 2048;
+
     /// <summary>Serves the request.</summary>
     public static ValueTask RespondAsync(Call call)
     {
@@ -38,7 +41,7 @@ internal static class SiteFeed
                 $"the name of a shared table: {TableNames.Form}"
             )
             ?? Require(
-                after.Length < 2048 && Base64.IsValid(after),
+                after.Length < MaxPositionLength && Base64.IsValid(after),
                 "after",
                 "the position at which the page before ended, in base64"
             );
@@ -57,7 +60,8 @@ internal static class SiteFeed
     }
 
     /// <summary>
-    /// Reads the page format and the id of the table list from <c>Accept</c>. Older sites send neither.
+    /// Reads two parameters of <c>Accept</c>: the newest page format that the other site accepts, and the id of the
+    /// list of shared tables that it has cached, which then need not be sent again. Older sites send neither.
     /// </summary>
     private static (byte Format, ulong? List) AcceptedBy(Call call)
     {
@@ -75,6 +79,7 @@ internal static class SiteFeed
     private static Problem? Require(bool holds, string parameter, string form) =>
         holds ? null : Problem.Malformed(parameter, $"{parameter} is {form}");
 
+    /// <summary>Sends a page. <c>Rest</c> has the further chunks of a long transaction, or is null.</summary>
     public static ValueTask WriteResponseAsync(Call call, Result.SitePageRead read)
     {
         call.SetHeaders(StatusCodes.Status200OK, read.Page.Head.Revision);
@@ -86,7 +91,8 @@ internal static class SiteFeed
 
     private static async ValueTask SendInChunksAsync(Call call, byte[] first, IEnumerable<ReadOnlyMemory<byte>> rest)
     {
-        // The first chunk stays in memory, and each further one is held by both its reader and the server.
+        // Reserve for three chunks. The first stays in memory, and each further one is held twice: as it was read, and
+        // in the server's output buffer.
         if (call.ReserveResponseOrReject(3L * first.Length) is { } rejection)
         {
             await call.RejectAsync(rejection);
@@ -105,6 +111,8 @@ internal static class SiteFeed
             {
                 call.ReserveResponse(first.Length + (2L * chunk.Length));
                 call.Response.BodyWriter.Write(chunk.Span);
+
+                // The flush fails if the other site has gone, or reads too slowly.
                 if (!await SlicedResponse.FlushAsync(call, holdsMemory: true))
                 {
                     call.Abort();

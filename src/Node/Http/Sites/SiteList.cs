@@ -43,6 +43,8 @@ internal static class SiteList
 
     private static SiteBody ToBody(SiteStatus site, TimeProvider time)
     {
+        // row is what this cluster stores about the site, with an Id of 0 until the first contact. link is the leader's
+        // live state of its link.
         var (row, link, backlog, tables, rejected) = site;
         return new(
             row.Name,
@@ -67,11 +69,12 @@ internal static class SiteList
             Comparison: new SiteComparisonBody(
                 row.Round,
                 link.RemoteRound,
-                // The rows that differ at either site. Those that a running comparison has repaired count until it
-                // ends.
+                // The rows that differ at either site. Here: those that a running comparison has repaired, which count
+                // until it ends, and those that it or the last one has left. There: those that its last one has left.
                 Differing: (link.Comparing?.Repaired ?? 0)
                     + Math.Max(link.Comparing?.Left ?? 0, row.Compared?.Left ?? 0)
                     + (link.RemoteComparison?.Left ?? 0),
+                // Sites compare rows from the second page format on.
                 IsMutual: row.Format >= PageFormats.Second,
                 Here: ToBody(row.Compared),
                 There: ToBody(link.RemoteComparison)
@@ -79,6 +82,7 @@ internal static class SiteList
         );
     }
 
+    /// <summary>Null if no comparison has ended. Round 0 is only the result of the initial copy.</summary>
     private static ComparedRowsBody? ToBody(ComparedRows? found) =>
         found is { Round: > 0 }
             ? new ComparedRowsBody(

@@ -34,6 +34,7 @@ internal static class SitePut
                 problem = Rejections.OfInput(fault);
             }
 
+            // With "own" the list of URLs is empty, which makes SiteWrite name this cluster.
             Write write = joined is null ? new SiteWrite(name, urls) : new TableJoin(name, joined);
             await (problem is not null ? call.RejectAsync(problem) : WritePath.RunAsync(call, write, request!.Body));
         }
@@ -60,7 +61,7 @@ internal static class SitePut
             reader.Fail("join", $"is the name of a table: {TableNames.Form}");
         }
 
-        urls = reader.Parse("urls", ReadUrls, urls);
+        urls = reader.Parse("urls", ReadUrls, absent: urls);
         reader.End();
         return reader.Fault;
     }

@@ -13,6 +13,9 @@ internal static class SiteSpec
 {
     private static readonly Parameter _name = InPath("name", Identifier, "The name of the other cluster.");
 
+    /// <summary>
+    /// The body of a PUT has one of three forms. Each is closed, which means that it allows no other members.
+    /// </summary>
     private static readonly Schema _newSite = Named(
         "NewSite",
         OneOf(

@@ -11,6 +11,7 @@ internal static class ReadTable
     {
         var problem = TablePath.Read(call, out var table);
         long? revision = null;
+        // ?rev=N reads the definition as of that revision. Any other parameter is rejected.
         problem ??= RowsRead.ReadRevision(in call.Query, out revision) ?? call.Query.RejectUnknown("rev");
         return problem is not null
             ? call.RejectAsync(problem)
@@ -24,8 +25,10 @@ internal static class ReadTable
 
     private static ValueTask WriteResponseAsync(Call call, Table found, long revision)
     {
-        if (Conditional.SetHeaders(call, found.Revision, found.Version, revision))
+        var isNotModified = Conditional.SetHeaders(call, changedAt: found.Revision, found.Version, revision);
+        if (isNotModified)
         {
+            // The client's entity tag is current, so the response is a 304 without a body.
             return default;
         }
 

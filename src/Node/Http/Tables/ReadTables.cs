@@ -13,7 +13,9 @@ internal static class ReadTables
             RowsRead.ReadRevision(in call.Query, out var revision)
             ?? call.Query.RejectUnknown("rev")
             ?? (
-                call.Options.Condition is { } header
+                // A conditional header, such as If-Match.
+                call.Options.Condition
+                    is { } header
                     ? Problem.Malformed(header, $"{header} is about one table; a list has no entity tag")
                     : null
             );
@@ -25,11 +27,13 @@ internal static class ReadTables
     public static ValueTask WriteResponseAsync(Call call, Result.TablesListed tables)
     {
         call.SetHeaders(StatusCodes.Status200OK, tables.Revision);
-        // Table.Bytes has an allowance beyond the definition's text, which covers the numbers of its item.
+        // The last argument estimates the response's length, to reserve memory. Table.Bytes is more than the length of
+        // the definition's text, and so also covers the numbers that are written with it.
         return LongResponse.EndAsync(call, Write, tables.Items.Sum(static item => item.Table.Bytes));
 
         void Write(Utf8JsonWriter json)
         {
+            // The revision at which the tables were read. With "rev" it may be older than the one in the headers.
             json.WriteNumber("revision", tables.At);
             json.WriteStartArray("items");
             foreach (var (table, size) in tables.Items)

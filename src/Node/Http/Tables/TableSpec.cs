@@ -9,7 +9,7 @@ using static RaftCluster.Node.Http.OpenApi.Schema;
 
 namespace RaftCluster.Node.Http;
 
-/// <summary>Describes the requests for definitions of tables.</summary>
+/// <summary>Describes the endpoints for table definitions. The OpenAPI document is generated from it.</summary>
 internal static class TableSpec
 {
     private static readonly Schema _column = Named(

@@ -36,6 +36,7 @@ internal static class TableWriter
             json.WriteNumber("bytes", knownSize.Bytes);
         }
 
+        // The revision is 0 for a built-in table that has no stored definition.
         if (table.Revision > 0)
         {
             json.WriteNumber("revision", table.Revision);

@@ -14,6 +14,7 @@ internal static class WriteTable
     /// <summary>Creates a table, or changes its definition.</summary>
     public static async ValueTask PutAsync(Call call)
     {
+        // With force, this site overrules a permanently lost one, for example to take over the rows whose home it was.
         var isForced = false;
         var problem =
             TablePath.ReadForWriting(call, out var table)
@@ -40,8 +41,8 @@ internal static class WriteTable
                 return;
             }
 
-            // Requests for such rows use this node's definition without consulting a leader, so it must be applied here
-            // first.
+            // Requests for a table without a leader use this node's definition without consulting the leader. So the
+            // response waits until this node has applied it, or the client's next request could miss it.
             call.AwaitsLocalApply = specified.Definition.Leaderless is not null;
             await WritePath.RunAsync(call, new TablePut(table, specified, isForced), request.Body);
         }
@@ -55,6 +56,7 @@ internal static class WriteTable
         {
             json.WriteNumber("revision", defined.Revision);
             json.WriteNumber("version", defined.Version);
+            // "kept" lists the settings that the table keeps although the request omitted them.
             WriteList(json, "kept", defined.Notes.Kept);
             WriteList(json, "warnings", defined.Notes.Warnings);
         });

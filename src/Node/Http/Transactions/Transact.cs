@@ -41,6 +41,7 @@ internal static class Transact
                 problem = Rejections.OfInput(fault);
             }
 
+            // Check the caller's rate limits, and whether there is memory for the rows that it may read.
             problem ??= call.AdmitTransaction(input!, request!.Body.Length);
             problem ??= input!.HasReads ? Rejections.OfWaitingRows(call.Api) : null;
             if (problem is not null)
@@ -49,14 +50,17 @@ internal static class Transact
             }
             else if (TransactionQuery.AppliesTo(call, input!))
             {
+                // It only reads, so it is served from a view, without a log entry.
                 await TransactionRead.RespondAsync(call, input!, request!.Body);
             }
             else if (ReplicaTransaction.TableOf(call, input!) is { } table)
             {
+                // It only adds to sums in one row of a table without a leader.
                 await RunLeaderlessAsync(call, table, input!, request!.Body);
             }
             else
             {
+                // The usual case: it goes through the log, here or at the home site of its rows.
                 await HomeRequest.TransactAsync(call, input!, request!.Body);
             }
         }
@@ -68,7 +72,7 @@ internal static class Transact
     /// <param name="view">The view that it was read from; null when it went through the log.</param>
     public static ValueTask WriteResponseAsync(Call call, Result.Transacted result, IRowReader? view)
     {
-        // A read from a view has charged all that it scanned.
+        // Charge the rows to the caller's read limit. A read from a view has already charged all that it scanned.
         call.Account?.Charge(Limit.ReadBytes, view is null ? BytesOf(result) : 0);
         return view is null && call.Api.Budgets.Responses.IsFull && BytesOf(result) > MemoryBudget.MaxSmallSize
             ? WriteWhenMemoryIsFreeAsync(call, result)
@@ -109,6 +113,8 @@ internal static class Transact
         var response = TransactionResults.Format(call.Api, result, view);
         call.SetHeaders(StatusCodes.Status200OK, result.Outcome.Revision);
         call.Response.ContentType = "application/json";
+
+        // The skeleton is the JSON without its rows, which are inserted as it is sent. Here there are none.
         if (response.IsEmpty)
         {
             return call.EndAsync(response.Skeleton);
@@ -117,6 +123,7 @@ internal static class Transact
         var rowBytes = BytesOf(result);
         if (rowBytes > SliceBytes)
         {
+            // This rejects only a request that changes nothing.
             return call.ReserveResponseOrReject(rowBytes) is { } rejection
                 ? call.RejectAsync(rejection)
                 : SendAsync(call, response, rowBytes);
@@ -125,7 +132,8 @@ internal static class Transact
         // The stored rows are short, so try to fit the response into one slice. Escapes and defaults may still make it
         // longer.
         var first = new ArrayBufferWriter<byte>(response.Skeleton.Length + (int)rowBytes + 256);
-        if (response.WriteSlice(first, SliceBytes))
+        var isComplete = response.WriteSlice(first, SliceBytes);
+        if (isComplete)
         {
             return call.EndAsync(first.WrittenSpan);
         }

@@ -10,7 +10,7 @@ namespace RaftCluster.Node.Http.Transactions;
 /// </summary>
 internal sealed class TransactionRead(TransactionInput input, ReadOnlyMemory<byte> sent) : RowsRead
 {
-    /// <inheritdoc/>
+    /// <summary>The request's body, in case the read is forwarded to the leader.</summary>
     public override ReadOnlyMemory<byte> Body => sent;
 
     /// <summary>Handles the request.</summary>
@@ -19,6 +19,7 @@ internal sealed class TransactionRead(TransactionInput input, ReadOnlyMemory<byt
     /// <param name="body">Its body.</param>
     public static ValueTask RespondAsync(Call call, TransactionInput input, ReadOnlyMemory<byte> body)
     {
+        // The request is a POST, but must not be treated as one that may have changed something.
         call.OnlyReads = true;
         // Transactions always read the newest rows, whatever consistency the request specifies.
         call.Options.ReadNewest();
@@ -32,11 +33,14 @@ internal sealed class TransactionRead(TransactionInput input, ReadOnlyMemory<byt
     /// <inheritdoc/>
     public override async ValueTask WriteResponseAsync(Call call, IRowReader view)
     {
+        // The read may be long, so it runs in time slices on the threads for long reads. EndAsync leaves those threads.
         var pace = call.BeginRead();
         ValueTask sending;
         using (view)
         {
             var result = await TransactionQuery.RunAsync(call, input, view, pace);
+
+            // Rows that are on leases are shown with their remaining time, which must be looked up.
             if (result is Result.Transacted read && TransactionResults.LeasesOf(read.Outcome) is { } leases)
             {
                 result = read with { LeaseTimes = await ReadLeases.TimesAsync(call, leases, read.Outcome.Revision) };
@@ -47,7 +51,7 @@ internal sealed class TransactionRead(TransactionInput input, ReadOnlyMemory<byt
                 : ResultResponses.WriteResponseAsync(call, result);
         }
 
-        // A client that reads slowly must not hold the view.
+        // Wait for the sending only after the view is disposed, so that a client that reads slowly does not hold it.
         await sending;
         await pace.EndAsync();
     }

@@ -9,7 +9,7 @@ using static RaftCluster.Node.Http.OpenApi.Schema;
 
 namespace RaftCluster.Node.Http.Transactions;
 
-/// <summary>Describes <c>/v1/txn</c>.</summary>
+/// <summary>Describes <c>/v1/txn</c> for the OpenAPI document.</summary>
 internal static class TransactionSpec
 {
     private static readonly Field _key64 = Optional(
@@ -90,6 +90,7 @@ internal static class TransactionSpec
         Optional("version", Long),
         Optional("key", Text),
         Optional("lease", Long),
+        // The same id as text, for clients that can't represent large numbers exactly.
         CommonSpec.AsText("lease"),
         Optional("deleted", Any),
         Optional("found", Bool),
@@ -155,6 +156,7 @@ internal static class TransactionSpec
             ],
         };
 
+    /// <summary>Lists, for people, the JSON members that an operation accepts.</summary>
     private static string MembersOf(OperationForm form) =>
         form.Name switch
         {

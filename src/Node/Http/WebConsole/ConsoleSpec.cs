@@ -6,7 +6,7 @@ using static RaftCluster.Node.Http.OpenApi.Schema;
 
 namespace RaftCluster.Node.Http.WebConsole;
 
-/// <summary>Describes <c>/ui</c>.</summary>
+/// <summary>Describes the web console's endpoints, below <c>/ui</c>, for the OpenAPI document.</summary>
 internal static class ConsoleSpec
 {
     public static EndpointSpec GetPage() =>

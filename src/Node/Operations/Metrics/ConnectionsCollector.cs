@@ -3,7 +3,10 @@ using RaftCluster.Node.Platform.Connections;
 
 namespace RaftCluster.Node.Operations.Metrics;
 
-/// <summary>Collects the metrics of both ports' connections, the limit on open files, and the budgets.</summary>
+/// <summary>
+/// Collects the metrics of the connections on the HTTP port and the peer port, the limit on open files, and the
+/// budgets of memory and files.
+/// </summary>
 internal sealed class ConnectionsCollector(NodeConnections connections) : ICollector
 {
     /// <inheritdoc/>
@@ -11,6 +14,8 @@ internal sealed class ConnectionsCollector(NodeConnections connections) : IColle
     {
         foreach (var slots in (ConnectionSlots[])[connections.Http, connections.Peers])
         {
+            // The arguments after a metric's value are its labels. Closed counts the idle connections that were closed
+            // to free a slot.
             writer.Set(Series.Connections, slots.Taken, slots.Port);
             writer.Set(Series.ConnectionsLimit, slots.Max, slots.Port);
             writer.Count(Series.ConnectionsClosed, slots.Closed, slots.Port, "idle");

@@ -14,6 +14,7 @@ internal sealed class ConsensusCollector(
     ConsensusMeasures measures
 ) : ICollector
 {
+    /// <summary>The labels of the counters in <c>measures.Proposals</c>, in the same order.</summary>
     private static readonly string[] _outcomes =
     [
         "done",
@@ -30,6 +31,7 @@ internal sealed class ConsensusCollector(
     {
         var status = consensus.Status;
         var statistics = consensus.Figures;
+        // Info metrics always have the value 1, and carry their information in their labels.
         writer.Set(Series.BuildInfo, 1, Product.Version, RuntimeInformation.FrameworkDescription);
         writer.Set(
             Series.NodeInfo,
@@ -68,6 +70,8 @@ internal sealed class ConsensusCollector(
         writer.Set(StorageSeries.LogSize, statistics.LogBytes);
         writer.Set(Series.ProposalsPending, statistics.ProposalsWaiting);
         writer.Set(Series.ProposalBytesPending, statistics.BytesWaiting);
+        // All nodes report their state hash at the same log index, so that an alert can compare them. Before the first
+        // such index there is no value.
         writer.Set(Series.StateCheckIndex, statistics.StateCheckIndex > 0 ? statistics.StateCheckIndex : null);
         writer.Set(Series.StateCheckHash, statistics.StateCheckIndex > 0 ? statistics.StateCheckHash : null);
     }

@@ -8,6 +8,8 @@ namespace RaftCluster.Node.Operations.Metrics;
 internal sealed class HttpMeters(MetricsWriter writer) : ICollector
 {
     private const int MinStatus = 100;
+
+    /// <summary>The number of statuses, which range from 100 to 599.</summary>
     private const int Statuses = 500;
 
     private static readonly Exemplar.LabelKey _traceId = Exemplar.Key("trace_id");
@@ -39,11 +41,15 @@ internal sealed class HttpMeters(MetricsWriter writer) : ICollector
         }
     }
 
-    /// <summary>Creates the meter of a route and method. The caller should cache it.</summary>
+    /// <summary>
+    /// Creates the meter of a route and method. The caller should cache it. <paramref name="isTimed"/> is false for
+    /// endless responses, such as feeds, whose duration is not measured.
+    /// </summary>
     public Meter MeterOf(string route, string method, bool isTimed) => new(writer, route, method, isTimed);
 
     internal sealed class Meter(MetricsWriter writer, string route, string method, bool isTimed)
     {
+        // The counter of each status, at the index status - MinStatus. It is created at its first use.
         private readonly ICounter?[] _codes = new ICounter?[Statuses];
 
         private readonly IHistogram? _duration = isTimed ? writer.Histogram(Series.HttpDuration, route, method) : null;
@@ -54,14 +60,14 @@ internal sealed class HttpMeters(MetricsWriter writer) : ICollector
             Observe(_duration, took, traceParent);
         }
 
-        private ICounter Counter(int status) => Volatile.Read(ref _codes[status]) ?? CreateCounter(status);
+        private ICounter Counter(int index) => Volatile.Read(ref _codes[index]) ?? CreateCounter(index);
 
-        private ICounter CreateCounter(int status) =>
-            _codes[status] = writer.Counter(
+        private ICounter CreateCounter(int index) =>
+            _codes[index] = writer.Counter(
                 Series.HttpRequests,
                 route,
                 method,
-                (status + MinStatus).ToString(CultureInfo.InvariantCulture)
+                (index + MinStatus).ToString(CultureInfo.InvariantCulture)
             );
     }
 }

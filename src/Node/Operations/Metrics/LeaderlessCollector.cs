@@ -4,7 +4,8 @@ using RaftCluster.Node.Replication.Leaderless;
 namespace RaftCluster.Node.Operations.Metrics;
 
 /// <summary>
-/// Collects the metrics of tables without a leader: what other replicas lack, repairs, requests and placement.
+/// Collects the metrics of tables without a leader: what other replicas lack, repairs, requests and placement. Where
+/// there can be no such tables, <c>node</c> is null and all values are 0.
 /// </summary>
 internal sealed class LeaderlessCollector(LeaderlessNode? node, IClusterStatus consensus, string self) : ICollector
 {
@@ -15,16 +16,19 @@ internal sealed class LeaderlessCollector(LeaderlessNode? node, IClusterStatus c
         writer.Set(ReplicationSeries.LeaderlessIncomplete, node?.IncompleteTables ?? 0);
         writer.Set(ReplicationSeries.LeaderlessTombstones, node?.Sweep.RemainingTombstones ?? 0);
         writer.Set(ReplicationSeries.LeaderlessLostFiles, node?.LostFiles.Length ?? 0);
-        var waiting = node?.PendingHints;
-        var compared = node?.ComparisonAges.ToDictionary();
+        var pendingHints = node?.PendingHints;
+        var comparisonAges = node?.ComparisonAges.ToDictionary();
         foreach (var peer in consensus.Status.Members.Select(member => member.Member.Id).Where(id => id != self))
         {
-            writer.Set(ReplicationSeries.LeaderlessCompared, compared?.GetValueOrDefault(peer).TotalSeconds ?? 0, peer);
-            writer.Set(ReplicationSeries.LeaderlessWaiting, waiting?.GetValueOrDefault(peer) ?? 0, peer);
+            var secondsSinceComparison = comparisonAges?.GetValueOrDefault(peer).TotalSeconds ?? 0;
+            writer.Set(ReplicationSeries.LeaderlessCompared, secondsSinceComparison, peer);
+            writer.Set(ReplicationSeries.LeaderlessWaiting, pendingHints?.GetValueOrDefault(peer) ?? 0, peer);
         }
 
         var measures = node?.Metrics ?? new ReplicaMetrics();
-        // Writes are timed only from the first scrape on, because nobody would see the result before.
+
+        // The spread is the time between the first and the last replica storing a write. Setting the callback starts
+        // the timing, so nothing is measured before the first scrape.
         var spread = writer.Histogram(ReplicationSeries.LeaderlessSpread);
         measures.OnWriteReplicated ??= took => spread.Observe(took.TotalSeconds);
         writer.Count(ReplicationSeries.LeaderlessUnreadable, measures.Unreadable.Count);

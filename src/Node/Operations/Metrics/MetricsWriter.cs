@@ -12,7 +12,11 @@ internal sealed class MetricsWriter
     private readonly Dictionary<SeriesDefinition, Gauge> _gauges = [];
     private readonly Dictionary<SeriesDefinition, Counter> _counters = [];
     private readonly Dictionary<SeriesDefinition, Histogram> _histograms = [];
+
+    // The counters that CountWhileKnown writes. Like gauges, they are omitted from a scrape that does not set them.
     private readonly HashSet<SeriesDefinition> _transientCounters = [];
+
+    // What the current scrape has set: each series with its label values, joined by zero characters.
     private readonly HashSet<(SeriesDefinition, string)> _set = [];
 
     public MetricsWriter(MetricFactory factory, IEnumerable<SeriesDefinition> all)
@@ -73,6 +77,7 @@ internal sealed class MetricsWriter
         if (labels.Length == 0)
         {
             _gauges[series].Set(known);
+            // A gauge without labels can't be removed, so End hides it, and this shows it again.
             _gauges[series].Publish();
         }
         else
@@ -94,6 +99,7 @@ internal sealed class MetricsWriter
     {
         _transientCounters.Add(series);
         _set.Add((series, string.Join('\0', labels)));
+        // A Prometheus counter can't decrease. If the total has restarted, remove the counter, so that it starts at 0.
         if (Counter(series, labels).Value > total)
         {
             _counters[series].RemoveLabelled(labels);

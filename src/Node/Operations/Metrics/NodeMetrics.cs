@@ -14,14 +14,15 @@ internal sealed class NodeMetrics
 
     private readonly CollectorRegistry _registry = Prometheus.Metrics.NewCustomRegistry();
     private readonly List<ICollector> _collectors = [new RuntimeCollector()];
-    private readonly List<(MetricsWriter Sheet, ICollector Collector)> _featureCollectors = [];
+    private readonly List<(MetricsWriter Writer, ICollector Collector)> _featureCollectors = [];
     private readonly MetricsWriter _writer;
     private readonly IHistogram _syncs;
     private readonly ICounter _written;
 
     public NodeMetrics()
     {
-        // Callers that have a trace pass an exemplar explicitly, so the library need not look for one.
+        // An exemplar links a measurement to a trace. Callers that have a trace pass one explicitly, so the library
+        // need not look for one.
         var factory = Prometheus.Metrics.WithCustomRegistry(_registry);
         factory.ExemplarBehavior = ExemplarBehavior.NoExemplars();
         DotNetStats.Register(_registry);
@@ -84,6 +85,8 @@ internal sealed class NodeMetrics
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         limit.CancelAfter(_timeLimit);
+
+        // End removes the series that no collector has set since Begin, so that outdated labels disappear.
         _writer.Begin();
         foreach (var collector in _collectors)
         {

@@ -11,17 +11,20 @@ internal sealed class ReadMeters
     [
         .. Enum.GetValues<ReadConsistency>().Select(level => level.ToString().ToLowerInvariant()),
     ];
+
+    // These labels are in the order of the enums ReadGateResult and Forwarded, whose values index them.
     private static readonly string[] _gateResults = ["open", "no_leader", "not_caught_up"];
     private static readonly string[] _forwardResults = ["answered", "nothing_done", "unknown"];
 
-    private readonly ICounter[] _passed;
+    // One counter for each level and gate result, level by level.
+    private readonly ICounter[] _gateChecks;
     private readonly IHistogram[] _waits;
     private readonly IHistogram[] _staleness;
     private readonly ICounter[] _forwarded;
 
     public ReadMeters(MetricsWriter writer)
     {
-        _passed =
+        _gateChecks =
         [
             .. _levels.SelectMany(level =>
                 _gateResults.Select(gateResult => writer.Counter(Series.ReadGate, level, gateResult))
@@ -38,12 +41,12 @@ internal sealed class ReadMeters
     /// <param name="waited">How long that took.</param>
     public void RecordGateCheck(ReadConsistency level, ReadGateResult gateResult, TimeSpan waited)
     {
-        _passed[((int)level * _gateResults.Length) + (int)gateResult].Inc();
+        _gateChecks[((int)level * _gateResults.Length) + (int)gateResult].Inc();
         _waits[(int)level].Observe(waited.TotalSeconds);
     }
 
-    /// <summary>Records a read that passed without having to wait.</summary>
-    public void RecordPass(ReadConsistency level) => _passed[(int)level * _gateResults.Length].Inc();
+    /// <summary>Records a read that passed without having to wait, under its level's first result, "open".</summary>
+    public void RecordPass(ReadConsistency level) => _gateChecks[(int)level * _gateResults.Length].Inc();
 
     /// <summary>Records the staleness of a read that this node served from a replica that may be behind.</summary>
     /// <param name="level">The consistency that it requested.</param>

@@ -5,7 +5,10 @@ internal static class ReplicationSeries
 {
     private static readonly SeriesList _all = [];
 
-    /// <summary>A table is shared by at most eight sites, but a cluster may know more.</summary>
+    /// <summary>
+    /// The expected maximum of other sites, for the number of label combinations. A table is shared by at most eight
+    /// sites, including this one, but a cluster may know more.
+    /// </summary>
     private const int Sites = 7;
 
     // Tables without a leader.
@@ -27,14 +30,14 @@ internal static class ReplicationSeries
     public static readonly SeriesDefinition LeaderlessRepairs = _all.Counter(
         "raftcluster_leaderless_repairs_total",
         "Rows of tables without a leader that were sent to replicas that lacked them, by cause of the repair.",
-        3,
+        maxLabelSets: 3,
         "cause"
     );
     public static readonly SeriesDefinition LeaderlessRequests = _all.Counter(
         "raftcluster_leaderless_requests_total",
         "Requests for a row of a table without a leader, by result: done, sloppy (on fewer disks than w), "
             + "too-few-copies, unknown or refused.",
-        5,
+        maxLabelSets: 5,
         "result"
     );
     public static readonly SeriesDefinition LeaderlessSpread = _all.Histogram(
@@ -129,14 +132,15 @@ internal static class ReplicationSeries
     public static readonly SeriesDefinition SiteWarning = _all.Gauge(
         "raftcluster_site_warning",
         "1 while a site puts shared rows at risk: old-version, history-ahead, set-back or gap; leader only.",
-        3 * (Sites + 1),
+        // Up to three kinds for each site, including this one.
+        maxLabelSets: 3 * (Sites + 1),
         "site",
         "kind"
     );
     public static readonly SeriesDefinition ConflictsFound = _all.Counter(
         "raftcluster_conflicts_total",
         "Concurrently written row versions that the node detected, by the table's conflict strategy.",
-        5,
+        maxLabelSets: 5,
         "strategy"
     );
     public static readonly SeriesDefinition ConflictsOpen = _all.Gauge(

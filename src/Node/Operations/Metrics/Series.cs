@@ -2,7 +2,8 @@ namespace RaftCluster.Node.Operations.Metrics;
 
 /// <summary>
 /// Defines the core's metrics, each with its name, help, labels and maximum number of label combinations. Tests compare
-/// docs/reference/metrics.md and a node's <c>/metrics</c> with these definitions.
+/// docs/reference/metrics.md and a node's <c>/metrics</c> with these definitions. A bare number, such as the 8 in
+/// <see cref="HealthCheck"/>, is that maximum, and the strings after it are the names of the labels.
 /// </summary>
 internal static class Series
 {
@@ -21,6 +22,7 @@ internal static class Series
     private const int MemoryPools = 19;
     private const int FilePools = 5;
 
+    // The upper bounds of the histograms' buckets, in seconds.
     private static readonly double[] _quickBuckets =
     [
         0.0001,
@@ -337,7 +339,7 @@ internal static class Series
         "Expiry time of the node's certificate, in seconds since the Unix epoch; missing without --tls-cert."
     );
 
-    // HTTP.
+    // HTTP. The bounds allow for this many pairs of a route and a method, with 8 status codes each on average.
     private const int RoutesAndVerbs = 96;
     public static readonly SeriesDefinition HttpRequests = Counter(
         "raftcluster_http_requests_total",

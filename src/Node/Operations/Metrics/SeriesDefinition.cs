@@ -33,5 +33,6 @@ internal sealed record SeriesDefinition(
 )
 {
     /// <summary>The maximum number of time series that it produces.</summary>
+    /// <remarks>The three extra series of a histogram are the bucket <c>+Inf</c>, the sum and the count.</remarks>
     public int MaxSeries => Kind == SeriesKind.Histogram ? MaxLabelSets * (Buckets.Length + 3) : MaxLabelSets;
 }

@@ -44,26 +44,31 @@ internal sealed class ServingCollector(
     private void CollectFeeds(MetricsWriter writer)
     {
         var applied = feeds.Store.Applied.Revision;
-        var states = new int[3];
-        var furthest = applied + 1;
+        var readersByPhase = new int[3]; // One for each FeedPhase.
+        // The lag is that of the slowest reader. The value applied + 1 means that all have caught up.
+        var oldestUnseen = applied + 1;
         foreach (var feed in feeds.Feeds)
         {
-            states[(int)feed.Phase]++;
-            furthest = Math.Min(furthest, feed.FirstUnseen(applied));
+            readersByPhase[(int)feed.Phase]++;
+            oldestUnseen = Math.Min(oldestUnseen, feed.FirstUnseen(applied));
         }
 
-        writer.Set(Series.FeedReaders, states[(int)FeedPhase.InRows], "rows");
-        writer.Set(Series.FeedReaders, states[(int)FeedPhase.Behind], "behind");
-        writer.Set(Series.FeedReaders, states[(int)FeedPhase.AtEnd], "end");
+        writer.Set(Series.FeedReaders, readersByPhase[(int)FeedPhase.InRows], "rows");
+        writer.Set(Series.FeedReaders, readersByPhase[(int)FeedPhase.Behind], "behind");
+        writer.Set(Series.FeedReaders, readersByPhase[(int)FeedPhase.AtEnd], "end");
         writer.Set(Series.FeedReadersLimit, feeds.Limits.Readers);
-        writer.Set(Series.FeedLagRevisions, applied + 1 - furthest);
-        writer.Set(Series.FeedLagSeconds, furthest > applied ? 0 : AgeOf(furthest));
+        writer.Set(Series.FeedLagRevisions, applied + 1 - oldestUnseen);
+        writer.Set(Series.FeedLagSeconds, oldestUnseen > applied ? 0 : AgeOf(oldestUnseen));
         writer.Count(Series.FeedClosed, feeds.ClosedSlow.Count, "slow");
         writer.Count(Series.FeedClosed, feeds.ClosedCompacted.Count, "compacted");
         writer.Count(Series.FeedClosed, feeds.ClosedStopping.Count, "stopping");
         writer.Count(Series.FeedClosed, feeds.ClosedRejected.Count, "unauthenticated");
     }
 
+    /// <summary>
+    /// The seconds since a revision was written, or since the oldest retained one if it was compacted. The times of
+    /// changes are in microseconds since 1970.
+    /// </summary>
     private double AgeOf(long revision)
     {
         using var rows = feeds.Store.Read();

@@ -22,6 +22,7 @@ internal sealed class SitesCollector(
     /// <inheritdoc/>
     public ValueTask CollectAsync(MetricsWriter writer, CancellationToken cancellation)
     {
+        // Only the leader runs the links.
         if (sites() is { IsLeader: true } siteService)
         {
             using var rows = store.Read();
@@ -36,7 +37,7 @@ internal sealed class SitesCollector(
                     writer.Set(ReplicationSeries.SiteWaiting, 1, site.Name, LinkException.NameOf(fault.Reason));
                 }
 
-                // Reset each kind of warning; the active ones are set below.
+                // Report 0 for each kind of warning about another site. The active ones are set to 1 below.
                 foreach (var kind in SiteWarnings.KindsOfOthers)
                 {
                     writer.Set(ReplicationSeries.SiteWarning, 0, site.Name, kind);

@@ -24,13 +24,17 @@ internal sealed class SpaceCollector(NodeSpace space) : ICollector
         }
     }
 
+    /// <summary>Writes the data folder's bytes, with one label for each kind of content.</summary>
     private static void CollectUsage(MetricsWriter writer, DiskUsage usage)
     {
         writer.Set(StorageSeries.DiskUsage, usage.Log, "log");
+        // The log segment that is kept ready to become the next one.
         writer.Set(StorageSeries.DiskUsage, usage.Spare, "spare");
         writer.Set(StorageSeries.DiskUsage, usage.Rows, "rows");
+        // The replica of the tables without a leader.
         writer.Set(StorageSeries.DiskUsage, usage.Copies, "copies");
         writer.Set(StorageSeries.DiskUsage, usage.Snapshots, "snapshots");
+        // Damaged logs and stores that were set aside.
         writer.Set(StorageSeries.DiskUsage, usage.Aside, "aside");
         writer.Set(StorageSeries.DiskUsage, usage.Backups, "backups");
         writer.Set(StorageSeries.DiskUsage, usage.Other, "other");

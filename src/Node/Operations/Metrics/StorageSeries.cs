@@ -23,7 +23,7 @@ internal static class StorageSeries
         "Size of the log's records on disk."
     );
 
-    // RocksDB.
+    // RocksDB. A metric with a label declares how many values that can have, such as one for each column family.
     private const int Families = 6;
     public static readonly SeriesDefinition StoreFiles = _all.Gauge(
         "raftcluster_rocksdb_files_bytes",
@@ -66,7 +66,7 @@ internal static class StorageSeries
     public static readonly SeriesDefinition StoreStalls = _all.Counter(
         "raftcluster_rocksdb_stalls_total",
         "Write stalls, by kind: writes were either delayed or stopped.",
-        2,
+        maxLabelSets: 2,
         "kind"
     );
     public static readonly SeriesDefinition StoreStopped = _all.Gauge(
@@ -123,7 +123,7 @@ internal static class StorageSeries
     public static readonly SeriesDefinition DiskUsage = _all.Gauge(
         "raftcluster_disk_usage_bytes",
         "Disk space used by the data folder, by kind.",
-        8,
+        maxLabelSets: 8,
         "kind"
     );
 

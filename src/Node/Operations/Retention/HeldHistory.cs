@@ -22,7 +22,7 @@ internal sealed record HeldHistory(long Floor, IReadOnlyList<string> HeldBy)
     /// <param name="floor">The requested floor.</param>
     /// <param name="now">The cluster's time.</param>
     /// <param name="isDiskLow">Whether a voter's disk is low.</param>
-    /// <param name="siteBacklog">For how long other sites hold history; null where they do not.</param>
+    /// <param name="siteBacklog">The maximum age of history that other sites hold; null if they hold none.</param>
     public static HeldHistory Of(
         IRowReader rows,
         IEnumerable<IHistoryHolder> features,
@@ -57,8 +57,16 @@ internal sealed record HeldHistory(long Floor, IReadOnlyList<string> HeldBy)
         return new HeldHistory(lowest, holders);
 
         // The floor for one reader: low enough for what it needs, but no older than its age limit allows.
-        long FloorFor(long needed, TimeSpan limit) =>
-            needed < floor ? Math.Clamp(FloorOf(rows, new RetentionPolicy(limit, null), now), needed, floor) : floor;
+        long FloorFor(long needed, TimeSpan limit)
+        {
+            if (needed >= floor)
+            {
+                return floor;
+            }
+
+            var oldestAllowed = FloorOf(rows, new RetentionPolicy(Age: limit, Revisions: null), now);
+            return Math.Clamp(oldestAllowed, min: needed, max: floor);
+        }
     }
 
     /// <summary>The oldest revision that a policy retains, ignoring held history.</summary>

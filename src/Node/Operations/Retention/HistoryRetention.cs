@@ -59,8 +59,10 @@ public sealed partial class HistoryRetention : IAsyncDisposable
     // The floor up to which old versions were removed.
     private long _swept = -1;
 
-    // The state at the last complete attempt to reclaim space.
+    // The revision and the floor at the last complete attempt to reclaim space; default if one is needed in any case.
     private (long Revision, long Floor) _reclaimed;
+
+    // The timestamp of the last attempt, and the minimum pause after it, which grows while attempts are incomplete.
     private long _reclaimedAt;
     private TimeSpan _pause = LowDiskReclaimInterval;
     private bool _hasWarnedIncomplete;
@@ -191,6 +193,9 @@ public sealed partial class HistoryRetention : IAsyncDisposable
         return CheckInterval;
     }
 
+    /// <summary>
+    /// The oldest revision that the policy, subscriptions and sites still need; null if it has not risen.
+    /// </summary>
     private long? FindNewFloor()
     {
         using var view = _store.Read();
@@ -228,6 +233,7 @@ public sealed partial class HistoryRetention : IAsyncDisposable
         var max = diskSpace is { IsLow: true } ? _maxPerStep * LowDiskRateFactor : _maxPerStep;
         if (!_store.IsSettled)
         {
+            // Settling may use neither the reserve nor the working space that rewriting files needs.
             var spareBytes = diskSpace is null ? long.MaxValue : diskSpace.Free - diskSpace.Reserve - diskSpace.Working;
             var settled = await Task.Run(() => _store.Settle(max, spareBytes, _stopping.Token));
             _isSettling = settled > 0 && !_store.IsSettled;
@@ -237,6 +243,8 @@ public sealed partial class HistoryRetention : IAsyncDisposable
                 return SweepInterval;
             }
 
+            // Nothing was settled, because the rows do not fit into the free space. They wait for a higher floor, and
+            // the other steps continue meanwhile.
             if (floor == _swept)
             {
                 await ReclaimSpaceAsync(revision, floor);
@@ -264,25 +272,27 @@ public sealed partial class HistoryRetention : IAsyncDisposable
         }
 
         var startedAt = _time.GetTimestamp();
-        var isDone = await Task.Run(() =>
+        var hasRewritten = await Task.Run(() =>
             _store.Tidy(() =>
                 _readSpace?.Invoke() is { } diskSpace ? diskSpace.Free - diskSpace.Reserve : long.MaxValue
             )
         );
-        var pause = isDone ? _time.GetElapsedTime(startedAt) * TidyPauseFactor : IdleInterval;
+        var pause = hasRewritten ? _time.GetElapsedTime(startedAt) * TidyPauseFactor : IdleInterval;
         return TimeSpan.FromTicks(Math.Clamp(pause.Ticks, IdleInterval.Ticks, ReclaimInterval.Ticks));
     }
 
     /// <summary>Reclaims disk space, once everything that can be removed is removed.</summary>
     private async ValueTask ReclaimSpaceAsync(long revision, long floor)
     {
+        // Skip it if the disk is not monitored, nothing has changed, or the last attempt is too recent. None of that
+        // depends on the free space, so the disk need not be checked.
         if (
             _readSpace is not { } diskSpace
             || _reclaimed == (revision, floor)
             || _time.GetElapsedTime(_reclaimedAt) < _pause
         )
         {
-            return; // Regardless of the free space, so the disk need not be checked.
+            return;
         }
 
         var isLow = diskSpace().IsLow;
@@ -299,6 +309,7 @@ public sealed partial class HistoryRetention : IAsyncDisposable
         bool Reclaim() => _store.ReclaimSpace(() => diskSpace().Free, all: isLow, _stopping.Token);
         if (await Task.Run(() => _budget.TryReclaim(Reclaim)) is not { } isComplete)
         {
+            // Another store on this disk is reclaiming space now.
             return;
         }
 

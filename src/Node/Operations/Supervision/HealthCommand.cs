@@ -29,7 +29,7 @@ internal static class HealthCommand
     /// <param name="environment">The environment's variables.</param>
     /// <param name="output">Standard output.</param>
     /// <param name="error">Standard error.</param>
-    /// <returns><see cref="ExitCode.Ok"/>, <see cref="ExitCode.Usage"/>, or 1.</returns>
+    /// <returns>The exit code. An unhealthy node gives <see cref="ExitCode.Internal"/>, which is 1.</returns>
     public static async Task<int> RunAsync(
         string[] arguments,
         System.Collections.IDictionary environment,
@@ -40,19 +40,19 @@ internal static class HealthCommand
         var ready = arguments.Contains("--ready");
         switch (OptionReader.Read([.. arguments.Where(argument => argument != "--ready")], environment))
         {
-            case OptionsResult.Valid valid
-                when NodeSecurity.Open(
+            case OptionsResult.Valid valid:
+                // Read the node's security files, because the probe must connect with its TLS settings.
+                var securityError = NodeSecurity.Open(
                     valid.Options.Tls,
                     valid.Options.AdminTokenFile,
                     TimeProvider.System,
                     NullLogger.Instance,
                     out var security
-                )
-                    is var fault:
-                if (fault is not null)
+                );
+                if (securityError is not null)
                 {
-                    await error.WriteLineAsync($"raftcluster-node: {fault.Message}");
-                    return fault.Code;
+                    await error.WriteLineAsync($"raftcluster-node: {securityError.Message}");
+                    return securityError.Code;
                 }
 
                 using (var probe = new HealthProbe(valid.Options with { Security = security }, _timeLimit))
@@ -73,6 +73,7 @@ internal static class HealthCommand
 
                 return ExitCode.Usage;
             default:
+                // The arguments ask for information, such as --help.
                 await output.WriteLineAsync(Help);
                 return ExitCode.Ok;
         }

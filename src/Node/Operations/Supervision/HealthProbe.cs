@@ -46,8 +46,9 @@ internal sealed class HealthProbe : IDisposable
         catch (Exception failure)
             when (failure is HttpRequestException or OperationCanceledException && !token.IsCancellationRequested)
         {
+            // A cancellation that the caller did not request is the time limit.
             return new HealthResponse(
-                false,
+                Passed: false,
                 $"{_http.BaseAddress!.GetLeftPart(UriPartial.Authority)} does not respond: {failure.Message}"
             );
         }
@@ -66,6 +67,7 @@ internal sealed class HealthProbe : IDisposable
         };
         if (security.Certificates is { } certificates)
         {
+            // The node's certificate need not name the loopback address, so these settings don't check its host name.
             handler.SslOptions = certificates.ToItself();
         }
 

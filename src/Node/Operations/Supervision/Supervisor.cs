@@ -38,7 +38,10 @@ internal sealed partial class Supervisor(ILogger log)
     /// <summary>Reports that the node is stopping.</summary>
     public void Stopping(string status) => Notify($"STOPPING=1\nSTATUS={status}");
 
-    /// <summary>Parses systemd's watchdog variables.</summary>
+    /// <summary>
+    /// Parses systemd's watchdog variables. Returns null if they are for another process, or if the timeout is missing
+    /// or out of range. Its milliseconds must fit into an <c>int</c>.
+    /// </summary>
     /// <param name="microseconds">The variable <c>WATCHDOG_USEC</c>.</param>
     /// <param name="process">
     /// The variable <c>WATCHDOG_PID</c>, the process that the watchdog is for; null for any.
@@ -65,10 +68,10 @@ internal sealed partial class Supervisor(ILogger log)
         catch (SocketException failure)
         {
             // Only log it. The service manager acts on missing notifications, and a serving node has no reason to exit.
-            LogDeaf(log, failure.Message);
+            LogNotifyFailed(log, failure.Message);
         }
     }
 
     [LoggerMessage(31, LogLevel.Warning, "the service manager could not be notified of this node's state: {Reason}")]
-    private static partial void LogDeaf(ILogger log, string reason);
+    private static partial void LogNotifyFailed(ILogger log, string reason);
 }

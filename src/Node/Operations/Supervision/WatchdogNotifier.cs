@@ -77,6 +77,7 @@ internal sealed partial class WatchdogNotifier : IAsyncDisposable
         ILogger log
     )
     {
+        // No service manager, such as systemd, expects notifications.
         if (!supervisor.IsEnabled)
         {
             return;

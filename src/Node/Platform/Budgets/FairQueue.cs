@@ -13,7 +13,11 @@ internal sealed class FairQueue<TLane>(long capacity)
 {
     private readonly Lock _gate = new();
     private readonly Dictionary<TLane, Lane> _lanes = [];
+
+    // The total cost of the work that is running.
     private long _admitted;
+
+    // The virtual time at which the most recently admitted work was due.
     private long _virtualTime;
     private long _arrivals;
 
@@ -36,6 +40,7 @@ internal sealed class FairQueue<TLane>(long capacity)
         LinkedListNode<Waiter> listNode;
         lock (_gate)
         {
+            // Without lanes nobody is waiting, so there is nobody to be fair to.
             if (_lanes.Count == 0 && Fits(cost))
             {
                 _admitted += cost;
@@ -80,6 +85,7 @@ internal sealed class FairQueue<TLane>(long capacity)
     {
         lock (_gate)
         {
+            // A waiter that is in no list was admitted already, so the cancellation comes too late.
             if (listNode.List is { } waiters)
             {
                 waiters.Remove(listNode);
@@ -95,6 +101,7 @@ internal sealed class FairQueue<TLane>(long capacity)
         {
             if (!Fits(waiter.Cost))
             {
+                // Cheaper work must not overtake this waiter, or expensive work would starve.
                 return;
             }
 

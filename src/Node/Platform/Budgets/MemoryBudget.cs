@@ -36,7 +36,7 @@ internal sealed class MemoryBudget
 
     /// <summary>Creates a root. A root without pools can be used as a budget directly.</summary>
     public MemoryBudget(string name, long maximum, BudgetUnit unit = BudgetUnit.Bytes)
-        : this(null, name, maximum, maximum, unit) { }
+        : this(root: null, name, guaranteed: maximum, maximum, unit) { }
 
     private MemoryBudget(MemoryBudget? root, string name, long guaranteed, long maximum, BudgetUnit unit)
     {
@@ -60,7 +60,10 @@ internal sealed class MemoryBudget
     /// <summary>The configured maximum.</summary>
     public long Maximum { get; }
 
-    /// <summary>While at least this much remains available, a token may hold more than its share.</summary>
+    /// <summary>
+    /// While at least this much remains available, an owner other than <see cref="Anonymous"/> may hold more than its
+    /// share. By default that never applies.
+    /// </summary>
     public long ShareWaiverThreshold { get; private init; } = long.MaxValue;
 
     /// <summary>
@@ -147,14 +150,14 @@ internal sealed class MemoryBudget
     }
 
     /// <summary>
-    /// Whether an amount would be granted now, under <see cref="Admission.OrAlone"/>. It reserves nothing, but counts a
-    /// rejection.
+    /// Whether an amount would be granted now, if it may exceed the limits when it is alone
+    /// (<see cref="Admission.OrAlone"/>). It reserves nothing, but counts a rejection.
     /// </summary>
     public bool WouldAdmit(long amount, string? owner = null)
     {
         lock (_gate)
         {
-            var fits = CheckAdmission(owner, 0, amount, Admission.OrAlone) == Verdict.Fits;
+            var fits = CheckAdmission(owner, current: 0, amount, Admission.OrAlone) == Verdict.Fits;
             _rejected += fits ? 0 : 1;
             return fits;
         }
@@ -204,7 +207,10 @@ internal sealed class MemoryBudget
         CollectIfNeeded(amount);
     }
 
-    /// <summary>How many times its own share an owner must leave available.</summary>
+    /// <summary>
+    /// How many times its own reservations an owner must leave available. With 1 it gets at most half of a pool, with 7
+    /// an eighth, and with 0 all of it.
+    /// </summary>
     private static int WeightOf(string? owner) =>
         owner switch
         {
@@ -223,6 +229,8 @@ internal sealed class MemoryBudget
         }
 
         var remaining = Available - (amount - current);
+        // OrAlone is for one row or event, which can't be split. It "may go alone": exceed its owner's share and even
+        // the pool, as long as no other reservation competes. Callers without a token never may.
         var mayGoAlone = admission == Admission.OrAlone && owner != Anonymous;
         if (owner is not null)
         {
@@ -240,7 +248,8 @@ internal sealed class MemoryBudget
         // A large reservation must leave the reserve for small ones. One that may go alone can overdraw a pool that has
         // no other large one.
         var fits = remaining >= (amount > MaxSmallSize ? SmallReserve : 0);
-        return fits || (mayGoAlone && _used - current <= SmallReserve) ? Verdict.Fits : Verdict.ExceedsPool;
+        var othersUseLittle = _used - current <= SmallReserve;
+        return fits || (mayGoAlone && othersUseLittle) ? Verdict.Fits : Verdict.ExceedsPool;
     }
 
     private void Set(Reservation reservation, long amount)
@@ -310,16 +319,22 @@ internal sealed class MemoryBudget
     {
         lock (_gate)
         {
+            // A waiter that is in no list has been granted meanwhile.
             if (waiter.List is not null)
             {
                 _waiters.Remove(waiter);
                 _rejected++;
                 waiter.Value.Granted.SetCanceled(cancellation);
+
+                // It may have blocked the waiters behind it.
                 GrantLocalWaiters();
             }
         }
     }
 
+    /// <summary>
+    /// Before a large allocation, runs a garbage collection if the process is near its container's memory limit.
+    /// </summary>
     private void CollectIfNeeded(long delta)
     {
         if (Unit == BudgetUnit.Bytes)

@@ -15,7 +15,8 @@ internal sealed class NodeBudgets
     private const int MinCrowdThreshold = 16;
 
     /// <summary>
-    /// Guaranteed shares are specified in this many parts of the root. About half of them are promised to pools.
+    /// The root is divided into this many parts. A little over half of them are guaranteed to pools, and any pool may
+    /// borrow from the rest.
     /// </summary>
     private const int Parts = 128;
 
@@ -52,30 +53,36 @@ internal sealed class NodeBudgets
         DocumentRooms = Pool("document-rooms", parts: 3, heap / 4);
         EditorMessages = Pool("editor-messages", parts: 3, heap / 8);
 
-        // The other files are for the connections of peers, the log and the store.
+        // An eighth of the files are for outgoing connections: half for webhooks, and half for forwarding. The files
+        // that no pool covers are for the connections of peers, the log and the store.
         var outgoing = Math.Max(4, files / 8);
 
-        // Both pools of client sockets borrow from one amount, so together they leave slots free for new connections.
+        // The two pools of client sockets are each guaranteed the reserve, and borrow from one shared amount. That is
+        // less than all client connections, so together they leave slots free for new connections.
         var reserve = clientConnections / 32;
         var shared = clientConnections - (2 * reserve);
+
+        // The port counts as crowded early: at the reserve, or when connections use a quarter of their guaranteed
+        // memory. Busy sockets are limited both by the sockets beyond that threshold and by their memory.
         CrowdThreshold = Math.Max(MinCrowdThreshold, Math.Min(reserve, Connections.Guaranteed / ConnectionBytes / 4));
         var busy = Math.Max(1, Math.Min(shared - CrowdThreshold, BusyConnections.Maximum / ConnectionBytes));
 
-        // An application with one token may use nearly all sockets. Every caller needs busy sockets, so more of those
-        // are kept free.
+        // A caller may exceed its fair share of a pool while shareWaiverThreshold sockets remain free. That number is
+        // low, so that an application with one token may use nearly all sockets. Every caller needs busy sockets, so
+        // more of those are kept free.
         Files = new MemoryBudget("files", shared + outgoing, BudgetUnit.Files);
         ClientSockets = Files.AddPool(
             "client-sockets",
-            reserve,
-            shared,
+            guaranteed: reserve,
+            maximum: shared,
             shareWaiverThreshold: Math.Max(1, shared / 64)
         );
         BusySockets = Files.AddPool("busy-sockets", reserve, busy, shareWaiverThreshold: Math.Max(1, busy / 8));
-        WebhookSockets = Files.AddPool("webhook-sockets", outgoing / 2, outgoing / 2);
+        WebhookSockets = Files.AddPool("webhook-sockets", guaranteed: outgoing / 2, maximum: outgoing / 2);
         ForwardingSockets = Files.AddPool(
             "forwarding-sockets",
-            outgoing / 2,
-            outgoing / 2,
+            guaranteed: outgoing / 2,
+            maximum: outgoing / 2,
             shareWaiverThreshold: Math.Max(1, outgoing / 128)
         );
     }
@@ -143,7 +150,9 @@ internal sealed class NodeBudgets
     /// <summary>Messages that editors have not read yet.</summary>
     public MemoryBudget EditorMessages { get; }
 
-    /// <summary>With more client connections than this, busy ones count against their callers' shares.</summary>
+    /// <summary>
+    /// With more client connections than this, the port is crowded, and busy ones count against their callers' shares.
+    /// </summary>
     public long CrowdThreshold { get; }
 
     /// <summary>The root of all pools of open files.</summary>
@@ -164,6 +173,10 @@ internal sealed class NodeBudgets
     /// <summary>Both roots, each followed by its pools.</summary>
     public IEnumerable<MemoryBudget> All => [Memory, .. Memory.Pools, Files, .. Files.Pools];
 
+    /// <summary>
+    /// Adds a pool of memory that is guaranteed <paramref name="parts"/> of the root's <see cref="Parts"/>, and may
+    /// borrow up to <paramref name="maximum"/> bytes in all.
+    /// </summary>
     private MemoryBudget Pool(string name, int parts, long maximum) =>
         Memory.AddPool(name, Memory.Maximum / Parts * parts, maximum);
 }

@@ -22,8 +22,10 @@ internal enum Admission
 /// An amount reserved from a <see cref="MemoryBudget"/> until it is disposed. It may be disposed twice, and used again
 /// after that. Only one task at a time may change its size.
 /// </summary>
-/// <param name="pool">The pool.</param>
-/// <param name="owner">The owner whose share it counts against; null for none.</param>
+/// <param name="pool">The budget that it is reserved from.</param>
+/// <param name="owner">
+/// The caller that it is charged to, which may use only a share of the pool; null for none.
+/// </param>
 internal sealed class Reservation(MemoryBudget pool, string? owner) : IDisposable
 {
     /// <summary>The pool.</summary>

@@ -21,13 +21,15 @@ internal sealed class ResponseSlice(MemoryBudget pool, string? owner) : IDisposa
     private const int Step = 16 << 10;
 
     private Reservation? _memory;
-    private long _pendingBytes;
+
+    // The length of the row that TryAdd has rejected; 0 for none.
+    private long _rejectedRowBytes;
 
     /// <summary>Whether it has reserved something.</summary>
     public bool HoldsMemory => Reserved > 0;
 
     /// <summary>Whether the slice ended before a row, for lack of memory.</summary>
-    public bool LacksMemory => _pendingBytes > 0;
+    public bool LacksMemory => _rejectedRowBytes > 0;
 
     private long Reserved => _memory?.Amount ?? 0;
 
@@ -37,11 +39,11 @@ internal sealed class ResponseSlice(MemoryBudget pool, string? owner) : IDisposa
     /// <returns>False when the slice must end before this row.</returns>
     public bool TryAdd(long unsent, long length)
     {
-        _pendingBytes = TryReserve(unsent + length) ? 0 : length;
+        _rejectedRowBytes = TryReserve(unsent + length) ? 0 : length;
         return !LacksMemory;
     }
 
-    /// <summary>Shrinks the reservation to at most this many bytes.</summary>
+    /// <summary>Shrinks the reservation to at most this many bytes, and to nothing if so few need none.</summary>
     public void ShrinkTo(long bytes) => _memory?.Resize(bytes > UnchargedBytes ? Math.Min(bytes, Reserved) : 0);
 
     /// <summary>
@@ -50,9 +52,9 @@ internal sealed class ResponseSlice(MemoryBudget pool, string? owner) : IDisposa
     /// <returns>False if the wait timed out or was cancelled.</returns>
     public async ValueTask<bool> WaitAsync(TimeSpan timeout, TimeProvider time, CancellationToken cancellation)
     {
-        var pendingBytes = _pendingBytes;
-        _pendingBytes = 0;
-        if (TryReserve(pendingBytes))
+        var rowBytes = _rejectedRowBytes;
+        _rejectedRowBytes = 0;
+        if (TryReserve(rowBytes))
         {
             return true;
         }
@@ -61,7 +63,7 @@ internal sealed class ResponseSlice(MemoryBudget pool, string? owner) : IDisposa
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(timer.Token, cancellation);
         try
         {
-            await _memory!.ResizeAsync(pendingBytes, stop.Token);
+            await _memory!.ResizeAsync(rowBytes, stop.Token);
             return true;
         }
         catch (OperationCanceledException)
@@ -81,6 +83,7 @@ internal sealed class ResponseSlice(MemoryBudget pool, string? owner) : IDisposa
         }
 
         _memory ??= pool.Open(owner);
+        // OrAlone lets it exceed the budget if it is the only large reservation, so that one row always gets through.
         return _memory.TryResize(Math.Max(bytes, Reserved + Step), Admission.OrAlone);
     }
 }

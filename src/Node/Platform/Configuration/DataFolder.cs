@@ -50,7 +50,7 @@ public sealed class DataFolder : IDisposable
     {
         folder = null;
         FileStream? lockFile = null;
-        var isOpen = false;
+        var isOpenToOthers = false;
         try
         {
             path = System.IO.Path.GetFullPath(path);
@@ -61,13 +61,14 @@ public sealed class DataFolder : IDisposable
             {
                 PrivateFolder.RestrictToOwner(path);
             }
-            // Change the permissions only of a folder that is a node's, or is empty.
+            // An existing folder is restricted to its owner only if it is a node's, or is empty. Any other may be
+            // shared with other programs.
             else if (
                 File.Exists(System.IO.Path.Combine(path, IdentityName))
                 || !Directory.EnumerateFileSystemEntries(path).Any()
             )
             {
-                isOpen = PrivateFolder.RemainsOpenAfterRestricting(path);
+                isOpenToOthers = PrivateFolder.RemainsOpenAfterRestricting(path);
             }
 
             lockFile = Lock(path);
@@ -94,8 +95,8 @@ public sealed class DataFolder : IDisposable
                 return Fault(path, $"has a damaged {IdentityName}");
             }
 
-            folder = new DataFolder(path, lockFile, identity) { IsOpenToOthers = isOpen };
-            lockFile = null;
+            folder = new DataFolder(path, lockFile, identity) { IsOpenToOthers = isOpenToOthers };
+            lockFile = null; // The folder owns the lock now, so the finally block must not release it.
             return null;
         }
         catch (Exception unusable)

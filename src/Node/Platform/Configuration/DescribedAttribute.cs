@@ -6,6 +6,7 @@ namespace RaftCluster.Node.Platform.Configuration;
 [AttributeUsage(AttributeTargets.Class | AttributeTargets.Parameter | AttributeTargets.Property)]
 internal sealed class DescribedAttribute(string? text = null) : Attribute
 {
+    /// <summary>The description in the document.</summary>
     public string? Text => text;
 
     /// <summary>The name of a record's schema. Generated clients name a type after it, so it never changes.</summary>
@@ -23,6 +24,7 @@ internal sealed class DescribedAttribute(string? text = null) : Attribute
 
     public bool IsTimestamp { get; set; }
 
+    /// <summary>The length of a string of hexadecimal digits; 0 if it is no such string.</summary>
     public int HexDigits { get; set; }
 
     /// <summary>The minimum value of a number; negative for no bound.</summary>

@@ -17,7 +17,7 @@ internal static partial class DurableFile
         var temporary = path + ".new";
         using (var file = File.OpenHandle(temporary, FileMode.Create, FileAccess.Write, FileShare.None))
         {
-            RandomAccess.Write(file, content, 0);
+            RandomAccess.Write(file, content, fileOffset: 0);
             FileSync.Sync(file, temporary);
         }
 
@@ -35,7 +35,8 @@ internal static partial class DurableFile
             return;
         }
 
-        var descriptor = Open(folder, OpenDirectory | OpenCloseOnExec, 0);
+        // .NET can't open a folder as a file, so this calls libc.
+        var descriptor = Open(folder, OpenDirectory | OpenCloseOnExec, mode: 0);
         if (descriptor < 0)
         {
             throw new IOException($"{folder} can't be opened: {Marshal.GetLastPInvokeErrorMessage()}");
@@ -51,9 +52,9 @@ internal static partial class DurableFile
         RuntimeInformation.ProcessArchitecture
     ) switch
     {
-        (false, _) => 0x100000,
-        (true, Architecture.Arm64 or Architecture.Arm) => 0x4000,
-        _ => 0x10000,
+        (false, _) => 0x100000, // macOS
+        (true, Architecture.Arm64 or Architecture.Arm) => 0x4000, // Linux on ARM
+        _ => 0x10000, // Other Linux
     };
 
     private static readonly int OpenCloseOnExec = OperatingSystem.IsLinux() ? 0x80000 : 0x1000000;

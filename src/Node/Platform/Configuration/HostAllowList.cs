@@ -13,6 +13,9 @@ public sealed class HostAllowList
 {
     private const string Localhost = "localhost";
 
+    // The longest name that DNS allows.
+    private const int MaxNameLength = 253;
+
     private readonly Rule[] _rules;
     private readonly string _option;
     private readonly string _purpose;
@@ -53,6 +56,8 @@ public sealed class HostAllowList
             }
 
             rules.Add(rule);
+
+            // A name permits only public addresses, so localhost also needs rules for the loopback addresses.
             if (rule.Name == Localhost)
             {
                 rules.Add(rule with { Name = null, Network = Single(IPAddress.Loopback) });
@@ -73,7 +78,7 @@ public sealed class HostAllowList
         }
 
         var host = HostOf(url);
-        if (host.Length is 0 or > 253)
+        if (host.Length is 0 or > MaxNameLength)
         {
             return "the URL's host is not a valid name";
         }
@@ -85,6 +90,7 @@ public sealed class HostAllowList
 
         if (host == Localhost)
         {
+            // It is allowed if either of its two addresses is.
             return Validate(url, IPAddress.IPv6Loopback) is null ? null : Validate(url, IPAddress.Loopback);
         }
 
@@ -102,7 +108,11 @@ public sealed class HostAllowList
     public string? Validate(Uri url, IPAddress address)
     {
         var host = HostOf(url);
+
+        // An IPv6 address may wrap the IPv4 address that the connection really reaches.
         var reached = SpecialNetworks.Unwrap(address);
+
+        // The private, loopback or otherwise special network of that address; null for a public address.
         var special = SpecialNetworks.Of(reached);
         var fitting = Array.FindAll(_rules, rule => rule.HasPort(url.Port));
         var named = Array.FindAll(fitting, rule => rule.HasName(host));
@@ -142,9 +152,14 @@ public sealed class HostAllowList
         }
     }
 
+    /// <summary>The network that has only this address.</summary>
     private static IPNetwork Single(IPAddress address) =>
         new(address, address.AddressFamily == AddressFamily.InterNetwork ? 32 : 128);
 
+    /// <summary>
+    /// Parses <c>[scheme://]host[:port]</c>, whose host is a network, an address, <c>*</c>, or a name with an optional
+    /// <c>*.</c> in front; null if it is invalid. Only an entry with <c>http://</c> allows plain HTTP.
+    /// </summary>
     private static Rule? ReadRule(string entry)
     {
         var allowsHttp = entry.StartsWith("http://", StringComparison.OrdinalIgnoreCase);
@@ -167,27 +182,31 @@ public sealed class HostAllowList
         if (host.Contains('/', StringComparison.Ordinal))
         {
             return IsCanonical(host.Split('/')[0]) && IPNetwork.TryParse(host, out var network)
-                ? new Rule(null, network, port, allowsHttp)
+                ? new Rule(Name: null, network, port, allowsHttp)
                 : null;
         }
 
         if (IPAddress.TryParse(host, out var address))
         {
-            return IsCanonical(host) ? new Rule(null, Single(SpecialNetworks.Unwrap(address)), port, allowsHttp) : null;
+            return IsCanonical(host)
+                ? new Rule(Name: null, Single(SpecialNetworks.Unwrap(address)), port, allowsHttp)
+                : null;
         }
 
         if (host == "*")
         {
-            return new Rule(host, null, port, allowsHttp);
+            return new Rule(host, Network: null, port, allowsHttp);
         }
 
+        // Pass the name through a URL, so that it is stored in the same ASCII form as the hosts that it is compared
+        // with.
         var star = host.StartsWith("*.", StringComparison.Ordinal) ? "*." : "";
         var name = host[star.Length..];
         return
             Uri.CheckHostName(name) == UriHostNameType.Dns
             && Uri.TryCreate($"https://{name}", UriKind.Absolute, out var url)
             && HostOf(url).Length > 0
-            ? new Rule(star + HostOf(url), null, port, allowsHttp)
+            ? new Rule(star + HostOf(url), Network: null, port, allowsHttp)
             : null;
     }
 

@@ -9,6 +9,7 @@ internal static class MemberList
     private const string Syntax =
         "a member is ID=http://HOST:PORT/HOST:PORT, its HTTP API before the slash and its peer address after it";
 
+    /// <summary>Parses the list, and skips each member that is invalid or collides with an earlier one.</summary>
     /// <param name="text">The list.</param>
     /// <param name="reportError">Called with each validation error.</param>
     /// <returns>The valid members, ordered by id.</returns>
@@ -40,6 +41,7 @@ internal static class MemberList
     private static Member? ReadOne(string item, Action<string> reportError)
     {
         var equalsSign = item.IndexOf('=', StringComparison.Ordinal);
+        // The URL has slashes of its own, so the last one separates it from the peer address.
         var slash = item.LastIndexOf('/');
         if (equalsSign < 1 || slash < equalsSign)
         {
@@ -53,6 +55,7 @@ internal static class MemberList
         var error = NodeName.IsValid(id) ? null : $"'{id}' is not a valid name: {NodeName.Form}";
         Uri? readUrl = null;
         PeerAddress? readPeer = null;
+        // ReadUrl and ReadPeer return an error text, or null on success. Only the first error is reported.
         error ??= Addresses.ReadUrl(url, out readUrl) is { } badUrl ? $"'{url}' {badUrl}" : null;
         error ??= Addresses.ReadPeer(peer, out readPeer) is { } badPeer ? $"'{peer}' {badPeer}" : null;
         if (error is not null)

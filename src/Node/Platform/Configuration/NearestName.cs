@@ -31,6 +31,8 @@ internal static class NearestName
         }
 
         string? nearest = null;
+
+        // A name is similar with two edits, or with edits in up to half of the text. Start just above that limit.
         var fewest = Math.Max(2, written.Length / 2) + 1;
         foreach (var name in known)
         {
@@ -50,13 +52,15 @@ internal static class NearestName
         return nearest;
     }
 
-    /// <summary>A suffix for an error message: <c>; did you mean 'x'?</c>, or an empty string.</summary>
+    /// <summary>A suffix for an error message: <c>; did you mean x?</c>, or an empty string.</summary>
     public static string Hint(string written, IEnumerable<string> known) =>
         Of(written, known) is { } name ? $"; did you mean {name}?" : "";
 
     /// <summary>The Levenshtein distance, ignoring case.</summary>
     private static int EditDistance(string from, string to)
     {
+        // Only one row of the usual table is kept: row[n] is the distance from the letters read so far to the first n
+        // letters of "to". The diagonal is the previous row's value one column to the left.
         var row = new int[to.Length + 1];
         for (var column = 0; column <= to.Length; column++)
         {
@@ -69,6 +73,7 @@ internal static class NearestName
             for (var column = 1; column <= to.Length; column++)
             {
                 var same = char.ToLowerInvariant(letter) == char.ToLowerInvariant(to[column - 1]);
+                // The cheapest of deleting, inserting, and replacing or keeping the letter.
                 var edits = Math.Min(Math.Min(row[column], row[column - 1]) + 1, diagonal + (same ? 0 : 1));
                 diagonal = row[column];
                 row[column] = edits;

@@ -44,7 +44,9 @@ public sealed record NodeIdentity
     public required ImmutableArray<string> Members { get; init; }
 
     /// <summary>
-    /// The newest state version of the release that made the folder. Releases before 0.4.0 wrote none, and ignore it.
+    /// The newest state version of the release that made the folder. A new cluster does not exceed it by itself while a
+    /// member has yet to start, so that it can be rolled back to that release. Null if the node has joined an existing
+    /// cluster, or if a release before 0.4.0 made the folder.
     /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public int? MadeWith { get; init; }

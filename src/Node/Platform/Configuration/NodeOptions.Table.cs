@@ -11,6 +11,13 @@ namespace RaftCluster.Node.Platform.Configuration;
 /// <content>
 /// Every option with its name, range, help and default, in the order of <c>--help</c>. A property is null if its option
 /// was not specified and has no fixed default.
+/// <para>
+/// An attribute's first argument is the option's name, and its last one the help text. Between them, times, sizes and
+/// numbers have their minimum and maximum. Choices and custom options have the placeholder for their value, and choices
+/// then their words, as <c>word=Value</c> where the two differ. <c>Default</c> is only a text for the help.
+/// <c>Unlimited</c> is the word that sets the property to null. <c>Requires</c> lists options of which one must be
+/// specified too. Several attributes on one property are parsed together into one object.
+/// </para>
 /// </content>
 public sealed partial record NodeOptions
 {
@@ -133,7 +140,7 @@ public sealed partial record NodeOptions
     )]
     [CustomOption(
         "tls-optional",
-        null,
+        value: null,
         "both ports also accept connections without TLS, while a cluster is switched to TLS node by node: "
             + "docs/operate/security.md"
     )]
@@ -145,7 +152,7 @@ public sealed partial record NodeOptions
     )]
     [CustomOption(
         "tls-client-required",
-        null,
+        value: null,
         "reject clients without such a certificate; the others may do everything, unless tokens are required too"
     )]
     public TlsOptions? Tls { get; init; }
@@ -197,7 +204,9 @@ public sealed partial record NodeOptions
     )]
     public TimeSpan IdempotencyKeep { get; init; } = TimeSpan.FromHours(24);
 
-    /// <summary>Clients retry a write for about ten seconds. The default covers that many times at any load.</summary>
+    /// <summary>
+    /// Clients retry a write for about ten seconds. Even at the highest load, the default retains outcomes far longer.
+    /// </summary>
     [NumberOption("idempotency-keys", 1, 10_000_000, "how many of the newest such outcomes are retained")]
     public int IdempotencyKeys { get; init; } = 2_000_000;
 
@@ -394,7 +403,7 @@ public sealed partial record NodeOptions
     )]
     public S3Options? S3 { get; init; }
 
-    /// <summary>A timer accepts little more than 49 days.</summary>
+    /// <summary>The maximum is 49 days, because a timer accepts little more than that.</summary>
     [TimeOption("backup-every", "1s", "49d", "the time between backups", Requires = BackupTargets)]
     public TimeSpan BackupEvery { get; init; } = TimeSpan.FromHours(24);
 

@@ -21,7 +21,7 @@ public enum LogFormat : byte
 public sealed record SpecifiedOptions(bool Cluster, bool ClusterId, bool Http, bool Peer)
 {
     /// <summary>All of them.</summary>
-    public static SpecifiedOptions All { get; } = new(true, true, true, true);
+    public static SpecifiedOptions All { get; } = new(Cluster: true, ClusterId: true, Http: true, Peer: true);
 }
 
 /// <summary>
@@ -48,13 +48,15 @@ public sealed partial record NodeOptions
     /// <summary>The loaded certificates and tokens, once the node has read those files.</summary>
     internal NodeSecurity Security { get; init; } = NodeSecurity.None;
 
-    /// <summary>Carries the requests to other nodes and sites in a simulation, where the node opens no port.</summary>
+    /// <summary>
+    /// Carries the requests to other nodes and sites in a simulation, where the node opens no port; otherwise null.
+    /// </summary>
     internal HttpMessageHandler? Network { get; init; }
 
-    /// <summary>The default of <see cref="MaxValue"/>.</summary>
+    /// <summary>The default of <see cref="MaxValue"/>, the maximum bytes of a value: 1 MiB.</summary>
     public const int DefaultMaxValue = 1 << 20;
 
-    /// <summary>The default of <see cref="EtcdMaxRequest"/>, as in etcd.</summary>
+    /// <summary>The default of <see cref="EtcdMaxRequest"/>: 1.5 MiB, as in etcd.</summary>
     public const int DefaultEtcdMaxRequest = 3 << 19;
 
     /// <summary>The newest version of etcd whose behaviour a node has.</summary>
@@ -66,7 +68,7 @@ public sealed partial record NodeOptions
     /// </summary>
     public int SnapshotBurst { get; init; } = 64 << 20;
 
-    /// <summary>The default of <see cref="AuditSize"/>.</summary>
+    /// <summary>The default of <see cref="AuditSize"/>, the bytes at which the audit log is rotated.</summary>
     public const long DefaultAuditSize = 16 << 20;
 
     /// <summary>Warnings about options that look wrong but were accepted.</summary>

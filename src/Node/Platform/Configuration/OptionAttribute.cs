@@ -41,7 +41,7 @@ internal sealed class CustomOptionAttribute(string name, string? value, string h
 
 /// <summary>A flag without a value.</summary>
 internal sealed class SwitchOptionAttribute(string name, string help, [CallerLineNumber] int line = 0)
-    : OptionAttribute(name, null, help, line);
+    : OptionAttribute(name, value: null, help, line);
 
 /// <summary>A name that follows the rules for a node's id.</summary>
 internal sealed class NameOptionAttribute(string name, string help, [CallerLineNumber] int line = 0)
@@ -96,7 +96,7 @@ internal sealed class NumberOptionAttribute(string name, int min, int max, strin
 
 /// <summary>
 /// One of several words, for an enum or a boolean. Spaces separate the words. A word that differs from the name of its
-/// value is written <c>word=Value</c>.
+/// value is written <c>word=Value</c>, as in <c>"debug info=Information warning"</c>.
 /// </summary>
 internal sealed class ChoiceOptionAttribute(
     string name,
@@ -115,10 +115,15 @@ internal sealed class ChoiceOptionAttribute(
     public string? ValueOf(string word) =>
         Split($"{words} {Aliases}").FirstOrDefault(pair => IsSame(pair[0], word))?[^1];
 
+    /// <summary>The word that selects a value, given by its name.</summary>
     public string WordOf(string valueName) => Split(words).First(pair => IsSame(pair[^1], valueName))[0];
 
     private static bool IsSame(string left, string right) => left.Equals(right, StringComparison.OrdinalIgnoreCase);
 
+    /// <summary>
+    /// Splits a list into its choices. In each, the first element is the word and the last is the value's name. Without
+    /// <c>=</c> they are the same element.
+    /// </summary>
     private static IEnumerable<string[]> Split(string list) =>
         list.Split(' ', StringSplitOptions.RemoveEmptyEntries).Select(choice => choice.Split('='));
 }

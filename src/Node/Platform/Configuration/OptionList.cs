@@ -72,8 +72,10 @@ internal static class OptionList
     public static string Describe(OptionAttribute option) =>
         (option.Default ?? FormatDefault(option)) is { } text ? $"{option.Help} (default {text})" : option.Help;
 
+    /// <summary>Formats the initial value of an option's property; null if the help shows no default for it.</summary>
     private static string? FormatDefault(OptionAttribute option)
     {
+        // Only the initial values are read, so the required members get placeholders.
         var defaults = new NodeOptions
         {
             Node = "",
@@ -86,6 +88,7 @@ internal static class OptionList
         var value = Array.Find(Declared, entry => entry.Option == option).Property?.GetValue(defaults);
         return (option, value) switch
         {
+            // For some options null means no limit, and they have a word for that. The others have no default.
             (_, null) => option.Unlimited,
             (ChoiceOptionAttribute choice, _) => choice.WordOf($"{value}"),
             (SizeOptionAttribute, _) => FormatSize(Convert.ToInt64(value, CultureInfo.InvariantCulture)),

@@ -8,6 +8,11 @@ namespace RaftCluster.Node.Platform.Configuration;
 /// <content>The addresses that the node listens on and advertises, and TLS.</content>
 public sealed partial class OptionReader
 {
+    /// <summary>
+    /// Reads <c>--http</c>. Without it, the URL is that of <paramref name="self"/>, this node's entry in
+    /// <c>--members</c>, or else the default. After an error it returns a usable value too, so that all errors are
+    /// reported together.
+    /// </summary>
     private Uri ReadUrl(Member? self, TlsOptions? tls)
     {
         var scheme = tls is { IsOptional: false } ? "https" : "http";
@@ -26,6 +31,10 @@ public sealed partial class OptionReader
         return CheckScheme("http", url, tls);
     }
 
+    /// <summary>
+    /// Requires https with TLS, and http without it. With <c>--tls-optional</c> both are allowed. An error names the
+    /// option <paramref name="name"/>.
+    /// </summary>
     private Uri CheckScheme(string name, Uri url, TlsOptions? tls)
     {
         var hasTls = tls is not null;
@@ -42,6 +51,7 @@ public sealed partial class OptionReader
         return url;
     }
 
+    /// <summary>Reads the TLS options; null if TLS is off, or one of its three files is missing.</summary>
     private TlsOptions? ReadTls()
     {
         string[] names = ["tls-cert", "tls-key", "tls-ca"];
@@ -85,9 +95,9 @@ public sealed partial class OptionReader
 
         return Array.TrueForAll(names, IsSpecified)
             ? new TlsOptions(
-                ReadFilePath(names[0]),
-                ReadFilePath(names[1]),
-                ReadFilePath(names[2]),
+                Certificate: ReadFilePath(names[0]),
+                Key: ReadFilePath(names[1]),
+                Authorities: ReadFilePath(names[2]),
                 name,
                 ReadSwitch("tls-optional"),
                 clients,
@@ -129,18 +139,20 @@ public sealed partial class OptionReader
     }
 
     /// <summary>
-    /// Requires loopback addresses unless <paramref name="insecure"/> is set. It checks the listening addresses,
-    /// because the advertised ones may belong to an intermediary.
+    /// Requires loopback addresses unless <paramref name="allowsRemote"/> is set, which it is for a secured node and
+    /// with <c>--insecure</c>. It checks the listening addresses, because the advertised ones may belong to an
+    /// intermediary.
     /// </summary>
-    private void CheckListen(Uri http, PeerAddress peer, IPAddress? listen, bool insecure)
+    private void CheckListen(Uri http, PeerAddress peer, IPAddress? listen, bool allowsRemote)
     {
+        // If an advertised host is a DNS name, only --listen says where to listen.
         if (Addresses.CheckListen(http, peer, listen) is { } error)
         {
             AddError("listen", $"is missing: {error}");
             return;
         }
 
-        if (insecure)
+        if (allowsRemote)
         {
             return;
         }
@@ -151,6 +163,7 @@ public sealed partial class OptionReader
             return;
         }
 
+        // Without --listen, the node listens on the advertised addresses.
         CheckLoopback("http", Addresses.ListenEndPoint(http.Host, http.Port, listen).Address);
         CheckLoopback("peer", peer.Ip!);
     }

@@ -1,8 +1,12 @@
 namespace RaftCluster.Node.Platform.Configuration;
 
-/// <content>The bucket for scheduled backups.</content>
+/// <content>Reads the options that name an S3 bucket for scheduled backups.</content>
 public sealed partial class OptionReader
 {
+    /// <summary>
+    /// Adds the bucket to the options, if <c>--backup-url</c> is specified. It continues after an error, so that all
+    /// errors are reported together.
+    /// </summary>
     private NodeOptions WithBucket(NodeOptions options)
     {
         if (_specified["backup-url"] is not { } specified)

@@ -8,8 +8,8 @@ namespace RaftCluster.Node.Platform.Configuration;
 public sealed partial class OptionReader
 {
     /// <summary>
-    /// Reads the URL through which a new node joins. An initial member first checks there whether the cluster already
-    /// exists.
+    /// Reads <c>--join</c>, the URL through which a new node joins; null if it is missing or invalid. A node that is in
+    /// <c>--members</c> may have it too, and then first checks there whether the cluster already exists.
     /// </summary>
     private Uri? ReadJoin()
     {
@@ -32,10 +32,15 @@ public sealed partial class OptionReader
             ? MemberList.Read(specified.Text, what => AddError("members", what))
             : [];
 
+    /// <summary>
+    /// Checks that <c>--members</c> lists this node with the addresses of <c>--http</c> and <c>--peer</c>.
+    /// <paramref name="self"/> is its entry there; null for none.
+    /// </summary>
     private void CheckSelf(string node, Uri http, PeerAddress peer, Member? self)
     {
         if (self is null)
         {
+            // An empty name means that --node is missing, which is an error of its own.
             if (node.Length > 0)
             {
                 AddError("members", $"does not name this node, '{node}'");
@@ -55,6 +60,9 @@ public sealed partial class OptionReader
         }
     }
 
+    /// <summary>
+    /// Reads <c>--cluster-id</c>. By default the id is a hash of the cluster's name and its initial members.
+    /// </summary>
     private ulong ReadClusterId(string cluster, ImmutableArray<Member> members)
     {
         if (_specified["cluster-id"] is not { } specified)

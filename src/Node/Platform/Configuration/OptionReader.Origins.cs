@@ -24,6 +24,8 @@ public sealed partial class OptionReader
                 && url is { Host.Length: > 0, PathAndQuery: "/" or "", Fragment: "", UserInfo: "", IsFile: false }
             )
             {
+                // Browsers send international names in punycode (IdnHost), and IPv6 addresses in brackets, which
+                // IdnHost omits.
                 var host = url.HostNameType == UriHostNameType.IPv6 ? url.Host : url.IdnHost;
                 origins.Add(url.IsDefaultPort ? $"{url.Scheme}://{host}" : $"{url.Scheme}://{host}:{url.Port}");
             }

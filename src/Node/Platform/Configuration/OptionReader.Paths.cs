@@ -44,6 +44,9 @@ public sealed partial class OptionReader
         return path;
     }
 
+    /// <summary>
+    /// Why a path looks mistyped; null if it does not. <c>Text</c> has already reported a missing or empty one.
+    /// </summary>
     private static string? CheckPath(string path) =>
         string.IsNullOrWhiteSpace(path) ? null : PathText.FindMistake(path);
 }

@@ -5,6 +5,10 @@ namespace RaftCluster.Node.Platform.Configuration;
 /// <content>Options about traces.</content>
 public sealed partial class OptionReader
 {
+    /// <summary>
+    /// Reads how traces are exported with OTLP, OpenTelemetry's protocol. Returns null if neither an option nor a
+    /// variable names a collector. A setting that is null falls back to OpenTelemetry's variables or defaults.
+    /// </summary>
     private OtlpOptions? ReadOtlp()
     {
         var isOn =

@@ -28,6 +28,8 @@ public sealed partial class OptionReader
 {
     private readonly List<string> _errors = [];
     private readonly List<string> _warnings = [];
+
+    // The text of each option that the user has specified, by name, and where it came from.
     private readonly OptionSources _specified;
 
     private readonly IDictionary _environment;
@@ -86,7 +88,7 @@ public sealed partial class OptionReader
         var options = new NodeOptions
         {
             Node = node,
-            Data = ReadFolder("data", DataFolder.IdentityName),
+            Data = ReadFolder("data", content: DataFolder.IdentityName),
             Http = http,
             Peer = peer,
             Listen = ReadListen(),
@@ -109,7 +111,8 @@ public sealed partial class OptionReader
             AllowedOrigins = ReadOrigins("allow-origin"),
             WebhookAllow = ReadAllowList("webhook-allow", HostAllowList.ForWebhooks),
             IssuerAllow = ReadAllowList("issuer-allow", HostAllowList.ForIssuers),
-            BackupFolder = IsSpecified("backup-folder") ? ReadFolder("backup-folder", "*") : null,
+            // Any file ("*") shows that the folder is in use, so that its path is accepted even if it looks mistyped.
+            BackupFolder = IsSpecified("backup-folder") ? ReadFolder("backup-folder", content: "*") : null,
             Otlp = ReadOtlp(),
             SpecifiedValues =
             [
@@ -121,8 +124,10 @@ public sealed partial class OptionReader
         ReadDeclared(options);
         options = WithBucket(options);
 
+        // A node may listen beyond loopback only if it requires TLS and authenticates clients, or with --insecure.
         var isSecured = tls is { IsOptional: false } && (tls.IsClientRequired || IsSpecified("admin-token-file"));
-        CheckListen(http, peer, options.Listen, options.Insecure || isSecured);
+        CheckListen(http, peer, options.Listen, allowsRemote: options.Insecure || isSecured);
+        // After an error, one of the two durations may be a default in place of an invalid value, so skip this.
         if (_errors.Count == 0 && options.HeartbeatInterval * 3 > options.ElectionTimeout)
         {
             AddError(
@@ -145,13 +150,16 @@ public sealed partial class OptionReader
         return options with
         {
             ClusterId = ReadClusterId(options.Cluster, members),
-            // A specified rate applies from the first byte.
+            // The burst is how many bytes are sent before the rate applies. A specified rate applies at once.
             SnapshotBurst = IsSpecified("snapshot-rate") ? 0 : options.SnapshotBurst,
             Warnings = [.. _warnings],
         };
     }
 
-    /// <summary>Parses each specified option that is not custom, and overwrites its property's default.</summary>
+    /// <summary>
+    /// Parses each specified option that an attribute declares on a property of <see cref="NodeOptions"/>, and
+    /// overwrites that property's default. Custom options are skipped, because they have their own methods.
+    /// </summary>
     private void ReadDeclared(NodeOptions options)
     {
         foreach (var (option, property) in OptionList.Declared.Where(entry => IsSpecified(entry.Option.Name)))
@@ -161,6 +169,7 @@ public sealed partial class OptionReader
                 AddError(option.Name, $"requires --{string.Join(" or --", required)}");
             }
 
+            // Some options accept a word that means "no limit", which their property represents as null.
             if (Raw(option.Name).Equals(option.Unlimited, StringComparison.OrdinalIgnoreCase))
             {
                 property.SetValue(options, null);
@@ -196,10 +205,12 @@ public sealed partial class OptionReader
     /// <summary>The text of an option that is known to be specified.</summary>
     private string Raw(string name) => _specified[name]!.Value.Text;
 
+    /// <summary>The text of a required option. If it is missing, that is reported and the result is empty.</summary>
     private string Text(string name)
     {
         if (_specified[name] is not { } specified)
         {
+            // The option may be in the configuration file that could not be read, so it is not known to be missing.
             if (!_specified.IsFileUnreadable)
             {
                 AddError(name, $"is missing: {Array.Find(OptionList.All, line => line.Name == name)!.Help}");
@@ -304,6 +315,7 @@ public sealed partial class OptionReader
     private object? ReadChoice(ChoiceOptionAttribute option, Type type)
     {
         var text = Raw(option.Name);
+        // Each accepted word stands for the name of an enum member, or for true or false.
         if (option.ValueOf(text) is not { } name)
         {
             AddError(option.Name, $"'{text}' is not one of {string.Join(", ", option.Words)}");
@@ -313,6 +325,7 @@ public sealed partial class OptionReader
         return type == typeof(bool) ? bool.Parse(name) : Enum.Parse(type, name, ignoreCase: true);
     }
 
+    /// <summary>Adds the specified entries, if there are any, to <paramref name="empty"/>.</summary>
     private HostAllowList ReadAllowList(string name, HostAllowList empty) =>
         _specified[name] is { } allowed ? empty.Allow(allowed.Text, error => AddError(name, error)) : empty;
 }

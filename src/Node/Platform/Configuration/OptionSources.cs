@@ -86,6 +86,7 @@ internal sealed class OptionSources
             }
             else if (option.Value is null)
             {
+                // An option without a placeholder for its value is a switch.
                 Add(option.Name, "true", flag);
             }
             else if (HasValueAt(arguments, at + 1))
@@ -115,21 +116,19 @@ internal sealed class OptionSources
     /// file with Windows line ends. Paths are not trimmed but checked later, because a file may exist under that name.
     /// </summary>
     private bool TryAdd(string name, string text, string source) =>
-        _specified.TryAdd(
-            name,
-            new SpecifiedValue(
-                Array.Exists(OptionList.All, known => known.Name == name && known.Value is "FILE" or "FOLDER")
-                    ? text
-                    : text.Trim(),
-                source
-            )
-        );
+        _specified.TryAdd(name, new SpecifiedValue(IsPath(name) ? text : text.Trim(), source));
+
+    /// <summary>Whether an option takes a path. Its <c>Value</c> is the placeholder that <c>--help</c> shows.</summary>
+    private static bool IsPath(string name) =>
+        Array.Exists(OptionList.All, known => known.Name == name && known.Value is "FILE" or "FOLDER");
 
     private void ReadEnvironment(IDictionary environment)
     {
         foreach (DictionaryEntry entry in environment)
         {
             var variable = (string)entry.Key;
+
+            // The foreign variables have the prefix too, but belong to other programs, such as raftctl.
             if (
                 !variable.StartsWith("RAFT_", StringComparison.Ordinal)
                 || OptionList.ForeignVariables.Contains(variable)
@@ -157,6 +156,7 @@ internal sealed class OptionSources
             return;
         }
 
+        // Any error that is added before the JSON is parsed marks the file as unreadable, in the finally block.
         var errorsBefore = _errors.Count;
         try
         {
@@ -209,6 +209,8 @@ internal sealed class OptionSources
     private void ReadProperty(string file, JsonProperty property, bool isFirst)
     {
         var source = $"\"{property.Name}\" in {file}";
+
+        // The file can't name another configuration file.
         if (
             Array.Find(OptionList.All, known => known.Name == property.Name && known != OptionList.Config)
             is not { } option
@@ -228,6 +230,7 @@ internal sealed class OptionSources
             return;
         }
 
+        // Convert the JSON value to the text that the command line would have for it. Null means a wrong type.
         var takesList = option.Value is "LIST" or "NAMES" or "ORIGINS" or "HOSTS";
         var text = property.Value.ValueKind switch
         {

@@ -34,6 +34,7 @@ internal static class Product
         }
 
         var program = Environment.ProcessPath ?? name;
+        // If the node runs as "dotnet raftcluster-node.dll", the process is dotnet, and the command needs the DLL too.
         return Path.GetFileNameWithoutExtension(program) == "dotnet"
             ? $"{program} {Path.Combine(AppContext.BaseDirectory, name + ".dll")}"
             : program;

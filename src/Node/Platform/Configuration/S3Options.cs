@@ -11,7 +11,7 @@ public sealed partial record S3Options(Uri? Endpoint, string Region, string Cred
     /// <summary>The region if none is specified.</summary>
     public const string DefaultRegion = "us-east-1";
 
-    /// <summary>Whether the SDK may search for credentials.</summary>
+    /// <summary>Whether the AWS SDK searches the environment for credentials, instead of reading a file.</summary>
     public bool IsAmbient => Credentials == "ambient";
 
     /// <summary>Reads and validates the options.</summary>
@@ -50,7 +50,8 @@ public sealed partial record S3Options(Uri? Endpoint, string Region, string Cred
         }
         else if (credentials.Contains('\n', StringComparison.Ordinal) || SecretPattern().IsMatch(credentials))
         {
-            // An error about a missing file would print this text.
+            // The secret was given instead of its path. Reject it now, because an error about a missing file would
+            // print it.
             addError("s3-credentials", "takes the path of a credentials file, not its content");
         }
 
@@ -60,6 +61,7 @@ public sealed partial record S3Options(Uri? Endpoint, string Region, string Cred
     [GeneratedRegex(@"^[A-Za-z0-9_-]{1,64}\z")]
     private static partial Regex RegionPattern();
 
+    // Matches a line of a credentials file, such as "aws_secret_access_key = ...".
     [GeneratedRegex(@"aws_\w+\s*=", RegexOptions.IgnoreCase | RegexOptions.CultureInvariant)]
     private static partial Regex SecretPattern();
 }

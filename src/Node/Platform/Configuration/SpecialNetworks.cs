@@ -20,6 +20,7 @@ internal static class SpecialNetworks
             "100.100.100.200/32",
             "168.63.129.16/32",
             "fd00:ec2::254/128",
+            // Private, loopback, link-local, documentation, multicast and other reserved ranges.
             "0.0.0.0/8",
             "10.0.0.0/8",
             "100.64.0.0/10",
@@ -41,12 +42,16 @@ internal static class SpecialNetworks
             "3fff::/20",
             "fc00::/7",
             "fe80::/10",
+            // All of IPv6 outside 2000::/3, the range of public addresses.
             "::/3",
             "4000::/2",
             "8000::/1",
         }.Select(text => IPNetwork.Parse(text)),
     ];
 
+    /// <summary>
+    /// The NAT64 prefix. Like a mapped address, such an address has an IPv4 address in its last 4 bytes.
+    /// </summary>
     private static readonly IPNetwork _translated = IPNetwork.Parse("64:ff9b::/96");
 
     /// <summary>The smallest special network that contains an address; null for a public address.</summary>

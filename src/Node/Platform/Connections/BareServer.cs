@@ -40,6 +40,7 @@ internal static class BareServer
     {
         if (isSecure)
         {
+            // Kestrel may rent zero bytes and expects a whole block, which the default pool would not give it.
             UseOnConnection(
                 endpoint,
                 static connection => connection.Features.Set<IMemoryPoolFeature>(BlockPool.Instance)

@@ -35,7 +35,10 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan maxStall)
     /// </summary>
     public const int UnchargedBytes = 8 << 10;
 
-    /// <summary>Kestrel itself ends a stream that stalls within its first block of this size.</summary>
+    /// <summary>
+    /// Kestrel itself ends a stream that stalls within its first block of this size, so only longer bodies need a timer
+    /// here.
+    /// </summary>
     private const int Block = 4 << 10;
 
     /// <summary>The memory that parsing and validating need for one JSON value or name.</summary>
@@ -54,11 +57,14 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan maxStall)
     /// </summary>
     public bool CountsDuplicates { get; init; }
 
-    /// <summary>The maximum that one request is charged, so that a single request fits in its owner's share.</summary>
+    /// <summary>
+    /// The maximum that one request is charged: 3/8 of the budget, so that it fits in its owner's share, which is half.
+    /// </summary>
     private long MaxRequestCharge => pool.Maximum / 8 * 3;
 
     /// <summary>
-    /// Reports to the connection how many bytes of its body a request has consumed or reserved in total.
+    /// Reports to an HTTP/2 connection how many bytes of its body a request has consumed or reserved in total, so that
+    /// the connection no longer counts them as unread input.
     /// </summary>
     public static void ReportRead(HttpContext http, long bytes)
     {
@@ -81,10 +87,12 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan maxStall)
     /// <summary>
     /// Reserves what parsing a body needs, until its request ends. Many short values take many times their length.
     /// </summary>
+    /// <returns>False if the budget has too little memory.</returns>
     public bool TryReserveToParse(HttpContext http, string? owner, ReadOnlySpan<byte> json)
     {
-        // Estimate the number of JSON values and names by their separators.
+        // Estimate the number of JSON values and names by their separators. A short body needs no reservation.
         var tokens = json.Length <= Block ? 0L : json.Count((byte)',') + json.Count((byte)':') + json.Count((byte)'[');
+        // One copy for the row, and one for the log entry.
         var copies = CountsDuplicates && json.Length > MemoryBudget.MaxSmallSize ? 2L * json.Length : 0;
         return TryReserveExtra(
             http,
@@ -93,7 +101,11 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan maxStall)
         );
     }
 
-    /// <summary>Reserves additional memory for what a request builds from its body, until the request ends.</summary>
+    /// <summary>
+    /// Reserves additional memory for what a request builds from its body, until the request ends. A small amount needs
+    /// no reservation.
+    /// </summary>
+    /// <returns>False if the budget has too little memory.</returns>
     public bool TryReserveExtra(HttpContext http, string? owner, long bytes) =>
         bytes <= MemoryBudget.MaxSmallSize || Open(http, owner).TryResize(Math.Min(bytes, MaxRequestCharge));
 
@@ -121,6 +133,7 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan maxStall)
             {
                 var read = await reader.ReadAsync(stop);
                 var length = read.Buffer.Length;
+                // Within the loop, Complete means only that nothing has failed so far.
                 var status = ReceiveStatus.Complete;
                 ReportRead(http, length);
                 if (length > maxLength)
@@ -132,6 +145,7 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan maxStall)
                     && !(memory ??= Open(http, owner)).TryResize(length, Admission.OrAlone)
                 )
                 {
+                    // OrAlone lets a single body exceed the budget, so this fails only because of other requests.
                     status = ReceiveStatus.OutOfMemory;
                 }
                 else if (read.IsCompleted)
@@ -151,7 +165,9 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan maxStall)
                     return (status, default);
                 }
 
+                // Consume nothing, so that the next read returns the body from its start.
                 reader.AdvanceTo(read.Buffer.Start, read.Buffer.End);
+
                 // The timer cancels the next read if no more bytes come in time.
                 if (length > Block)
                 {

@@ -30,12 +30,14 @@ internal sealed class BoundedTransport(IConnectionListenerFactory transport, Con
         {
             while (await listener.AcceptAsync(cancellationToken) is { } connection)
             {
+                // Null means that the connection got no slot and was closed, so accept the next one.
                 if (await slots.AcquireAsync(connection) is { } tracked)
                 {
                     return tracked;
                 }
             }
 
+            // The listener was unbound, so no more connections will come.
             return null;
         }
 

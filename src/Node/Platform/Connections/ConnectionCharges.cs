@@ -3,9 +3,9 @@ using RaftCluster.Node.Platform.Budgets;
 namespace RaftCluster.Node.Platform.Connections;
 
 /// <summary>
-/// Tracks which budgets one connection is charged to. A connection with a request in progress can't be closed for a new
-/// one, so its socket and memory count against that request's caller. That leaves the pool of connections to idle and
-/// new ones.
+/// Tracks which budgets one connection is charged to. An idle connection counts against the node's pool of connections,
+/// and can be closed to admit a new one. A connection with a request in progress can't, so its socket and memory count
+/// against that request's caller instead.
 /// </summary>
 /// <param name="idle">Its reservation in the pool of connections; null on the peer port.</param>
 internal sealed class ConnectionCharges(Reservation? idle) : IDisposable
@@ -26,6 +26,7 @@ internal sealed class ConnectionCharges(Reservation? idle) : IDisposable
     /// Charges a caller until <see cref="EndShortRequests"/>. This is needed because a client can prolong even a short
     /// request, by sending or reading slowly.
     /// </summary>
+    /// <returns>False if the budget of sockets rejects the caller.</returns>
     public bool TryCoverShortRequests(NodeBudgets budgets, string owner)
     {
         lock (_gate)
@@ -123,6 +124,7 @@ internal sealed class ConnectionCharges(Reservation? idle) : IDisposable
         released?.Memory.Dispose();
     }
 
+    // The connection counts against the pool of connections only while no caller is charged for it.
     private void ResizeIdle()
     {
         var isIdle = !_isDisposed && _ofShortRequests is null && _ofStreams is null;

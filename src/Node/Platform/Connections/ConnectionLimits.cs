@@ -27,7 +27,10 @@ internal sealed record ConnectionLimits(int Http, int Peers, long Files)
     public static ConnectionLimits Of(long files, long used, int? specified = null)
     {
         var left = Math.Max(1, files - used);
+
+        // Other nodes get an eighth of the files that are left, and clients by default get half.
         var peers = (int)Math.Clamp(left / 8, 1, MaxPeers);
+
         // A specified limit is capped so that a quarter of the files remain for the node itself.
         var http = specified is { } max ? Math.Min(max, (left * 3 / 4) - peers) : Math.Min(MaxHttp, left / 2);
         return new ConnectionLimits((int)Math.Max(1, http), peers, files);

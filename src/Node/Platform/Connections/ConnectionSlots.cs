@@ -25,9 +25,14 @@ internal sealed partial class ConnectionSlots(string port, int max, TimeProvider
     private static readonly TimeSpan _retryDelay = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan _warningInterval = TimeSpan.FromMinutes(1);
 
+    /// <summary>The open connections, as a set. The values are unused.</summary>
     private readonly ConcurrentDictionary<TrackedConnection, byte> _connections = new();
+
+    /// <summary>Keeps <see cref="_closing"/> exact when a connection is released while it is being aborted.</summary>
     private readonly Lock _gate = new();
     private int _taken;
+
+    /// <summary>How many connections were aborted to free a slot, and have not released it yet.</summary>
     private int _closing;
     private long _closed;
     private long _rejected;
@@ -52,8 +57,8 @@ internal sealed partial class ConnectionSlots(string port, int max, TimeProvider
     public MemoryBudget? Handshakes { get; init; }
 
     /// <summary>
-    /// With more connections than this, busy ones count against their callers' shares. Below it, requests skip that and
-    /// its lock.
+    /// With more connections than this, the port is crowded, and each busy connection is charged to its caller, so that
+    /// no caller can take all slots. Below it, requests skip that accounting and its lock.
     /// </summary>
     public long CrowdThreshold { get; init; } = long.MaxValue;
 
@@ -86,9 +91,10 @@ internal sealed partial class ConnectionSlots(string port, int max, TimeProvider
             }
 
             var hasUnused = CloseIdleConnections();
-            // Nothing is being closed, so no slot is about to become free.
+            // If nothing is being closed, no slot is about to become free, and waiting for one would not end.
             if (Volatile.Read(ref _closing) == 0)
             {
+                // The connections that were aborted above may have released their slots already.
                 if (TryReserve(memory))
                 {
                     break;
@@ -137,6 +143,7 @@ internal sealed partial class ConnectionSlots(string port, int max, TimeProvider
         Volatile.Read(ref _slotFreed)?.TrySetResult();
     }
 
+    /// <summary>Whether a slot is free, and the connection's memory could be reserved, if there is a budget.</summary>
     private bool TryReserve(Reservation? memory) =>
         Taken < max && memory?.TryResize(NodeBudgets.ConnectionBytes) != false;
 
@@ -154,10 +161,13 @@ internal sealed partial class ConnectionSlots(string port, int max, TimeProvider
         // First the unused connections except for the newest, then those that have been idle long enough.
         var protectedNewest = max / 8;
         var longIdle = idle.Where(tracked => time.GetElapsedTime(tracked.IdleSince) >= _minIdleTime);
+
+        // Keep a small share of the slots closing at a time, and at least one.
+        var maxClosing = 1 + (max / 64);
         var closing = unused
             .SkipLast(protectedNewest)
             .Union(longIdle.OrderByDescending(tracked => tracked.WasUsed))
-            .Take(Math.Max(0, 1 + (max / 64) - Volatile.Read(ref _closing)))
+            .Take(Math.Max(0, maxClosing - Volatile.Read(ref _closing)))
             .ToList();
         foreach (var tracked in closing)
         {

@@ -38,6 +38,7 @@ internal sealed class HandshakeLimiter(MemoryBudget pool, TimeProvider time)
         var handshake = new Handshake(memory);
         var startedAt = time.GetTimestamp();
         connection.Features.Set(handshake);
+        // Kestrel's heartbeat runs the check once a second, also while this waits for memory.
         connection.Features.Get<IConnectionHeartbeatFeature>()?.OnHeartbeat(_ => CloseIfStalled(), connection);
         try
         {

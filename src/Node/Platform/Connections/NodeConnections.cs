@@ -3,7 +3,10 @@ using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Platform.Connections;
 
-/// <summary>The connection slots of a node's two ports, and the budgets that follow from the same limits.</summary>
+/// <summary>
+/// Creates the connection limits of a node's two ports, with one slot for each open connection. It also creates the
+/// node's budgets of memory and open files, whose sizes depend on those limits.
+/// </summary>
 internal sealed class NodeConnections
 {
     /// <summary>Creates the slots and the budgets.</summary>
@@ -21,6 +24,7 @@ internal sealed class NodeConnections
             Memory = Budgets.Connections,
             Handshakes = Budgets.Handshakes,
             UnreadInput = Budgets.UnreadInput,
+            // With more connections than this, the busy ones count against their callers' shares.
             CrowdThreshold = Budgets.CrowdThreshold,
         };
         Peers = new ConnectionSlots("peer", limits.Peers, time, log);
@@ -29,7 +33,7 @@ internal sealed class NodeConnections
     /// <summary>The numbers of slots.</summary>
     public ConnectionLimits Limits { get; }
 
-    /// <summary>The node's budgets, whose files follow from these limits.</summary>
+    /// <summary>The node's budgets of memory and open files.</summary>
     public NodeBudgets Budgets { get; }
 
     /// <summary>The slots for clients.</summary>

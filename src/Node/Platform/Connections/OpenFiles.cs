@@ -5,15 +5,15 @@ namespace RaftCluster.Node.Platform.Connections;
 /// <summary>Reads the process's limit on open files, which include sockets, and how many are in use.</summary>
 internal static partial class OpenFiles
 {
-    /// <summary>The limit that is assumed if the system reports none.</summary>
+    /// <summary>The limit that is assumed if the system reports none. A higher limit is capped to it too.</summary>
     public const long DefaultLimit = 1 << 20;
 
     // Linux's RLIMIT_NOFILE, on the processors that .NET runs on.
     private const int NumberOfFiles = 7;
 
     /// <summary>
-    /// The limit. The soft one, which many shells and services set to 1,024 for the sake of old programs, is raised to
-    /// the hard one first.
+    /// How many files the process may have open. The soft limit, which many shells and services set to 1,024 for the
+    /// sake of old programs, is raised to the hard limit first.
     /// </summary>
     public static long Limit { get; } = Raise();
 
@@ -23,6 +23,7 @@ internal static partial class OpenFiles
 
     private static long Raise()
     {
+        // Both system calls return 0 on success.
         if (!OperatingSystem.IsLinux() || GetLimit(NumberOfFiles, out var limit) != 0)
         {
             return DefaultLimit;

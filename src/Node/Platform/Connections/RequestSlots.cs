@@ -11,6 +11,7 @@ internal sealed class RequestSlots
     /// <summary>The memory that Kestrel and the node use for an open request with a short body and response.</summary>
     public const int Cost = 16 << 10;
 
+    /// <summary>How many requests each reservation covers.</summary>
     private const int Step = 4;
 
     private readonly Stack<Reservation> _steps = new();
@@ -19,7 +20,9 @@ internal sealed class RequestSlots
     /// <summary>How many requests it covers. The first is part of the connection's own cost.</summary>
     public int Count => _count;
 
-    /// <summary>Grows the reservation until it covers this many requests.</summary>
+    /// <summary>
+    /// Grows the reservation until it covers this many requests; false if the pool has too little memory.
+    /// </summary>
     public bool TryCover(int requests, MemoryBudget pool, string? owner)
     {
         lock (_steps)

@@ -11,6 +11,10 @@ namespace RaftCluster.Node.Platform.Connections;
 /// Wraps a connection that occupies one of a port's slots until it is disposed. It tracks the requests in progress, so
 /// that <see cref="ConnectionSlots"/> can find idle connections, and owns the connection's reservations.
 /// </summary>
+/// <remarks>
+/// A request is either a stream, which is long-lived like a change feed, or a short request. A busy connection can't be
+/// closed for a new one. So when the port is crowded, it is charged to the share of its caller, called its owner.
+/// </remarks>
 /// <param name="connection">The connection.</param>
 /// <param name="portSlots">The slots of its port.</param>
 /// <param name="time">The clock.</param>
@@ -22,7 +26,8 @@ internal sealed class TrackedConnection(
     Reservation? memory
 ) : ConnectionContext
 {
-    private readonly RequestSlots _slots = new();
+    // The memory that is reserved for concurrent short requests. These slots are unrelated to those of the port.
+    private readonly RequestSlots _requestSlots = new();
     private int _activeRequests;
     private int _isTrimRegistered;
     private long _idleSince = time.GetTimestamp();
@@ -38,10 +43,12 @@ internal sealed class TrackedConnection(
     /// <summary>Whether it has had a request yet.</summary>
     public bool WasUsed => Requests > 0;
 
-    /// <summary>Its reservation for what it has received and no request has read; null at the port for peers.</summary>
+    /// <summary>
+    /// Its reservation for the bytes that it has received and no request has read; null at the port for peers.
+    /// </summary>
     public Reservation? Input { get; init; }
 
-    /// <summary>Counts those bytes in HTTP/2; null in HTTP/1.1.</summary>
+    /// <summary>Counts the received bytes that no request has read, in HTTP/2; null in HTTP/1.1.</summary>
     public UnreadBytes? Unread { get; private set; }
 
     /// <summary>Whether a request is in progress on it.</summary>
@@ -51,7 +58,7 @@ internal sealed class TrackedConnection(
     public bool IsClosing { get; set; }
 
     /// <summary>Whether it has more short requests than it has reserved memory for.</summary>
-    public bool LacksSlots => ShortRequests > _slots.Count;
+    public bool LacksSlots => ShortRequests > _requestSlots.Count;
 
     /// <summary>Whether the port is crowded, and this connection counts against no caller's share yet.</summary>
     public bool LacksOwner => portSlots.Taken > portSlots.CrowdThreshold && !Charges.CoversShortRequests;
@@ -107,7 +114,8 @@ internal sealed class TrackedConnection(
     }
 
     /// <summary>
-    /// Starts counting its unread bytes per request. A connection that waits for memory retries every second.
+    /// Starts counting its unread bytes per request. The server's heartbeat, once a second, makes a connection that
+    /// waits for memory try again.
     /// </summary>
     public UnreadBytes CountUnread()
     {
@@ -134,16 +142,17 @@ internal sealed class TrackedConnection(
     }
 
     /// <summary>
-    /// Reserves memory for all of its short requests. Memory that is no longer needed is released every second.
+    /// Reserves memory for all of its short requests; false if the pool rejects that. From the first call on, the
+    /// server's heartbeat releases the memory that is no longer needed, once a second.
     /// </summary>
     public bool TryCoverRequests(MemoryBudget pool, string owner)
     {
         if (Interlocked.Exchange(ref _isTrimRegistered, 1) == 0)
         {
-            Features.Get<IConnectionHeartbeatFeature>()?.OnHeartbeat(_ => _slots.Trim(ShortRequests), this);
+            Features.Get<IConnectionHeartbeatFeature>()?.OnHeartbeat(_ => _requestSlots.Trim(ShortRequests), this);
         }
 
-        return _slots.TryCover(ShortRequests, pool, owner);
+        return _requestSlots.TryCover(ShortRequests, pool, owner);
     }
 
     /// <summary>
@@ -172,7 +181,7 @@ internal sealed class TrackedConnection(
         }
         finally
         {
-            _slots.Trim(requests: 0);
+            _requestSlots.Trim(requests: 0);
             Charges.Dispose();
             Input?.Dispose();
             portSlots.Release(this);

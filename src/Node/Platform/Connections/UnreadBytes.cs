@@ -12,8 +12,10 @@ internal sealed class UnreadBytes(Reservation memory)
     /// <summary>This many bytes need no reservation: the fixed charge for each connection covers them.</summary>
     public const int UnchargedBytes = 16 << 10;
 
+    /// <summary>The reservation grows and shrinks in steps of this many bytes.</summary>
     private const int Step = 32 << 10;
 
+    // The counts of each open request, by its HTTP/2 stream id. It is also the lock.
     private readonly Dictionary<int, Counts> _streams = [];
     private long _total;
     private TaskCompletionSource? _bytesRead;
@@ -88,7 +90,9 @@ internal sealed class UnreadBytes(Reservation memory)
         }
     }
 
-    /// <summary>Completes the task that <see cref="Reserve"/> has returned.</summary>
+    /// <summary>
+    /// Completes the task that <see cref="Reserve"/> has returned, so that the connection tries to reserve again.
+    /// </summary>
     public void Wake()
     {
         lock (_streams)
@@ -119,6 +123,10 @@ internal sealed class UnreadBytes(Reservation memory)
 
     private readonly record struct Counts(long Headers, long Received, long Read)
     {
+        /// <summary>
+        /// The bytes that need a reservation: the headers and the unread part of the body, less what the fixed charge
+        /// for each open request covers.
+        /// </summary>
         public long Unread => Math.Max(0, Headers + Math.Max(0, Received - Read) - BodyReceiver.UnchargedBytes);
     }
 }

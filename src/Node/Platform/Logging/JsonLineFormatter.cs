@@ -61,6 +61,7 @@ internal sealed class JsonLineFormatter(TimeProvider time) : ConsoleFormatter(Fo
         json.WriteStartObject("data");
         foreach (var (name, value) in arguments)
         {
+            // The logging library adds the message's template under this name. It is no argument.
             if (name != "{OriginalFormat}")
             {
                 json.WriteString(name, Convert.ToString(value, CultureInfo.InvariantCulture));

@@ -16,18 +16,19 @@ internal sealed partial class LevelSwitch(LogLevel configured)
     private Action<LoggerFilterOptions, string?>? _changed;
     private bool _isDetailed;
 
-    /// <inheritdoc/>
+    /// <summary>The filter for the current level. The logger factory gets it again at each switch.</summary>
     public LoggerFilterOptions CurrentValue
     {
         get
         {
             var level = Level;
             var filter = new LoggerFilterOptions { MinLevel = level };
-            // Kestrel's messages about each request and connection are logged only at debug level.
+            // Kestrel logs each request and connection. So the framework's messages below Warning pass only while
+            // debugging.
             filter.Rules.Add(
                 new LoggerFilterRule(
                     providerName: null,
-                    "Microsoft",
+                    categoryName: "Microsoft",
                     logLevel: null,
                     (_, _, messageLevel) => messageLevel >= LogLevel.Warning || level <= LogLevel.Debug
                 )
@@ -48,7 +49,8 @@ internal sealed partial class LevelSwitch(LogLevel configured)
                 Signal,
                 context =>
                 {
-                    context.Cancel = true; // It would end the process.
+                    // By default, the signal would end the process.
+                    context.Cancel = true;
                     _isDetailed = !_isDetailed;
                     _changed?.Invoke(CurrentValue, null);
                     LogSwitched(log, Level);
@@ -62,7 +64,8 @@ internal sealed partial class LevelSwitch(LogLevel configured)
     public IDisposable? OnChange(Action<LoggerFilterOptions, string?> listener)
     {
         _changed += listener;
-        return null; // The factory lives as long.
+        // The listener is the logger factory, which lives as long as this object and so never unsubscribes.
+        return null;
     }
 
     [LoggerMessage(14, LogLevel.Warning, "logs from level {Level} on, until SIGUSR1 comes again")]

@@ -31,6 +31,7 @@ internal static class NodeLogging
             new Unchanging<ConsoleLoggerOptions>(
                 new ConsoleLoggerOptions
                 {
+                    // Trace is the lowest level, so this sends all messages to standard error.
                     LogToStandardErrorThreshold = LogLevel.Trace,
                     FormatterName = formatter.Name,
                 }

@@ -36,6 +36,7 @@ internal sealed class AddressGuard(HostAllowList allowed, NameResolver resolve)
             return ([], $"{url.IdnHost} has no address");
         }
 
+        // Validate returns null for an allowed address. If there is none, report why the first one is rejected.
         var admitted = Array.FindAll(found, address => allowed.Validate(url, address) is null);
         return (admitted, admitted.Length == 0 ? allowed.Validate(url, found[0]) : null);
     }
@@ -55,6 +56,9 @@ internal sealed class AddressGuard(HostAllowList allowed, NameResolver resolve)
         }
 
         var port = context.DnsEndPoint.Port;
+
+        // Every address but the last gets a short timeout, and its failure is ignored. The last one gets all the
+        // remaining time, and its failure is the caller's.
         foreach (var address in addresses[..^1])
         {
             using var timeout = new CancellationTokenSource(_nextAddressAfter, time);

@@ -29,6 +29,7 @@ internal sealed partial class AdminTokens
     /// <exception cref="UnauthorizedAccessException">It may not be read.</exception>
     public static AdminTokens Open(string file, TimeProvider time, ILogger log)
     {
+        // The constructor of WatchedFiles reads the file at once. Only that read, at startup, sees true here.
         var isFirst = true;
         var files = new WatchedFiles<TokenSet>(
             [file],
@@ -37,6 +38,7 @@ internal sealed partial class AdminTokens
             log
         )
         {
+            // While the file is missing or has no valid token, no token is accepted, not even the earlier ones.
             Fallback = why =>
             {
                 LogWithdrawn(log, why);
@@ -78,6 +80,7 @@ internal sealed partial class AdminTokens
 
     private sealed record TokenSet(string First, byte[][] Hashes)
     {
+        /// <summary>Accepts no token. Its own token is a placeholder, which other nodes reject.</summary>
         public static TokenSet None { get; } = new("withdrawn", []);
 
         /// <summary>
@@ -116,7 +119,10 @@ internal sealed partial class AdminTokens
                 );
         }
 
-        /// <summary>Describes the comment line that was most likely meant as a token, for the error message.</summary>
+        /// <summary>
+        /// Describes the comment line that was most likely meant as a token, for the error message: the one with the
+        /// longest word.
+        /// </summary>
         private static string DescribeLikelyToken(string text)
         {
             var lines = text.ReplaceLineEndings("\n").Split('\n');

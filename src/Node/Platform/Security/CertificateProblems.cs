@@ -53,6 +53,7 @@ internal static class CertificateProblems
             );
         }
 
+        // Any other error of the chain is reported as a wrong CA.
         if ((status & ~X509ChainStatusFlags.NotTimeValid) != 0)
         {
             found.Add(

@@ -26,7 +26,7 @@ internal sealed record CertificateSet(
 {
     /// <summary>Parses the contents of the files.</summary>
     /// <param name="files">The paths of the files.</param>
-    /// <param name="contents">Certificate, key and CAs.</param>
+    /// <param name="contents">The bytes of the certificate file, the key file and the CA file, in order.</param>
     /// <exception cref="InvalidDataException">A file's content is invalid. The message names the file.</exception>
     public static CertificateSet Read(TlsOptions files, byte[][] contents)
     {
@@ -44,7 +44,7 @@ internal sealed record CertificateSet(
         if (OperatingSystem.IsWindows())
         {
             // Windows can't use a key for TLS that exists only in this process's memory.
-            certificate = X509CertificateLoader.LoadPkcs12(certificate.Export(X509ContentType.Pkcs12), null);
+            certificate = X509CertificateLoader.LoadPkcs12(certificate.Export(X509ContentType.Pkcs12), password: null);
         }
 
         return new CertificateSet(
@@ -120,7 +120,7 @@ internal sealed record CertificateSet(
     }
 
     /// <summary>The certificates that a file holds.</summary>
-    /// <exception cref="InvalidDataException">It holds none, or a damaged one.</exception>
+    /// <exception cref="InvalidDataException">It holds none that can be parsed.</exception>
     public static X509Certificate2Collection Certificates(string file, PemFile read) =>
         read switch
         {

@@ -16,6 +16,7 @@ internal sealed record ClientIdentity(string? Name, string? Error);
 /// </summary>
 internal sealed class ClientAuthorities
 {
+    // The object identifiers of X.509's common name, and of the key usage for TLS clients.
     private const string CommonName = "2.5.4.3";
 
     private static readonly Oid _clientAuthentication = new("1.3.6.1.5.5.7.3.2");
@@ -54,6 +55,7 @@ internal sealed class ClientAuthorities
     public ClientIdentity Identify(X509Certificate2 presented, X509Chain? sent = null)
     {
         var authorities = _files.Current;
+        // A cached result is valid until the file is read again, which creates a new collection of CAs.
         if (_cache.TryGetValue(presented, out var cached) && ReferenceEquals(cached.Authorities, authorities))
         {
             return cached.Identity;
@@ -68,21 +70,21 @@ internal sealed class ClientAuthorities
                     X509CertificateLoader.LoadCertificate(one.RawData)
                 ),
             ];
-        var status = CertificateSet.StatusOf(presented, authorities, intermediates, _clientAuthentication);
+        var chainErrors = CertificateSet.StatusOf(presented, authorities, intermediates, _clientAuthentication);
         ClientIdentity identity;
-        if (status.Length > 0)
+        if (chainErrors.Length > 0)
         {
             identity = new ClientIdentity(
-                null,
+                Name: null,
                 $"the certificate of {presented.Subject} is not to be trusted: "
-                    + $"{string.Join("; ", status.Select(one => one.StatusInformation.Trim()))}"
+                    + $"{string.Join("; ", chainErrors.Select(one => one.StatusInformation.Trim()))}"
             );
         }
         else
         {
             identity = NameOf(presented) is { } name
-                ? new ClientIdentity(name, null)
-                : new ClientIdentity(null, $"the certificate of {presented.Subject} has no common name");
+                ? new ClientIdentity(name, Error: null)
+                : new ClientIdentity(Name: null, $"the certificate of {presented.Subject} has no common name");
         }
 
         _cache.AddOrUpdate(presented, new CachedIdentity(authorities, intermediates, identity));

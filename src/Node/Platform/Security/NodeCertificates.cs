@@ -9,7 +9,8 @@ namespace RaftCluster.Node.Platform.Security;
 /// <summary>
 /// Provides the TLS settings of a node's ports and outgoing connections, from its certificate and the nodes' CAs. A
 /// peer counts as a node if it presents a certificate from such a CA that names that node: by its id, or by the host of
-/// one of its addresses.
+/// one of its addresses. The checks that return a string (<c>Validate</c>, <see cref="CheckCaller"/>) return the reason
+/// for a rejection, and null for a good certificate.
 /// </summary>
 internal sealed partial class NodeCertificates : IPeerProtection
 {
@@ -33,6 +34,8 @@ internal sealed partial class NodeCertificates : IPeerProtection
             log,
             FindNewProblems
         );
+
+        // Log every kind of problem that this node's own certificate has.
         Warn(_ => true);
     }
 
@@ -80,7 +83,7 @@ internal sealed partial class NodeCertificates : IPeerProtection
                         ClientCertificateRequired = true,
                         RemoteCertificateValidationCallback = (_, presented, chain, _) =>
                             AcceptsClient(Clients, presented as X509Certificate2, chain),
-                        // A resumed session has no certificate chain.
+                        // A resumed session has no certificate chain, so the client could not be identified.
                         AllowTlsResume = false,
                     },
             _plaintextCallers
@@ -128,10 +131,10 @@ internal sealed partial class NodeCertificates : IPeerProtection
             LocalCertificateSelectionCallback = SelectClientCertificate,
         };
 
-    /// <inheritdoc/>
+    /// <summary>Whether connections to a node use TLS. While TLS is optional, its URL decides.</summary>
     public bool Covers(Member to) => !IsOptional || to.Url.Scheme == Uri.UriSchemeHttps;
 
-    /// <inheritdoc/>
+    /// <summary>Starts TLS on a connection to a peer, which must present the certificate of that node.</summary>
     public async ValueTask<Stream> ProtectAsync(Stream connection, Member to, CancellationToken token)
     {
         var set = _files.Current;
@@ -145,12 +148,12 @@ internal sealed partial class NodeCertificates : IPeerProtection
                     {
                         ClientCertificateContext = set.Context,
                         RemoteCertificateValidationCallback = (_, presented, chain, _) =>
-                            (
-                                error =
-                                    set.Validate(presented, chain)
-                                    ?? CheckCaller(presented as X509Certificate2, to.Id, to)
-                            )
-                                is null,
+                        {
+                            // The exception of a failed handshake lacks the reason, so it is kept for the log.
+                            error =
+                                set.Validate(presented, chain) ?? CheckCaller(presented as X509Certificate2, to.Id, to);
+                            return error is null;
+                        },
                     },
                     token
                 )
@@ -169,7 +172,10 @@ internal sealed partial class NodeCertificates : IPeerProtection
         }
     }
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Why a certificate is not that of the node named <paramref name="caller"/>; null if it is. <paramref
+    /// name="known"/> is that member, if this node knows it yet.
+    /// </summary>
     public string? CheckCaller(X509Certificate2? certificate, string caller, Member? known) =>
         certificate switch
         {
@@ -196,11 +202,13 @@ internal sealed partial class NodeCertificates : IPeerProtection
     private bool AcceptsClient(ClientAuthorities clients, X509Certificate2? presented, X509Chain? chain)
     {
         var error = presented is null ? "it shows no certificate" : clients.Identify(presented, chain).Error;
-        // The last term logs the rejection, and is then always false.
-        return error is null
-            || !clients.IsRequired
-            || IsNodeCertificate(presented, chain)
-            || LogRejection("a client", error) is null;
+        if (error is null || !clients.IsRequired || IsNodeCertificate(presented, chain))
+        {
+            return true;
+        }
+
+        _ = LogRejection("a client", error);
+        return false;
     }
 
     private bool IsNodeCertificate(X509Certificate2? presented, X509Chain? sent)
@@ -217,9 +225,10 @@ internal sealed partial class NodeCertificates : IPeerProtection
         }
 
         // Nodes send no intermediates here, so try this node's own, which are usually the same.
-        return CertificateSet.StatusOf(presented, set.Authorities, [.. set.Context.IntermediateCertificates]).Length
-                == 0
-            && (set.Name is null || MatchesHost(presented, set.Name));
+        var errors = CertificateSet.StatusOf(presented, set.Authorities, [.. set.Context.IntermediateCertificates]);
+
+        // Name, if it is configured, is a DNS name that every node's certificate must have.
+        return errors.Length == 0 && (set.Name is null || MatchesHost(presented, set.Name));
     }
 
     /// <summary>

@@ -47,7 +47,9 @@ internal sealed record NodeSecurity(NodeCertificates? Certificates, AdminTokens?
     {
         if (Certificates is { IsOptional: true })
         {
-            return known; // Members differ during the change, and each one's URL has its scheme.
+            // TLS is optional while the cluster switches to or from it. Members differ then, so keep each
+            // one's own scheme.
+            return known;
         }
 
         var scheme = Certificates is null ? Uri.UriSchemeHttp : Uri.UriSchemeHttps;
@@ -69,7 +71,7 @@ internal sealed record NodeSecurity(NodeCertificates? Certificates, AdminTokens?
 
     /// <summary>
     /// Whether a request was really forwarded by another node. Anybody can claim that, but nodes also present the
-    /// nodes' token.
+    /// nodes' token, which is one of the admin tokens. If clients need no tokens, the claim is believed.
     /// </summary>
     public bool IsFromNode(HttpRequest request) =>
         Admins is null

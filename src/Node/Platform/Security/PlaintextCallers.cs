@@ -16,7 +16,8 @@ internal sealed partial class PlaintextCallers(TimeProvider time, ILogger log)
     /// <summary>The maximum number of address and port pairs that are logged.</summary>
     private const int MaxEntries = 1000;
 
-    private readonly ConcurrentDictionary<(IPAddress Of, int? At), long> _loggedAt = new();
+    /// <summary>The timestamp of the last log line for each caller's address and port of this node.</summary>
+    private readonly ConcurrentDictionary<(IPAddress Caller, int? LocalPort), long> _loggedAt = new();
 
     /// <summary>Records a plaintext connection.</summary>
     public void Add(ConnectionContext connection)
@@ -28,6 +29,7 @@ internal sealed partial class PlaintextCallers(TimeProvider time, ILogger log)
 
         var now = time.GetTimestamp();
         var key = (address, (connection.LocalEndPoint as IPEndPoint)?.Port);
+        // Of several concurrent connections, only the one whose TryUpdate or TryAdd succeeds is logged.
         var isDue = _loggedAt.TryGetValue(key, out var at)
             ? time.GetElapsedTime(at, now) >= LogInterval && _loggedAt.TryUpdate(key, now, at)
             : _loggedAt.Count < MaxEntries && _loggedAt.TryAdd(key, now);

@@ -23,8 +23,12 @@ internal sealed partial class WatchedFiles<T>
     private readonly Lock _gate = new();
     private byte[][] _contents;
     private volatile T _current;
+
+    // Whether _current came from Fallback, because the files can't be used.
     private volatile bool _isInFallback;
     private long _polledAt;
+
+    // Why the files were last found unusable, so that the same warning is not logged at every poll.
     private string? _lastReason;
 
     /// <summary>Reads the files.</summary>
@@ -69,6 +73,7 @@ internal sealed partial class WatchedFiles<T>
     {
         get
         {
+            // Only one thread polls. The others do not wait for it, and get the previous value.
             var interval = _isInFallback ? _fallbackPollInterval : _pollInterval;
             if (_time.GetElapsedTime(Volatile.Read(ref _polledAt)) >= interval && _gate.TryEnter())
             {
@@ -95,13 +100,19 @@ internal sealed partial class WatchedFiles<T>
             var isSame = contents.Zip(_contents).All(pair => pair.First.AsSpan().SequenceEqual(pair.Second));
             if (isSame)
             {
-                _lastReason = _isInFallback ? _lastReason : null;
+                // Outside the fallback, these are the good contents, so a later failure deserves a new warning.
+                if (!_isInFallback)
+                {
+                    _lastReason = null;
+                }
+
                 return;
             }
 
             if (Fallback is not null)
             {
-                // Malformed contents are parsed, and warned of, only once.
+                // Remember them before parsing, so that the next poll finds malformed contents unchanged, and does not
+                // parse them again.
                 _contents = contents;
             }
 

@@ -30,10 +30,9 @@ public sealed class DiskBudget
         var totalNeed = needs.Sum();
         foreach (var (at, need) in needs.Index())
         {
-            stores[at]
-                .Limit(
-                    free >= totalNeed ? free - (totalNeed - need) : (long)((double)free * need / Math.Max(1, totalNeed))
-                );
+            var needOfOthers = totalNeed - need;
+            var limit = free >= totalNeed ? free - needOfOthers : (long)((double)free * need / Math.Max(1, totalNeed));
+            stores[at].Limit(limit);
         }
     }
 

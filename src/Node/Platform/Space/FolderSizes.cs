@@ -24,6 +24,7 @@ internal static class FolderSizes
             var bytes = files.Sum(file => file.Bytes);
             usage = name switch
             {
+                // The log's spare file, which becomes its next segment, is counted separately.
                 LogFolder.Name
                     when files.Where(file => file.Name == LogFolder.Spare).Sum(file => file.Bytes) is var spare =>
                     usage with
@@ -32,7 +33,8 @@ internal static class FolderSizes
                         Spare = spare,
                     },
                 _ when name == rows => usage with { Rows = bytes },
-                // A file with the same name and length as one of the rows' is a hard link to it.
+                // A snapshot that is being sent. A file with the same name and length as one of the rows' is a hard
+                // link to it, and takes no additional space.
                 _ when name.StartsWith(StoreFolders.CopyPrefix, StringComparison.Ordinal) => usage with
                 {
                     Snapshots = usage.Snapshots + files.Where(file => !rowFiles.Contains(file)).Sum(file => file.Bytes),
@@ -42,11 +44,13 @@ internal static class FolderSizes
                 {
                     Snapshots = usage.Snapshots + bytes,
                 },
+                // A damaged log that was set aside (renamed).
                 _ when name.StartsWith(StoreFolders.AsidePrefix, StringComparison.Ordinal) => usage with
                 {
                     Aside = usage.Aside + bytes,
                 },
                 LeaderlessName => usage with { Copies = TotalSize(Path.Combine(data, name)) },
+                // A damaged replica that was set aside.
                 _ when name.StartsWith($"{LeaderlessName}.damaged-", StringComparison.Ordinal) => usage with
                 {
                     Aside = usage.Aside + TotalSize(Path.Combine(data, name)),
@@ -62,6 +66,7 @@ internal static class FolderSizes
     private static long TotalSize(string folder) =>
         Files(folder).Sum(file => file.Bytes) + Folders(folder).Sum(name => TotalSize(Path.Combine(folder, name)));
 
+    /// <summary>The names of a folder's subfolders, without symbolic links; none if it has been removed.</summary>
     private static List<string> Folders(string folder)
     {
         try

@@ -65,7 +65,7 @@ public sealed partial class NodeSpace : IAsyncDisposable
         _volume = volume;
         _time = time;
         _logger = logger;
-        _space = new DiskSpace(0, 0, 0, 0, IsLow: false);
+        _space = new DiskSpace(Total: 0, Free: 0, Reserve: 0, Working: 0, IsLow: false);
         Poll();
         _running = BackgroundTasks.RunAsync("disk space", OnFailure.Restart, _ => RunAsync(), _stopping.Token);
     }
@@ -110,13 +110,7 @@ public sealed partial class NodeSpace : IAsyncDisposable
     {
         lock (_measuring)
         {
-            if (
-                _usage is null
-                || (
-                    _usage.IsCompleted
-                    && (!_usage.IsCompletedSuccessfully || _time.GetElapsedTime(_usageAt) >= UsageCacheTime)
-                )
-            )
+            if (_usage is null || HasFailedOrExpired(_usage))
             {
                 _usageAt = _time.GetTimestamp();
                 _usage = Task.Run(() => FolderSizes.Of(Folder, _rows()), CancellationToken.None);
@@ -133,6 +127,10 @@ public sealed partial class NodeSpace : IAsyncDisposable
         await _running;
         _stopping.Dispose();
     }
+
+    private bool HasFailedOrExpired(Task<DiskUsage> measurement) =>
+        measurement.IsCompleted
+        && (!measurement.IsCompletedSuccessfully || _time.GetElapsedTime(_usageAt) >= UsageCacheTime);
 
     private async Task RunAsync()
     {
@@ -156,6 +154,7 @@ public sealed partial class NodeSpace : IAsyncDisposable
         }
 
         var space = Current;
+        // Divide the free space beyond the reserve among the stores.
         Budget.Share(space.Free - space.Reserve);
     }
 
@@ -182,6 +181,10 @@ public sealed partial class NodeSpace : IAsyncDisposable
         LogTransition(wasLow);
     }
 
+    /// <summary>
+    /// Decides whether the disk is low: it lacks the reserve plus the working space, which the stores need to rewrite
+    /// their files. A disk that was low needs somewhat more to recover, so that the state does not flap.
+    /// </summary>
     private DiskSpace Evaluate(VolumeSpace read, bool wasLow)
     {
         var reserve = _specifiedReserve ?? Reserve.Default(read.Total);

@@ -14,9 +14,13 @@ internal sealed partial class ExportWatch(Uri endpoint, int queueLength, ILogger
 
     private readonly Lock _gate = new();
     private readonly FailureListener _reasons = new();
+
+    // Totals of spans: offered to the queue, taken from it for an export, and failed in that export.
     private long _queued;
     private long _handled;
     private long _failed;
+
+    // The highest total of lost spans so far, and the total in the last log line.
     private long _lost;
     private long _reportedLost;
     private long? _warnedAt;
@@ -45,6 +49,8 @@ internal sealed partial class ExportWatch(Uri endpoint, int queueLength, ILogger
                     _reportedLost = lost;
                     _warnedAt = time.GetTimestamp();
                     _isWarningActive = true;
+
+                    // If this batch arrived, the new losses are spans that the full queue has dropped.
                     LogLost(
                         log,
                         endpoint,
@@ -64,7 +70,7 @@ internal sealed partial class ExportWatch(Uri endpoint, int queueLength, ILogger
         }
     }
 
-    /// <inheritdoc/>
+    /// <summary>Logs the losses that were not reported yet.</summary>
     public void Dispose()
     {
         _reasons.Dispose();
@@ -77,7 +83,10 @@ internal sealed partial class ExportWatch(Uri endpoint, int queueLength, ILogger
         }
     }
 
-    /// <summary>How many spans were certainly lost: their export failed, or the queue had no space for them.</summary>
+    /// <summary>
+    /// How many spans were certainly lost: their export failed, or the queue had no space for them. Of those that were
+    /// offered and never exported, at most a queue's length can still be waiting.
+    /// </summary>
     private long Lost => _failed + Math.Max(0, Interlocked.Read(ref _queued) - _handled - queueLength);
 
     [LoggerMessage(

@@ -41,7 +41,7 @@ internal static class TraceVariables
             exporter.TimeoutMilliseconds = timeout;
         }
 
-        // This URL is used as it is, without appending a path.
+        // TracesVariable is OTEL_EXPORTER_OTLP_TRACES_ENDPOINT. Its URL is used as it is, without appending a path.
         if (
             Uri.TryCreate(variable(OtlpOptions.TracesVariable)?.Trim(), UriKind.Absolute, out var endpoint)
             && endpoint.Scheme is "http" or "https"

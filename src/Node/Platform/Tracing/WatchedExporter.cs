@@ -4,7 +4,10 @@ using OpenTelemetry.Exporter;
 
 namespace RaftCluster.Node.Platform.Tracing;
 
-/// <summary>The OTLP exporter, which also reports the result of each batch to <see cref="ExportWatch"/>.</summary>
+/// <summary>
+/// The OTLP exporter, which also reports the result of each batch to <see cref="ExportWatch"/>, so that it can log when
+/// spans are lost.
+/// </summary>
 internal sealed class WatchedExporter(OtlpExporterOptions options, ExportWatch watch) : OtlpTraceExporter(options)
 {
     /// <inheritdoc/>
@@ -34,6 +37,7 @@ internal sealed class WatchedQueue(
     /// <inheritdoc/>
     public override void OnEnd(Activity data)
     {
+        // The base class queues only the spans that were sampled.
         if (data.Recorded)
         {
             watch.Queued();

@@ -55,7 +55,7 @@ internal sealed class DropBarrier(LeaderlessServices services)
 
         bool MajorityRejects(string[] owners) => owners.Count(Rejects) > owners.Length / 2;
 
-        // An owner that is no longer a member accepts no writes.
+        // An owner that is no longer a member has no task here, and accepts no writes.
         bool Rejects(string node) =>
             rejections.GetValueOrDefault(node) is null or { IsCompletedSuccessfully: true, Result: true };
     }
@@ -79,6 +79,7 @@ internal sealed class DropBarrier(LeaderlessServices services)
         {
             if (node == services.Options.Node)
             {
+                // This node rejects the table already. Store the drop, so that it still does after a crash.
                 await services.Local.PersistDropAsync(table).WaitAsync(cancellation).ConfigureAwait(false);
                 return true;
             }

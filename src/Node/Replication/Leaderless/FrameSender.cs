@@ -11,7 +11,9 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <param name="Node">The sender's name.</param>
 /// <param name="History">The id of its cluster's history. A restore or a recovery starts a new history.</param>
 /// <param name="SenderMark">How far the sender's replica has written.</param>
-/// <param name="ReceiverMark">The highest mark that it remembers of the receiver.</param>
+/// <param name="ReceiverMark">
+/// The highest mark that it remembers of the receiver. A receiver whose folder is behind that was rolled back.
+/// </param>
 /// <param name="Lineage">The histories from which the cluster was recovered; null when the sender knows none.</param>
 internal sealed record FrameSender(
     string Node,
@@ -32,11 +34,11 @@ internal sealed record FrameSender(
 
         var reader = new FrameReader(bytes);
         return new FrameSender(
-            reader.Text(),
-            reader.UInt64(),
-            FolderMark.Read(ref reader),
-            FolderMark.Read(ref reader),
-            reader.Byte() == 0 ? null : ReplicaLineage.Read(ref reader)
+            Node: reader.Text(),
+            History: reader.UInt64(),
+            SenderMark: FolderMark.Read(ref reader),
+            ReceiverMark: FolderMark.Read(ref reader),
+            Lineage: reader.Byte() == 0 ? null : ReplicaLineage.Read(ref reader)
         );
     }
 

@@ -81,6 +81,7 @@ internal sealed partial class Gossip
             if (keepsState)
             {
                 // The members of another history don't apply to this cluster, so only the sweep progress is taken over.
+                // The history may also have turned out to be the same, once this node learned its id from the log.
                 var stored = former.GossipState;
                 Merge(former.History == nodes.HistoryId ? stored : stored with { Members = Membership });
                 Resume();
@@ -98,6 +99,7 @@ internal sealed partial class Gossip
     /// <summary>Completes when the state is on disk, after every write that was accepted under an older one.</summary>
     public async ValueTask PersistAsync()
     {
+        // A snapshot is an immutable state with its encoding, so comparing references shows whether it has changed.
         var snapshot = Newest();
         // The stored state of a former history must stay as it is until the folder is adopted.
         if (_formerHistory is not null)
@@ -126,8 +128,8 @@ internal sealed partial class Gossip
     }
 
     /// <summary>
-    /// Completes when the folder has stored the id of its history. Without it, its rows would outlive a recovery that
-    /// has lost their table.
+    /// Completes when the folder has stored the id of its history. Without that id, the folder's rows would outlive a
+    /// recovery that has lost their table.
     /// </summary>
     public ValueTask PersistHistoryAsync() =>
         _persisted is not null && _persistedHistory == nodes.HistoryId ? ValueTask.CompletedTask : PersistAsync();

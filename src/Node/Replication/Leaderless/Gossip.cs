@@ -23,8 +23,9 @@ internal sealed partial class Gossip(
 )
 {
     /// <summary>
-    /// For how many more sweep generations the rows of abandoned disks are expected back. One is not enough, because a
-    /// sweep may already have sent those disks the next generation.
+    /// Abandoned disks may return with rows that no replica knows. They are expected for this many more sweep
+    /// generations, after which such a disk is recognized as outdated anyway. One is not enough, because a sweep may
+    /// already have sent those disks the next generation.
     /// </summary>
     private const int GenerationsOfLoss = 2;
 
@@ -77,12 +78,13 @@ internal sealed partial class Gossip(
     /// <summary>Merges the state from another replica's frame.</summary>
     public void Receive(GossipState received)
     {
-        // Avoid the lock if it is the very same object.
+        // If it is the very object that is current, there is nothing to merge, and the lock is avoided.
         if (!ReferenceEquals(received, State))
         {
             Merge(received);
         }
 
+        // Another replica has now had the chance to reveal that this node's folder was rolled back (Gossip.Folder.cs).
         _hasReceivedFrame = true;
     }
 
@@ -97,6 +99,7 @@ internal sealed partial class Gossip(
     {
         lock (_gate)
         {
+            // The first merge starts from the state that the folder has stored.
             var merged = (_current?.State ?? LoadStored(state.Members)).Merge(state);
             Invariant.Holds(_current is null || merged.Covers(_current.State), "a replica's gossip state only rises");
             if (_current is not null && merged.Members.Configuration != _current.State.Members.Configuration)
@@ -106,6 +109,7 @@ internal sealed partial class Gossip(
                 local.Attempts.ResetHorizon();
             }
 
+            // Merge returns the same object if nothing was new, and the encoding then stays valid.
             if (!ReferenceEquals(merged, _current?.State))
             {
                 _current = new Snapshot(merged, merged.Encode());
@@ -120,6 +124,7 @@ internal sealed partial class Gossip(
     private Snapshot Newest()
     {
         var loggedMembers = nodes.Current;
+        // Configuration is the log index at which the members were set, so the higher one is newer.
         if (_current is not { } snapshot || loggedMembers.Configuration > snapshot.State.Members.Configuration)
         {
             Merge(new GossipState(loggedMembers));

@@ -43,8 +43,8 @@ internal sealed record GossipState(
     public long LossUntilGeneration { get; init; }
 
     /// <summary>
-    /// The abandoned disks. Once <see cref="MayRowsReturn"/> is false, each has either set its rows aside, or is so far
-    /// behind that it is detected as having missed deletes.
+    /// The abandoned disks. The list is needed only while <see cref="MayRowsReturn"/>. After that, each of them has
+    /// either returned and moved its rows to a file, or is so outdated that replicas detect it without the list.
     /// </summary>
     public ImmutableArray<AcceptedLoss> Losses { get; init; } = [];
 
@@ -55,7 +55,10 @@ internal sealed record GossipState(
     public GossipState Merge(GossipState other)
     {
         var merged = new GossipState(
-            other.Members.Configuration > Members.Configuration ? other.Members : Members,
+            // Configuration is the log index of a list of members, so the higher one is newer.
+            other.Members.Configuration > Members.Configuration
+                ? other.Members
+                : Members,
             Math.Max(Generation, other.Generation),
             Math.Max(MinGeneration, other.MinGeneration),
             Math.Max(TimestampFloor, other.TimestampFloor)
@@ -72,7 +75,10 @@ internal sealed record GossipState(
         return merged == this ? this : merged;
     }
 
-    /// <summary>Whether each value of this state is at least as high as that of <paramref name="other"/>.</summary>
+    /// <summary>
+    /// Whether the members, both generations and the timestamp floor are at least as new as those of
+    /// <paramref name="other"/>.
+    /// </summary>
     public bool Covers(GossipState other) =>
         Members.Configuration >= other.Members.Configuration
         && Generation >= other.Generation

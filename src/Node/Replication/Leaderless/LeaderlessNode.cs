@@ -124,6 +124,7 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
             var sharing = members
                 .Nodes.Concat(members.Learners)
                 .Where(node => node != _services.Options.Node && _antiEntropy.PartitionsSharedWith(node).Any());
+            // All voters share the fully replicated tables. LocalIndex is -1 if this node is no voter.
             IEnumerable<string> otherVoters =
                 Tables.FullyReplicated.Count > 0 && members.LocalIndex >= 0 ? members.Others : [];
             return otherVoters.Union(sharing).Select(node => (node, _antiEntropy.AgeOf(node)));
@@ -159,9 +160,10 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
     /// is from before a recovery, and not adopted yet.
     /// </summary>
     public int IncompleteTables =>
-        Tables.Leaderless.Count > 0 && _local.Current is not null && _services.Gossip.FormerHistory is not null
-            ? Tables.Leaderless.Count
-            : UnfilledTables;
+        Tables.Leaderless.Count > 0 && IsFolderOfFormerHistory ? Tables.Leaderless.Count : UnfilledTables;
+
+    /// <summary>Whether the replica is open, and its folder is from before a recovery and not adopted yet.</summary>
+    private bool IsFolderOfFormerHistory => _local.Current is not null && _services.Gossip.FormerHistory is not null;
 
     /// <summary>How many tables wait for the other replicas to refill this one.</summary>
     private int UnfilledTables
@@ -169,6 +171,7 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
         get
         {
             var isVoter = _nodes.Current.LocalIndex >= 0;
+            // A table's id is the revision that created it.
             var onAllVoters = isVoter ? Tables.FullyReplicated.Count(table => _local.IsIncomplete(table.Created)) : 0;
             return onAllVoters + Tables.Placed.Count(Placement.NeedsRefill);
         }
@@ -197,15 +200,23 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
     public ValueTask<byte[]> RespondAsync(PeerChannel channel, ReadOnlyMemory<byte> body, CancellationToken token) =>
         _server.RespondAsync(body);
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Prepares the replicas for a member to gain or lose its vote. Returns why the change must wait; null when it may
+    /// be made.
+    /// </summary>
     public ValueTask<string?> PrepareVoteChangeAsync(string node, bool isAlive, CancellationToken cancellation) =>
         new VoterGate(_services, _server).PrepareAsync(node, isAlive, cancellation);
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Waits a moment for a learner to deliver its rows. Returns why its removal must wait; null when it may be made.
+    /// </summary>
     public ValueTask<string?> PrepareRemovalAsync(string node, CancellationToken cancellation) =>
         new VoterGate(_services, _server).PrepareRemovalAsync(node, cancellation);
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Makes a member transfer its partitions to the others. Returns why its removal must wait; null when it may be
+    /// made.
+    /// </summary>
     public ValueTask<RemovalWait?> PrepareLeavingAsync(string node, bool isAlive, CancellationToken cancellation) =>
         _leaving.PrepareAsync(node, isAlive, cancellation);
 
@@ -223,7 +234,7 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
         await _maintenance.DisposeAsync();
         await _jobs.DisposeAsync();
         // Let the queued writes reach the other nodes: a ping on the same channel returns only after them.
-        // A ping must name a table, and any will do.
+        // A ping must name a table, and any will do. The id is 0 if the replica has none.
         if (_local.Current?.Tables.States.Keys.FirstOrDefault() is > 0 and var anyTable)
         {
             // Placed tables can be on any member, and the others only on voters.
@@ -258,6 +269,8 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
             // A changed definition may have other quorums. The log of write attempts relies on overlapping quorums, so
             // from now on it reports attempts from before this moment as unknown.
             _local.Attempts.ResetHorizon();
+
+            // If this node has lost a disk, record which tables it may have had, so that they count as incomplete.
             _local.RecordLostTables();
             _maintenance.Wake();
         }

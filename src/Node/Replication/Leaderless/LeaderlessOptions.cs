@@ -10,8 +10,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 internal sealed record LeaderlessOptions(string Node, string Data)
 {
     /// <summary>
-    /// The cap on the free space that read repairs leave alone. On a low disk they may use the reserve, but must leave
-    /// half of it, or this many bytes if that is less, for deletes and the log.
+    /// On a low disk, read repairs may use the disk's reserve, but must leave half of it free for deletes and the log.
+    /// They need not leave more than this many bytes.
     /// </summary>
     private const long MaxProtectedReserve = 256 << 20;
 
@@ -83,6 +83,7 @@ internal sealed record LeaderlessOptions(string Node, string Data)
             MoveRate = options.MoveRate,
             MaxClockSkew = options.MaxClockSkew,
             IsDiskLow = () => space?.GetRecent().IsLow == true,
+            // Without a monitor there is no limit. Working is the space that rewriting files needs.
             HasSpaceForRepairs = () =>
                 space?.GetRecent() is not { } disk
                 || disk.Free > disk.Working + Math.Min(disk.Reserve / 2, MaxProtectedReserve),

@@ -37,7 +37,7 @@ internal sealed record LeaderlessServices(
     /// <summary>The memory budget for large records.</summary>
     public MemoryBudget Memory => Options.RecordMemory;
 
-    /// <summary>The rate limit of comparisons and sweeps.</summary>
+    /// <summary>The rate limit of comparisons and sweeps. With a capacity of 0, idle time saves up no burst.</summary>
     public TokenBucket CompareRateLimit { get; } = TokenBucket.PerSecond(Options.CompareRate, capacity: 0, Time);
 
     /// <summary>The rate limit of partition moves.</summary>
@@ -57,12 +57,17 @@ internal sealed record LeaderlessServices(
     /// </summary>
     public IsolatedWrites Isolated { get; } = new(Local, Logger);
 
-    /// <summary>Opens this node's replica of a table for a client's request.</summary>
+    /// <summary>
+    /// Opens this node's replica of a table for a client's request. A table's id is the revision that created it.
+    /// </summary>
     public async ValueTask<LocalReplica> OpenAsync(Table table, CancellationToken cancellation)
     {
         // Another member must first have had the chance to detect that this node's folder was rolled back.
         await Witnesses.WaitForGreetingAsync(cancellation).ConfigureAwait(false);
         var replica = await Local.OpenAsync(table.Created).ConfigureAwait(false);
+
+        // The folder must record which history of the cluster it belongs to before it gets rows. Otherwise they would
+        // outlive a recovery that has lost their table. This writes only if the stored id is missing or old.
         await Gossip.PersistHistoryAsync().ConfigureAwait(false);
         return replica;
     }

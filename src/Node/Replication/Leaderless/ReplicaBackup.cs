@@ -29,8 +29,8 @@ internal sealed class ReplicaBackup : IReplicaRows
     private readonly bool _acceptsMinority;
 
     /// <summary>
-    /// Each voter's responses to one ping for each table. They tell its clock, and how complete its replica of each
-    /// table is.
+    /// Each voter's responses to one ping for each table; null if it did not respond. They tell its clock, and how
+    /// complete its replica of each table is.
     /// </summary>
     private readonly Task<ReplicaResponse[]?>[] _pings;
 
@@ -56,7 +56,7 @@ internal sealed class ReplicaBackup : IReplicaRows
         ];
     }
 
-    /// <inheritdoc/>
+    /// <summary>The ids of the tables. A table's id is the revision that created it.</summary>
     public ImmutableArray<long> Tables => [.. _tables.Select(table => table.Created)];
 
     /// <summary>Starts a backup, after checking that enough replicas respond.</summary>
@@ -83,6 +83,7 @@ internal sealed class ReplicaBackup : IReplicaRows
 
         // After a start, other members must first have had the chance to detect that this folder was rolled back.
         await services.Witnesses.WaitForGreetingAsync(stop).ConfigureAwait(false);
+        // The folder may be from before a recovery or a restore, and its rows can't be used until that is decided.
         if (services.Gossip.FormerHistory is not null)
         {
             throw new IOException($"{services.Options.Node} has yet to sort out its replicas from before a recovery");
@@ -117,11 +118,12 @@ internal sealed class ReplicaBackup : IReplicaRows
         return backup;
     }
 
-    /// <inheritdoc/>
+    /// <summary>Reads and encodes the rows, a page at a time. A page is valid until the next is requested.</summary>
     public async IAsyncEnumerable<ReadOnlyMemory<byte>> ReadAsync([EnumeratorCancellation] CancellationToken stop)
     {
         var responses = await Task.WhenAll(_pings).WaitAsync(stop).ConfigureAwait(false);
-        // Expiry is judged by the slowest clock, so that a fast clock removes no row from the backup.
+        // Expiry is judged by the slowest clock, so that a fast clock removes no row from the backup. Without any
+        // response the time is 0, so no row counts as expired.
         var now = responses
             .OfType<ReplicaResponse[]>()
             .Select(replies => PingReply.Of(replies[0]).Time)
@@ -132,6 +134,7 @@ internal sealed class ReplicaBackup : IReplicaRows
         {
             for (var remaining = StorageKeyRange.Of(table.Created); !remaining.IsEmpty; )
             {
+                // Both read from every replica that responds, and then check that those were enough.
                 var page = await (
                     Partitions.IsPlaced(table)
                         ? ReadPlacedAsync(table, remaining, new RowOptions(R: RowOptions.All, Sloppy: true), stop)
@@ -149,7 +152,9 @@ internal sealed class ReplicaBackup : IReplicaRows
         }
     }
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Writes all rows into a file in the data folder, for a backup format that states their length first.
+    /// </summary>
     public async Task<ReplicasFile> SaveAsync(CancellationToken stop)
     {
         var path = Path.Combine(_services.Options.Data, $"{LocalReplicaManager.BackupPrefix}{Guid.NewGuid():n}");
@@ -214,6 +219,7 @@ internal sealed class ReplicaBackup : IReplicaRows
         stop.ThrowIfCancellationRequested();
         ThrowIfTooFew(table, pages.Count);
         var replica = _services.Local.Open();
+        // The pages include the local one if this node is a voter (it has an index), and its replica is complete.
         var hasLocalPage =
             _services.Gossip.Membership.LocalIndex >= 0
             && pages.Count > 0

@@ -47,7 +47,7 @@ internal static class ReplicaFrames
         var reader = VerifyChecksum(body.Span);
         var stateLength = reader.Length();
         var gossipState = body.Slice(reader.Position, reader.Bytes(stateLength).Length);
-        var requests = new ReplicaRequest[reader.Count(ReplicaRequest.FixedLength)];
+        var requests = new ReplicaRequest[reader.Count(minItemBytes: ReplicaRequest.FixedLength)];
         for (var at = 0; at < requests.Length; at++)
         {
             var kind = (ReplicaRequestKind)reader.Byte();
@@ -83,13 +83,16 @@ internal static class ReplicaFrames
         return frame;
     }
 
-    /// <summary>Reads the responses to some requests; nothing of <paramref name="body"/> is kept.</summary>
+    /// <summary>
+    /// Reads the responses to <paramref name="count"/> requests. It copies them, so <paramref name="body"/> can be
+    /// reused.
+    /// </summary>
     /// <exception cref="InvalidDataException">The frame is corrupted or malformed.</exception>
     public static (byte[] State, ReplicaResponse[] Answers) DecodeResponses(ReadOnlyMemory<byte> body, int count)
     {
         var reader = VerifyChecksum(body.Span);
         var gossipState = reader.Bytes(reader.Length()).ToArray();
-        var responses = new ReplicaResponse[reader.Count(MinResponseLength)];
+        var responses = new ReplicaResponse[reader.Count(minItemBytes: MinResponseLength)];
         if (responses.Length != count)
         {
             throw new InvalidDataException($"{responses.Length} responses to {count} requests");
@@ -155,6 +158,7 @@ internal static class ReplicaFrames
     private static void WriteChecksum(Span<byte> body) =>
         BinaryPrimitives.WriteUInt64LittleEndian(body, XxHash3.HashToUInt64(body[ChecksumLength..]));
 
+    /// <summary>Checks a body's checksum, and returns a reader of what follows it.</summary>
     private static FrameReader VerifyChecksum(ReadOnlySpan<byte> body)
     {
         var reader = new FrameReader(body);

@@ -31,8 +31,10 @@ internal sealed class ReplicaPeers(
     /// <summary>Sends a request to another replica.</summary>
     /// <param name="node">The other node.</param>
     /// <param name="request">The request.</param>
-    /// <param name="channel">The connection to use.</param>
-    /// <param name="keepsRecord">If false, only the first byte of the returned record is kept, to save memory.</param>
+    /// <param name="channel">The connection to use; by default the one for background work.</param>
+    /// <param name="keepsRecord">
+    /// If false, the returned record is cut to one byte, which saves memory and still shows whether there is one.
+    /// </param>
     /// <returns>The response; null when none came.</returns>
     public Task<ReplicaResponse?> RequestAsync(
         string node,
@@ -42,6 +44,7 @@ internal sealed class ReplicaPeers(
     )
     {
         var waiter = new Waiter(keepsRecord);
+        // The index only tells a waiter for several replicas which one has responded, so any will do here.
         QueueTo(node, channel).Submit(request, waiter, replicaIndex: 0);
         return waiter.Task;
     }
@@ -79,6 +82,7 @@ internal sealed class ReplicaPeers(
     /// </summary>
     public int[] OrderByPreference(ReplicaSet replicaSet, PeerChannel channel)
     {
+        // LocalIndex is -1 if this node is not in the set. Then all replicas are others, from the index 0 on.
         var order = new int[replicaSet.Nodes.Length - (replicaSet.LocalIndex < 0 ? 0 : 1)];
         var front = 0;
         var back = order.Length;

@@ -117,7 +117,7 @@ internal readonly record struct ReplicaRequest(
 
     /// <summary>Requests a row's record. The replica does not send it if it equals <paramref name="known"/>.</summary>
     public static ReplicaRequest Read(byte[] storageKey, ReadOnlyMemory<byte> known) =>
-        new(ReplicaRequestKind.Read, storageKey, ReplicaRecord.HashOf(known.Span), default);
+        new(ReplicaRequestKind.Read, storageKey, ReplicaRecord.HashOf(known.Span), Record: default);
 
     /// <summary>
     /// Requests the merge of a record that was read in <paramref name="generation"/>, or derived from one that was.
@@ -130,5 +130,5 @@ internal readonly record struct ReplicaRequest(
 
     /// <summary>Creates a request that refers to a table or a partition, and to no row.</summary>
     public static ReplicaRequest ForTable(ReplicaRequestKind kind, long table) =>
-        new(kind, StorageKeys.Of(table, []), 0, default);
+        new(kind, StorageKeys.Of(table, []), Argument: 0, Record: default);
 }

@@ -7,7 +7,8 @@ internal enum ReplicaResponseKind : byte
     Rejected = 0,
 
     /// <summary>
-    /// The replica's record has the hash that the request carried, so it is not sent. For a query, it means yes.
+    /// The replica's record has the hash that the request carried, so it is not sent. To a request that asks whether
+    /// the replica is ready, it means yes.
     /// </summary>
     Same = 1,
 
@@ -21,7 +22,10 @@ internal enum ReplicaResponseKind : byte
 /// <summary>Why a replica rejects a request.</summary>
 internal enum ReplicaRejection : byte
 {
-    /// <summary>The replica is not ready: it has yet to finish comparisons, or to set abandoned rows aside.</summary>
+    /// <summary>
+    /// The replica is not ready: it has yet to finish comparisons with other replicas, or to move the rows of an
+    /// abandoned disk to a file.
+    /// </summary>
     NotYet = 1,
 
     /// <summary>The table was dropped.</summary>
@@ -30,7 +34,9 @@ internal enum ReplicaRejection : byte
     /// <summary>The replica's disk is below its reserve.</summary>
     DiskLow = 3,
 
-    /// <summary>The record may be older than a tombstone that is forgotten.</summary>
+    /// <summary>
+    /// The record may be older than a tombstone that was removed, so storing it could bring a deleted row back.
+    /// </summary>
     Outdated = 4,
 
     /// <summary>The response frame is full, so the request must be sent again.</summary>

@@ -7,8 +7,9 @@ namespace RaftCluster.Node.Replication.Leaderless;
 internal sealed partial class ReplicaServer
 {
     /// <summary>
-    /// Returns a row's record, unless the sender has the same. A read for a write also names that write's attempt, and
-    /// is rejected if a retry was announced.
+    /// Returns a row's record, unless the sender has the same. The read phase of a write also names that write's
+    /// attempt in its payload (<c>Record</c>). It is rejected if a later attempt was announced, so that only that one
+    /// continues.
     /// </summary>
     private ReplicaResponse Read(LocalReplica replica, in ReplicaRequest request)
     {
@@ -39,6 +40,7 @@ internal sealed partial class ReplicaServer
                 }
 
                 services.Metrics.Forgotten.Add();
+                // An empty record removes the row.
                 return default;
             }
         );
@@ -61,9 +63,13 @@ internal sealed partial class ReplicaServer
             case ReplicaRequestKind.Conflicts:
                 return ListConflicts(replica, request, remainingKeys);
             case ReplicaRequestKind.Ping:
+                // Wait until the queued writes are on disk. Then report this node's time, and whether it is a learner
+                // with rows that the voters may lack.
                 await replica.DrainAsync().ConfigureAwait(false);
                 return new PingReply(services.Clock.Now, delivery.IsPending(services.Gossip.Membership)).ToResponse();
             case ReplicaRequestKind.Fence:
+                // A new owner is about to fetch a partition. Store the layout with its move, so that later writers
+                // learn of it, and finish the earlier writes, so that the fetch sees them.
                 services.Layouts.Learn(table, request.Record.Span);
                 await services.Layouts.PersistAsync(table).ConfigureAwait(false);
                 await replica.DrainAsync().ConfigureAwait(false);
@@ -77,6 +83,7 @@ internal sealed partial class ReplicaServer
             case ReplicaRequestKind.AnnounceRetry:
                 return ReplicaResponse.WithRecord(services.Local.Attempts.Announce(request.Record.Span));
             case ReplicaRequestKind.AcceptLoss:
+                // An operator has accepted the loss of rows, so this replica counts for reads again.
                 await replica
                     .ChangeTablesAsync(tables => tables.Has(table) ? tables.With(table, Completeness.Complete) : tables)
                     .ConfigureAwait(false);
@@ -91,6 +98,7 @@ internal sealed partial class ReplicaServer
     /// <summary>Returns the first keys of a range whose rows have several versions.</summary>
     private static ReplicaResponse ListConflicts(LocalReplica replica, in ReplicaRequest request, StorageKeyRange range)
     {
+        // For a placed table, the request's argument is the number of its partitions.
         var keys = StorageKeys.IsPlaced(StorageKeys.PartitionOf(request.StorageKey))
             ? PartitionList.FindConflicts(replica, request.StorageKey, (int)request.Argument)
             : replica.Conflicts.FindFirst(replica, range, ReplicaPage.MaxRows);
@@ -115,6 +123,7 @@ internal sealed partial class ReplicaServer
                     : transition.Prepare(services.Gossip.Membership);
         }
 
+        // Start the comparisons that are due, because they make this replica ready. The response Same means yes.
         wakeMaintenance();
         return isReady ? ReplicaResponse.Same : ReplicaResponse.Reject(ReplicaRejection.NotYet);
     }

@@ -38,7 +38,7 @@ internal sealed partial class ReplicaServer(
         var sender = await services.Guard.ReceiveAsync(gossipState).ConfigureAwait(false);
 
         // A table may have continued without the sender's disk (--accept-loss). The sender may not know that yet, and
-        // its rows must stay out of such tables.
+        // its rows must stay out of such tables. The sender is null for a node before 0.4.0, which sends no identity.
         var abandonedTables =
             sender is null || services.Gossip.State.Losses.IsEmpty
                 ? []
@@ -58,6 +58,10 @@ internal sealed partial class ReplicaServer(
 
     /// <summary>Sends requests to any node's replica, including this node's.</summary>
     /// <returns>The responses; null if one is missing or is a rejection.</returns>
+    /// <remarks>
+    /// Without <paramref name="keepsRecords"/>, the records that another node returns are cut to their first byte to
+    /// save memory, so they only show whether it had one.
+    /// </remarks>
     public async Task<ReplicaResponse[]?> RequestAsync(
         string node,
         IEnumerable<ReplicaRequest> requests,
@@ -73,13 +77,15 @@ internal sealed partial class ReplicaServer(
                 .ConfigureAwait(false);
         }
 
-        // A folder from before a recovery serves nothing until it is adopted.
+        // A folder from before a recovery serves nothing until this node knows which of its tables still exist.
         if (services.Gossip.FormerHistory is not null)
         {
             return null;
         }
 
         var responses = await ServeAsync([.. requests], abandonedTables: []).ConfigureAwait(false);
+
+        // Callers check which disk has responded. These responses came in no frame, so add this disk's id here.
         return Array.TrueForAll(responses, response => response.IsAccepted)
             ? Array.ConvertAll(responses, response => response with { Disk = services.Local.Open().Origin })
             : null;
@@ -141,6 +147,7 @@ internal sealed partial class ReplicaServer(
             }
             else if (request.Kind == ReplicaRequestKind.Forget)
             {
+                // Remove a tombstone, if its record still has the hash in the request's argument.
                 responses[at] = ReplicaResponse.Stored;
                 writes.Add(Forget(request.StorageKey, request.Argument));
             }
@@ -163,6 +170,8 @@ internal sealed partial class ReplicaServer(
         }
 
         await services.Local.Open().ApplyAsync(writes).ConfigureAwait(false);
+
+        // The response to a write is known only after its record was merged with the stored one.
         foreach (var (at, merge) in merges)
         {
             responses[at] = merge.Response;
@@ -199,6 +208,7 @@ internal sealed partial class ReplicaServer(
             }
             else if (requests[at].Kind == ReplicaRequestKind.Disk)
             {
+                // The replica's origin is also the id of its disk. A node without a zone is alone in one of its name.
                 var options = services.Options;
                 responses[at] = new DiskReply(
                     services.Local.Open().Origin,

@@ -25,6 +25,8 @@ internal sealed class ChangeChunks(long maxBytes)
     private long _openChunkSize;
 
     private long _openChunkWeight;
+
+    // What was staged of the next chunk to apply; default for nothing.
     private StagedChunks _staged;
 
     /// <summary>The changes after the full chunks, except for those that are staged.</summary>
@@ -135,7 +137,8 @@ internal sealed class ChangeChunks(long maxBytes)
     }
 
     /// <summary>
-    /// Applies the last chunk together with the site's row. Call it after <see cref="ApplyFullAsync"/>.
+    /// Applies the last chunk together with the site's row, which has the link's new position. Call it after
+    /// <see cref="ApplyFullAsync"/>.
     /// </summary>
     public Task ApplyRestAsync(LocalSite local, SiteRow site, IEnumerable<Table> tables, CancellationToken stop) =>
         local.ApplyAsync(site, _staged with { Weight = _openChunkWeight }, Rest, tables, stop);

@@ -55,6 +55,7 @@ internal sealed class DefinitionChooser(LocalSite local)
         }
 
         var pair = new DefinitionPair(localTable.Definition, remote, self.Name, head.Site.Name);
+        // A table without sites is not shared here.
         if (pair.Local.Sites.IsEmpty)
         {
             // Another site must not gain access to a local table just by naming it.
@@ -99,7 +100,8 @@ internal sealed class DefinitionChooser(LocalSite local)
     private TableDefinition DefineMissingTable(TableDefinition remote, OwnSite self)
     {
         // If the definition names this site as a home, this cluster may replace a lost one, whose last writes only the
-        // other sites have. So writes to those rows are blocked until it has caught up.
+        // other sites have. So writes to those rows are blocked until it has caught up. All local nodes understand that
+        // block once this site accepts the second page format.
         var canBlockWrites = self.Format >= PageFormats.Second;
         var blocksWrites = canBlockWrites && remote.Homes.Any(home => home.Site == self.Name);
         return remote with
@@ -150,7 +152,8 @@ internal sealed class DefinitionChooser(LocalSite local)
         // the columns are left out of the check, unless only one of the two is free (declares no columns).
         var skipsColumns = olderHasJoined && older.IsFree == newer.IsFree;
         var before = skipsColumns ? older with { Columns = newer.Columns } : older;
-        return DefinitionChange.Decide(before, newer, out _) is null;
+        var error = DefinitionChange.Decide(before, newer, out _);
+        return error is null;
     }
 
     /// <summary>
@@ -159,7 +162,8 @@ internal sealed class DefinitionChooser(LocalSite local)
     /// </summary>
     private bool DropsOwnerByMistake(DefinitionPair pair, Table localTable, PageHead head)
     {
-        // Every later release sends the list Without, even an empty one.
+        // The list head.Without has the tables that the site shares only with other sites. Every later release sends
+        // it, even if it is empty.
         var runsOldestRelease = head.Without is null;
         var dropsOwner = pair.IsRemoteNewer && !pair.Remote.Sites.Contains(pair.LocalOwner);
         return runsOldestRelease && dropsOwner && IsFollowed(localTable, pair.LocalOwner);
@@ -184,6 +188,9 @@ internal sealed class DefinitionChooser(LocalSite local)
         return rows.SizeOf(table.Name).Rows == 0 || SiteRow.ReadAll(rows).Others.Any(site => site.HasCopyOf(table));
     }
 
+    /// <summary>
+    /// Whether this site has its initial copy of a table from another site, and so applies that site's changes.
+    /// </summary>
     private bool IsFollowed(Table table, string site)
     {
         using var rows = local.Store.Read();

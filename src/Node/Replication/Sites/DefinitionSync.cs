@@ -92,8 +92,10 @@ internal sealed class DefinitionSync(LocalSite local)
     {
         ThrowIfInvalidName(advertised.Name);
         var localTable = local.FindTable(advertised.Name);
-        // The table is followed if its initial copy was made under the current sharing at both sites. The local half
-        // comes first, because the catch below needs it if the remote definition can't be parsed.
+
+        // The table is followed if its initial copy was made under the current sharing at both sites. Here and There
+        // are the ids (bases) of the sharings at the time of the copy; Here is 0 once the link has stopped following.
+        // The local half is checked first, because the catch below needs it if the remote definition can't be parsed.
         var isFollowed = copy is { Here: not 0 } && copy.Here == localTable?.Definition.Sharing.Base;
         try
         {
@@ -105,7 +107,8 @@ internal sealed class DefinitionSync(LocalSite local)
                 return default;
             }
 
-            // A followed table has passed this check before its initial copy.
+            // A followed table has passed this check before its initial copy. isJoining means that the local table is
+            // newly shared, and joins one that other sites already share, so it accepts their owner.
             var (mismatch, isJoining) = isFollowed
                 ? default
                 : _lineages.Check(advertised, remote, localTable?.Definition, copy, site, self.Name);
@@ -114,6 +117,7 @@ internal sealed class DefinitionSync(LocalSite local)
                 return (null, new LinkException(LinkReason.Definition, mismatch));
             }
 
+            // Choose returns the definition to store here, or null if the current one stays.
             if (_chooser.Choose(advertised.Name, localTable, remote, self, head, isJoining) is { } adopted)
             {
                 localTable = await local.DefineAsync(advertised.Name, localTable, adopted, stop);
@@ -126,7 +130,9 @@ internal sealed class DefinitionSync(LocalSite local)
             }
 
             var linked = new LinkedTable(localTable, remote, advertised);
-            // Under version 1 of the merge rules (Rules is null), a site stores no lineages.
+
+            // Record in the table's lineage that it merges with the other site's. Under version 1 of the merge rules
+            // (Rules is null), a site stores no lineages.
             if (self.Rules is not null)
             {
                 linked = await _lineages.RecordMergeAsync(linked, isFollowed, self.Name, stop);

@@ -20,6 +20,11 @@ internal sealed class Departures(LocalSite local)
     /// Stops following the tables that a page's head lacks, and changes their definitions as the head indicates.
     /// </summary>
     /// <returns>Whether the site's row was written.</returns>
+    /// <remarks>
+    /// <c>site.Copied</c> has an entry for each table that was copied from the other site. Its <c>Here</c> is the base
+    /// origin of the local sharing, and <c>There</c> that of the other site's. While the other site is silent, the
+    /// local base origin is in <c>Silent</c> instead of <c>Here</c>, which is then 0.
+    /// </remarks>
     public async Task<bool> HandleAsync(OwnSite self, SiteRow site, PageHead head, CancellationToken stop)
     {
         if (head.Site.Id != site.Id || head.Revision < site.Position)
@@ -154,6 +159,7 @@ internal sealed class Departures(LocalSite local)
 
     private static bool IsAdvertised(PageHead head, string table) => head.Tables.Any(one => one.Name == table);
 
+    /// <summary>Whether the entry was silenced under the table's current sharing.</summary>
     private static bool IsSilent(CopiedTable copy, Table table) =>
         copy.Silent != 0 && copy.Silent == table.Definition.Sharing.Base;
 
@@ -190,6 +196,10 @@ internal sealed class Departures(LocalSite local)
         }
     }
 
+    /// <summary>
+    /// Keeps the columns' merge rules if the new definition ends the sharing, because devices and a later sharing still
+    /// merge by them.
+    /// </summary>
     private TableDefinition WithMergeRulesRetained(Table table, TableDefinition newDefinition)
     {
         using var rows = local.Store.Read();

@@ -25,6 +25,7 @@ internal sealed record HistoryMark(long Revision, long Time)
         }
 
         using var iterator = rows.Changes(new ChangePosition(revision));
+        // Only the time is needed, so a range that was removed at once need not be expanded into its rows.
         iterator.ShowsRanges = true;
         return iterator.NextTransaction() && iterator.Revision == revision
             ? new HistoryMark(revision, iterator.Time)

@@ -64,6 +64,7 @@ internal sealed class HomeManager(LocalSite local, Func<string, PageHead?> caugh
     {
         var current = table.Definition;
         var isBlocked = current.Sharing.IsHeld;
+        // The homes whose site is no longer among the sites of the table.
         var abandoned = current.Homes.Where(home => !current.Sites.Contains(home.Site)).ToList();
         if (!isBlocked && abandoned.Count == 0)
         {
@@ -75,6 +76,7 @@ internal sealed class HomeManager(LocalSite local, Func<string, PageHead?> caugh
             return null;
         }
 
+        // This site has caught up with all others, so its lost writes are back.
         if (isBlocked)
         {
             return WithWritesBlocked(current, isBlocked: false);
@@ -90,7 +92,8 @@ internal sealed class HomeManager(LocalSite local, Func<string, PageHead?> caugh
     }
 
     /// <summary>
-    /// Moves homes to a site. <c>Turn</c> counts a home's moves, and other sites adopt the higher count.
+    /// Moves homes to a site. <c>Turn</c> counts a home's moves, and other sites adopt the higher count. <c>From</c> is
+    /// null, because no site hands these homes over, so there are no writes of it to wait for.
     /// </summary>
     private static TableDefinition WithHomesMoved(TableDefinition definition, List<TableHome> moved, string site) =>
         definition with
@@ -98,7 +101,7 @@ internal sealed class HomeManager(LocalSite local, Func<string, PageHead?> caugh
             Homes =
             [
                 .. definition.Homes.Select(home =>
-                    moved.Contains(home) ? new TableHome(home.Prefix, site, home.Turn + 1, null) : home
+                    moved.Contains(home) ? new TableHome(home.Prefix, site, home.Turn + 1, From: null) : home
                 ),
             ],
         };

@@ -76,7 +76,9 @@ internal static class IncomingChanges
 
         using var rows = local.Store.Read();
         var seen = Parse(encoded, SharedRecord.Read).Versions.Seen;
-        // A vector with future times would push the stamps of later local writes beyond them.
+
+        // A vector with future times is unusable: it would push the stamps of later local writes beyond them. One with
+        // the placeholder origin of an unstamped resolution is malformed.
         var isAhead = TimeSpan.FromMicroseconds(SharedRows.LatestTimeIn(seen) - local.Now) > MaxClockLead;
         if (isAhead || HasUnstampedWrite(seen))
         {
@@ -95,13 +97,15 @@ internal static class IncomingChanges
         kind switch
         {
             SiteChangeKind.Row => IsNewRow(rows, table, incoming),
-            // This drops a lost version. It always counts, because an earlier change of the same page may bring that.
+            // Replaced removes a lost version. It counts as new even if that version is not stored here, because an
+            // earlier change of the same page may be about to store it.
             SiteChangeKind.Replaced => true,
             _ => IsNewLostVersion(rows, table, incoming),
         };
 
     /// <summary>
-    /// Whether the local row has the same versions, and only lacks the deadline, which older sites did not send.
+    /// Whether the local row has the same versions, and only lacks the deadline, which older sites did not send. A
+    /// comparison repairs such a row, but does not report it as a difference.
     /// </summary>
     public static bool LacksOnlyDeadline(IRowReader rows, Table table, SharedRecord incoming)
     {
@@ -141,6 +145,7 @@ internal static class IncomingChanges
             return true;
         }
 
+        // The winners are the writes that it lost to. AddWinners returns null if the incoming ones add nothing.
         var winners = ConflictRecord.AddWinners(ConflictRecord.Read(stored.Value), ConflictRecord.WinnersOf(incoming));
         return winners is not null;
     }
@@ -187,8 +192,9 @@ internal static class IncomingChanges
             return;
         }
 
-        // The write keeps its stamp even after the sender's clock is corrected, so waiting would only delay the same
-        // result. The link waits only while some site runs a release that would stall at such a time.
+        // The write keeps its stamp even after the sender's clock is corrected, so rejecting it would only delay the
+        // same result. It is therefore accepted, unless its time is beyond the maximum, or some site still runs a
+        // release whose links would stall at a future time.
         var isBeyondMaximum = latest > MaximumTime;
         if (!isBeyondMaximum && PageFormats.AcceptsFutureTimes(rows))
         {
@@ -228,6 +234,7 @@ internal static class IncomingChanges
     {
         try
         {
+            // Within this scope, a broken invariant throws instead of ending the process.
             using var tolerance = Invariant.Tolerate();
             return read(bytes);
         }

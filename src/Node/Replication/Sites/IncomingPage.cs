@@ -65,6 +65,7 @@ internal sealed class IncomingPage(LocalSite local, OwnSite self, List<LinkedTab
             }
             else if (_tables.TryGetValue(change.Table, out var table))
             {
+                // Only the changes of followed tables get here. Check throws if one is invalid.
                 var record = IncomingChanges.Check(change, table, now, rows);
                 MayUnblockForwardedWrite |= !table.Definition.Homes.IsEmpty;
                 // With two sites no change arrives twice, so the check for duplicates is skipped.
@@ -90,7 +91,8 @@ internal sealed class IncomingPage(LocalSite local, OwnSite self, List<LinkedTab
         var usesLaterRules = self.Rules is not null;
         if (usesLaterRules && change.Kind == SiteChangeKind.Lost)
         {
-            // Mark the lost version as coming from the log, so that it is skipped if a write here has replaced it.
+            // JustLost marks a lost version that came from the other site's log, not from a table copy. The merge skips
+            // such a version if the local row has seen it and has since replaced it.
             change = change with
             {
                 Kind = SiteChangeKind.JustLost,

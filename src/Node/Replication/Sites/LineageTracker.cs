@@ -52,13 +52,15 @@ internal sealed class LineageTracker(LocalSite local)
             localDefinition?.Sharing ?? default
         );
         var remoteLineage = TableLineage.Of(advertised.Lineage, remoteDefinition.Sharing);
-        // The other site's sharing that this site has copied. A copy under an earlier local sharing does not count.
+        // A sharing's id is its base. The record of a copy has the local base (Here) and the other site's (There). A
+        // copy under an earlier local sharing does not count, which gives 0.
         var copiedRemoteBase = copy?.Here == localLineage.Base ? copy.There : 0;
         if (Reject(advertised, localLineage, remoteLineage, copiedRemoteBase) is { } rejection)
         {
             return (rejection, false);
         }
 
+        // Even tables that may merge are blocked if that could bring deleted rows back.
         var pair = new TablePair(site.Name, advertised, localDefinition, remoteDefinition, localLineage, remoteLineage);
         if (_admission.Reject(pair, self) is { } blocked)
         {
@@ -82,6 +84,7 @@ internal sealed class LineageTracker(LocalSite local)
 
     /// <summary>
     /// Records in the lineage that the other site's table is merged in, before its first row arrives.
+    /// <paramref name="isFollowed"/> is true if its initial copy is complete, so that the tables have merged already.
     /// </summary>
     /// <returns>The table as it is defined afterwards.</returns>
     /// <exception cref="LinkException">Another link has changed the lineage meanwhile.</exception>
@@ -113,8 +116,9 @@ internal sealed class LineageTracker(LocalSite local)
         var isOwner = localDefinition.Sites[0] == self;
         if (isOwner && localLineage.ShowsReturningSite(merged))
         {
-            // A third site may learn of the departure only after the return, and remove the returned site from its
-            // definition. A higher edition makes it adopt the owner's list of sites again.
+            // A site has left the table and returned. A third site may learn of the departure only after the return,
+            // and remove the returned site from its definition. A higher edition makes it adopt the owner's list of
+            // sites again.
             var nextEdition = localDefinition with
             {
                 Sharing = localDefinition.Sharing with { Edition = localDefinition.Sharing.Edition + 1 },
@@ -124,6 +128,8 @@ internal sealed class LineageTracker(LocalSite local)
 
         if (merged.ToText() != row.Text)
         {
+            // The transaction writes the lineage only if neither its row nor the table has changed since they were
+            // read.
             _ = await local.ProposeAsync(merged.ToReplace(table.Local.Requirement!.Value, row.Revision), stop);
         }
 

@@ -49,6 +49,7 @@ internal sealed class LinkException(LinkReason reason, string message) : Excepti
     public static LinkException Of(Exception fault) =>
         fault switch
         {
+            // A LinkException keeps its reason, even if another exception wraps it.
             _ when fault.GetBaseException() is LinkException link => link,
             OutOfMemoryException => new(LinkReason.Here, "this node has too little memory for its changes"),
             OperationCanceledException => new(LinkReason.Unreachable, "it does not respond in time"),

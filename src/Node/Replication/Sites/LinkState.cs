@@ -28,7 +28,8 @@ internal sealed record LinkState(LinkException? Fault, long CaughtUpAt)
     public TimeSpan HistoryAhead { get; init; }
 
     /// <summary>
-    /// The weight, in bytes, of the largest transaction that its disks have space for; null if unknown.
+    /// The largest transaction that its disks have space for, by the estimated bytes that applying it needs (its
+    /// weight); null if unknown.
     /// </summary>
     public long? MaxWeight { get; init; }
 
@@ -73,6 +74,7 @@ internal sealed record LinkState(LinkException? Fault, long CaughtUpAt)
     public List<string> FindRejected(IEnumerable<Table> shared) =>
         [
             .. shared
+                // The site has received a definition once it has confirmed that revision.
                 .Where(table => table.Revision <= Confirmed)
                 .Select(static table => table.Name)
                 .Except(AdvertisedTables.Select(static advertised => advertised.Name)),

@@ -34,6 +34,12 @@ internal sealed record LocalSite(
     /// <summary>The version of the merge rules that adds deadlines. The next one adds clients' leases.</summary>
     private const int RulesWithDeadlines = 2;
 
+    /// <summary>The format of log entries that only nodes which know the merge rules with deadlines accept.</summary>
+    private const byte FormatOfRulesWithDeadlines = EntryFormats.OfSharedExpiry;
+
+    /// <summary>The same for the merge rules with clients' leases.</summary>
+    private const byte FormatOfRulesWithLeases = EntryFormats.OfHeldVersions;
+
     private static readonly TimeSpan _proposalTimeout = TimeSpan.FromSeconds(60);
 
     /// <summary>
@@ -109,14 +115,23 @@ internal sealed record LocalSite(
     {
         Invariant.Holds(site.Revision > 0, "a link writes only a row that it has read");
         (site, staged, changes) = await StageAsync(site, staged, changes, stop);
+
+        // The puts write the site's row, and its list of copied tables if that has a row of its own.
         (site, var puts) = site.ToPuts(MayStoreCopiedSeparately(site));
         var prefix = staged.Count > 0 ? StagedChunks.PrefixOf(site.Name) : [];
-        // One transaction: if the tables and the site's row are unchanged, merge the changes and write the row.
+
+        // One transaction: if the tables and the site's row are unchanged, merge the changes and write the row. A
+        // transaction can require only so many definitions, and those beyond the limit are not checked.
         var merge = new Transaction(
-            [.. tables.Take(Transaction.MaximumRequirements).Select(static table => table.Requirement!.Value)],
-            [site.Unchanged()],
-            [new Operation.MergeChanges(site.Id, changes, prefix), .. puts, .. DropAbandonedChunks(site.Name, staged)],
-            []
+            Requires: [.. tables.Take(Transaction.MaximumRequirements).Select(static one => one.Requirement!.Value)],
+            If: [site.Unchanged()],
+            Then:
+            [
+                new Operation.MergeChanges(site.Id, changes, Staged: prefix),
+                .. puts,
+                .. DropAbandonedChunks(site.Name, staged),
+            ],
+            Else: []
         );
         site = site with { Revision = await ProposeAsync(merge, site.EntryFormat, stop, staged.Weight) };
         if (staged.Count > 0)
@@ -171,7 +186,10 @@ internal sealed record LocalSite(
             DefinitionWriter.Stored(definition),
             SystemTables.ContentType
         );
-        var define = new Transaction([new TableRequirement(table, known?.Revision ?? 0)], [], [put], []);
+
+        // The revision 0 requires that the table does not exist yet.
+        var unchanged = new TableRequirement(table, known?.Revision ?? 0);
+        var define = new Transaction(Requires: [unchanged], If: [], Then: [put], Else: []);
         _ = await ProposeAsync(define, SitesDefinition.EntryFormatOf(definition), stop);
         return FindTable(table);
     }
@@ -196,16 +214,17 @@ internal sealed record LocalSite(
     public Task AdoptRulesAsync(int rules, CancellationToken stop)
     {
         using var rows = Store.Read();
-        var format = rules > RulesWithDeadlines ? EntryFormats.OfHeldVersions : EntryFormats.OfSharedExpiry;
+        var format = rules > RulesWithDeadlines ? FormatOfRulesWithLeases : FormatOfRulesWithDeadlines;
         return ProposeAsync((OwnSite.Read(rows)! with { Rules = rules }).ToReplace(rows), format, stop);
     }
 
     private async Task<long> ProposeAsync(Transaction transaction, byte format, CancellationToken stop, long weight = 0)
     {
-        // Nodes that know only version 1 of the merge rules would merge differently, so they must not apply the entry.
+        // Rules is null for version 1 of the merge rules. With a later version, nodes that know only version 1 would
+        // merge differently, so the entry gets a format that they can't apply.
         var usesLaterRules = Rules is not null;
         var encoded = EntryCodec.EncodeTransactionWithFormat(
-            usesLaterRules ? Math.Max(format, EntryFormats.OfSharedExpiry) : format,
+            usesLaterRules ? Math.Max(format, FormatOfRulesWithDeadlines) : format,
             transaction
         );
         // Only changes of rows are checked against the free disk space. An entry that only stores a position or a name
@@ -258,7 +277,8 @@ internal sealed record LocalSite(
             return false;
         }
 
-        // Older nodes would not find the list. A site accepts the second page format only once it has none of those.
+        // Nodes of older releases would not find the list in a separate row. This site moves to the second page format
+        // only once all its nodes are upgraded, so that format shows that none of them is left.
         using var rows = Store.Read();
         return OwnSite.Read(rows)?.Format >= PageFormats.Second;
     }
@@ -270,6 +290,8 @@ internal sealed record LocalSite(
     private Operation[] DropAbandonedChunks(string site, StagedChunks staged)
     {
         using var rows = Store.Read();
+
+        // If this attempt has staged chunks itself, the merge consumes them, and nothing is abandoned.
         return staged.Count == 0 && StagedChunks.ExistFor(rows, site) ? [StagedChunks.Drop(site)] : [];
     }
 }

@@ -7,9 +7,9 @@ namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
 /// Removes the versions that lost a conflict, on the leader: after 30 days, and the oldest when a table has more than
-/// 100,000. It removes them through the log, and measures their age by the log's time. Open concurrent versions are
-/// never removed. While the disks stay low, it also removes those that are older than the retained history, because
-/// nothing else could free their space.
+/// 100,000. It removes them through the log, and measures their age by the log's time. The versions of an unresolved
+/// conflict have not lost, and are never removed. While the disks stay low, it also removes the lost versions that are
+/// older than the retained history, because nothing else could free their space.
 /// </summary>
 /// <param name="consensus">Proposes the removals.</param>
 /// <param name="store">The rows.</param>
@@ -28,8 +28,11 @@ internal sealed class LostVersionRetention(IProposer consensus, IStateMachine st
     private static readonly TimeSpan _period = TimeSpan.FromHours(1);
     private static readonly TimeSpan _proposalTimeout = TimeSpan.FromSeconds(10);
 
+    // When the hourly check last ran, as a monotonic timestamp; null before the first.
     private long? _checkedAt;
     private long _lowDiskChecks;
+
+    // How far the removal for a low disk got, so that it scans again only after more history is compacted.
     private long _removedUpToRevision;
 
     /// <summary>Whether the cluster rejects writes for lack of disk space.</summary>
@@ -49,7 +52,7 @@ internal sealed class LostVersionRetention(IProposer consensus, IStateMachine st
         var isPeriodOver = _checkedAt is not { } last || time.GetElapsedTime(last) >= _period;
         _lowDiskChecks = IsDiskLow() ? _lowDiskChecks + 1 : 0;
         // While the disk stays low, the versions that lost up to the oldest retained revision go too, whatever their
-        // age.
+        // age. With 0, none goes early.
         var removeUpToRevision = _lowDiskChecks >= ChecksWhileLow ? OldestRevision() : 0;
         var isComplete = true;
         foreach (var (table, count) in store.Conflicts.Lost)

@@ -45,12 +45,14 @@ internal sealed partial class OrphanedRows(LocalSite local, ILogger log)
         var now = local.Time.GetTimestamp();
         var orphans = FindOrphans();
         _lastSearch = (local.Time.GetTimestamp(), local.Time.GetElapsedTime(now));
+        // Warn once for each lease of a site that has left.
         var newlyFound = orphans.Count(one => !one.HasLeaseEnded && !_foundAt.ContainsKey(one.Lease));
         if (newlyFound > 0)
         {
             LogOrphans(log, newlyFound);
         }
 
+        // Keep the first time for leases that still have orphans, and forget the others.
         _foundAt = orphans.ToDictionary(static one => one.Lease, one => _foundAt.GetValueOrDefault(one.Lease, now));
         foreach (var due in orphans.Where(one => local.Time.GetElapsedTime(_foundAt[one.Lease]) >= one.Grace))
         {
@@ -121,6 +123,7 @@ internal sealed partial class OrphanedRows(LocalSite local, ILogger log)
     /// null.
     /// </summary>
     private IEnumerable<RowName> RowsNotSharedWith(IRowReader rows, long lease, ulong? leaseSite) =>
+        // A lease also lists the locks that it holds or waits for. They belong to no shared table.
         rows.RowsOfLease(lease)
             .Where(static row => row.Table != SystemTables.Locks)
             .GroupBy(TableOf)

@@ -58,11 +58,12 @@ internal sealed record OwnSite(
     {
         var id = SiteIds.New(name);
 #if CHAOS
+        // A deliberate bug, which the chaos tests must detect.
         id = Mutant.Is(SiteMutants.KeepOldId) ? known?.Id ?? id : id;
 #endif
         if (known?.Name != name)
         {
-            return new OwnSite(name, id, id, cluster);
+            return new OwnSite(name, id, Lineage: id, Cluster: cluster);
         }
 
         return known.Cluster == cluster ? known : known with { Id = id, Cluster = cluster, Origin = null };
@@ -73,6 +74,7 @@ internal sealed record OwnSite(
     /// </summary>
     public Transaction ToReplace(IRowReader rows)
     {
+        // A condition sees the revision 0 for a missing row.
         var revision = rows.Get(SystemTables.Sites, Key, rows.Position.Revision)?.Revision ?? 0;
         var unchanged = Condition.OnNumber(
             SystemTables.Sites,
@@ -81,7 +83,7 @@ internal sealed record OwnSite(
             Comparison.Equal,
             revision
         );
-        return new Transaction([], [unchanged], [ToPut()], []);
+        return new Transaction(Requires: [], If: [unchanged], Then: [ToPut()], Else: []);
     }
 
     /// <summary>Returns the operation that writes its row.</summary>

@@ -5,8 +5,8 @@ using RaftCluster.StateMachine.Sites;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// Streams the body of one <see cref="SitePage"/> in chunks. A page has complete transactions, and one of them can be
-/// larger than the node's memory.
+/// Reads another site's response to a link, one <see cref="SitePage"/>, in chunks. A page has complete transactions,
+/// and one of them can be larger than the node's memory.
 /// </summary>
 /// <param name="maxBytes">The approximate length of a chunk.</param>
 /// <param name="time">Measures the idle timeout.</param>
@@ -15,7 +15,10 @@ internal sealed class PageBody(int maxBytes, TimeProvider time) : IDisposable
     /// <summary>The buffer starts at no more than this size, whatever length the response declares.</summary>
     private const int MaxInitialBufferBytes = 4 << 20;
 
-    /// <summary>A chunk can end within a change. This holds such a start back until the rest has arrived.</summary>
+    /// <summary>
+    /// A chunk can end in the middle of a change. The joiner returns only complete changes, and retains the rest for
+    /// the next chunk.
+    /// </summary>
     private readonly ChangeJoiner _joiner = new();
 
     private ArrayBufferWriter<byte> _bytes = null!;
@@ -28,7 +31,7 @@ internal sealed class PageBody(int maxBytes, TimeProvider time) : IDisposable
 
     /// <summary>Reads the head and the first changes.</summary>
     /// <param name="response">The response, which it disposes.</param>
-    /// <param name="format">The newest format that this site accepts.</param>
+    /// <param name="format">The newest page format that this site accepts.</param>
     /// <param name="idleTimeout">How long the connection may be idle.</param>
     /// <param name="stop">Cancels the read.</param>
     public async Task<SitePage> ReadHeadAsync(
@@ -47,6 +50,7 @@ internal sealed class PageBody(int maxBytes, TimeProvider time) : IDisposable
         // The head may be longer than one chunk, and must be complete before it is parsed.
         await FillAsync(SitePage.StartOfChanges(_bytes.WrittenSpan), stop);
         var page = SitePage.Read(_bytes.WrittenMemory, format);
+        // A page that was read to its end has no partial change, so it needs no joining.
         return IsAtEnd ? page : page with { Changes = _joiner.Add(page.Changes.Span, isLast: false) };
     }
 

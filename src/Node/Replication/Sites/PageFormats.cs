@@ -21,6 +21,7 @@ internal static class PageFormats
     /// <summary>Adds expiries that refer to clients' leases. A site accepts it from state version 6 on.</summary>
     public const byte Third = 3;
 
+    // State versions are numbers of entry formats. These two are 5 and 6.
     private const int StateVersionOfSecond = EntryFormats.OfSharedExpiry;
     private const int StateVersionOfThird = EntryFormats.OfHeldVersions;
 
@@ -51,7 +52,8 @@ internal static class PageFormats
     }
 
     /// <summary>
-    /// The newest format that all these sites accept. A site that has never responded counts as an old one.
+    /// The newest format that all these sites accept. A site that has never responded counts as accepting only the
+    /// first, and so does this cluster if it is not a site yet.
     /// </summary>
     /// <param name="rows">A read view.</param>
     /// <param name="sites">The sites of a table, with this one or without.</param>

@@ -96,6 +96,9 @@ internal sealed record PageHead(
     /// <summary>
     /// The id of its list of tables, for <see cref="TableLists"/>; null when the requesting site caches none.
     /// </summary>
+    /// <remarks>
+    /// The next request sends the id back, so that its page needs to carry only the tables that have changed.
+    /// </remarks>
     public ulong? List { get; init; }
 
     /// <summary>

@@ -5,7 +5,8 @@ using RaftCluster.StateMachine.Versions.Merging;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// The messages that tell an operator what to do when a local table does not match the one that another site shares.
+/// The messages that tell an operator what to do when a local table does not match the one that another site shares. In
+/// them, "it" is the other site, and "here" is this one. Each summary names the situation that its message is for.
 /// </summary>
 internal static class ShareAdvice
 {
@@ -19,7 +20,9 @@ internal static class ShareAdvice
     public static string OfLeftHere(string table) =>
         $"its {table} is a table that this site has stopped sharing. {ChooseEarlierOrLaterTable(table)}";
 
-    /// <summary>The other site has left the table here, and shares another one of that name.</summary>
+    /// <summary>
+    /// The other site has stopped sharing the table that this site has, and shares a later one of that name.
+    /// </summary>
     public static string OfLeftThere(string table) =>
         $"it has stopped sharing the table {table} here, and its {table} is a later one. "
         + $"{ChooseEarlierOrLaterTable(table)}";
@@ -98,10 +101,12 @@ internal static class ShareAdvice
     private static string HowToShare(string table, TableDefinition remote, string remoteSite)
     {
         var rule = remote.Conflicts.Name();
-        // The command has no option for the rules of columns.
+        // The command has no option for the rules of columns, and this message can't quote a prefix for the shell. In
+        // those cases, advise the HTTP request.
         var hasColumnRules = MergeDefinition.RulesOf(remote).Values.Any(static column => column != ColumnRule.Newest);
         if (hasColumnRules || !remote.Homes.All(static home => IsSafeInShell(home.Prefix)))
         {
+            // A table that has rows with sums can be shared only by its owner, which is the first of its sites.
             return $"PUT its definition, which has the rule {rule}, to /v1/tables/{table}"
                 + (MergeDefinition.HasSums(remote) ? " with this site first in sites" : "");
         }

@@ -59,7 +59,8 @@ internal static class SharedLeases
         }
 
         using var rows = local.Store.Read();
-        // For each table, the first transaction after it was shared.
+        // For each table, the revision and time of the first transaction after it was shared; null if the history does
+        // not have it.
         var sharingStarts = tables.ToDictionary(
             static table => table.Local.Name,
             table => HistoryMark.Of(rows, table.Local.Definition.Sharing.Since + 1),
@@ -73,6 +74,7 @@ internal static class SharedLeases
                 continue;
             }
 
+            // Whether this leader has received a keep-alive for it. MayBeKeptAlive covers earlier leaders.
             var isKeptAlive = local.IsKeptAlive(id);
             // Checking the tables first avoids reading the rows of most leases.
             var isCandidate = isKeptAlive || sharingStarts.Values.Any(MayBeKeptAlive);
@@ -110,6 +112,7 @@ internal static class SharedLeases
     public static long FindLeaseExpiredEarly(LocalSite local, IRowReader rows, Table table, SharedRecord incoming)
     {
         var revision = rows.Position.Revision;
+        // Only the tombstone of an expiry can come too early. A value or a client's delete is merged as it is.
         if (!incoming.Expiries.IsExpiredVersion(incoming.Versions.Newest!))
         {
             return 0;
@@ -160,6 +163,7 @@ internal static class SharedLeases
     // Whether a revision was written before this node's term as the leader.
     private static bool IsOfEarlierLeader(LocalSite local, IRowReader rows, long revision)
     {
+        // The revision is compacted, so compare it with the one that this node had applied when it became the leader.
         if (revision < rows.OldestRevision)
         {
             return revision <= local.LeaderSince();

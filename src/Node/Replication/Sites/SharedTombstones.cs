@@ -24,6 +24,7 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
 {
     private const int RecordsPerBatch = 5000;
 
+    // For each table, the horizon of its last complete sweep.
     private readonly Dictionary<string, Horizon> _sweptHorizons = new(StringComparer.Ordinal);
 
     /// <summary>Sweeps each table in which more tombstones may be forgotten than at its last sweep.</summary>
@@ -45,7 +46,10 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
                 {
                     // The sender 0 marks changes that come from no other site.
                     var forget = new Operation.MergeChanges(Sender: 0, changes.WrittenMemory);
-                    _ = await local.ProposeAsync(new Transaction([table.Requirement!.Value], [], [forget], []), stop);
+
+                    // The requirement makes the transaction fail if the table's definition has changed meanwhile.
+                    var transaction = new Transaction([table.Requirement!.Value], If: [], Then: [forget], Else: []);
+                    _ = await local.ProposeAsync(transaction, stop);
                 }
 
                 stop.ThrowIfCancellationRequested();
@@ -61,7 +65,8 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
         using var rows = local.Store.Read();
         var self = OwnSite.Read(rows)?.Name;
         var found = new List<(Table, Horizon)>();
-        // Tables that merge by columns are left out, because their deleted rows keep more than a tombstone.
+        // Tables that merge by columns are left out. Their deleted rows keep more than a tombstone, such as the amounts
+        // of sums, which later merges need and the table's one version vector could not hold.
         var tables = SitePageBuilder
             .SharedTables(rows, local.Definitions)
             .Where(static table => table.Definition.Conflicts != ConflictRule.Merge);
@@ -89,7 +94,8 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
 
     /// <summary>
     /// A site's confirmation counts only if it has copied the current sharing of the table. Otherwise its link has
-    /// passed those revisions without applying the table's changes.
+    /// passed those revisions without applying the table's changes. <c>Follows</c> is the id of the sharing that it has
+    /// copied, and <c>Base</c> the id of the current one.
     /// </summary>
     private static bool FollowsCurrentSharing(PageHead head, Table table) =>
         head.Tables.Any(remote => remote.Name == table.Name && remote.Follows == table.Definition.Sharing.Base);
@@ -107,6 +113,7 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
                 return keys with { Start = row.Key };
             }
 
+            // Forget a tombstone that all sites have received, once no write from before it can still arrive.
             if (
                 row.Revision <= horizon.ConfirmedByAll
                 && SharedRecord.Read(row.Value) is { IsTombstone: true } record

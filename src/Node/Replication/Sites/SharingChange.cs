@@ -18,6 +18,7 @@ internal static class SharingChange
     public static ValidationError? InheritSharing(TableDefinition before, ref TableDefinition requested)
     {
         requested = requested with { Sites = before.Sites, Conflicts = before.Conflicts, Homes = before.Homes };
+        // A free table has no columns that could inherit merge rules.
         if (requested.IsFree)
         {
             return null;
@@ -54,7 +55,8 @@ internal static class SharingChange
             return after;
         }
 
-        // Later merge rules and devices each need state version 5, so with either a downgrade is impossible anyway.
+        // The site's Rules are the version of its merge logic, and null is the first. A later version, or any device,
+        // needs state version 5, so with either a downgrade is impossible anyway.
         var mayBeDowngraded = OwnSite.Read(rows)?.Rules is null && rows.SizeOf(SystemTables.Devices).Rows == 0;
         if (mayBeDowngraded)
         {
@@ -120,7 +122,7 @@ internal static class SharingChange
     }
 
     /// <summary>
-    /// Rejects the end of a sharing that would leave rows behind which only this site can end or write.
+    /// Rejects the end of a sharing that would leave rows at the other sites which only this site can expire or write.
     /// </summary>
     private static ValidationError? ValidateUnsharing(IRowReader rows, Table? known, string? self)
     {
@@ -152,6 +154,10 @@ internal static class SharingChange
         return null;
     }
 
+    /// <summary>
+    /// Starts a new sharing, with a new base origin. Only the owner may already have rows with sums, because the sums
+    /// of two sites' rows would be added up.
+    /// </summary>
     private static ValidationError? StartSharing(IRowReader rows, Table? known, string self, ref TableDefinition after)
     {
         var hasRows = known is not null && rows.SizeOf(known.Name).Rows > 0;
@@ -176,8 +182,9 @@ internal static class SharingChange
     )
     {
         var isSame = SitesDefinition.IsSameShape(before, after) && before.Sites.SequenceEqual(after.Sites);
-        // If writes to this site's homes are blocked until it has caught up, they stay blocked. That holds even if the
-        // change forces a lost site out. An operator lifts the block by forcing an unchanged definition.
+        // IsHeld blocks the writes to the rows whose home is this site, until it has heard from all other sites. A
+        // change of the definition keeps the block, even one that forces a lost site out. An operator lifts it by
+        // forcing an unchanged definition.
         var blocksHomes = before.Sharing.IsHeld && !(isForced && isSame);
         after = after with
         {

@@ -24,6 +24,7 @@ internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisp
     private readonly TableLists _tableLists = new();
     private readonly SiteTokens _tokens = new(options.SiteTokens);
     private readonly HttpClient _http = new(
+        // A simulation supplies its own network.
         options.Network
             ?? new SocketsHttpHandler
             {
@@ -38,6 +39,8 @@ internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisp
                         options.SiteAuthorities,
                         options.Tls?.Authorities
                     ).Accept,
+                    // Present this node's certificate. Only that callback is taken from the settings for loopback
+                    // calls.
                     LocalCertificateSelectionCallback = options
                         .Security.Certificates?.ToItself()
                         .LocalCertificateSelectionCallback,
@@ -45,6 +48,7 @@ internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisp
             }
     )
     {
+        // Each request has its own time limit.
         Timeout = Timeout.InfiniteTimeSpan,
     };
 
@@ -94,7 +98,7 @@ internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisp
     /// How long the connection may be idle. The complete response has no limit, because a long transaction on a slow
     /// link takes its time.
     /// </param>
-    /// <param name="body">Takes ownership of the response, and streams the changes that the result lacks.</param>
+    /// <param name="body">Takes ownership of the response. The caller reads the remaining changes from it.</param>
     /// <param name="stop">Cancels the request.</param>
     public async Task<SitePage> GetPageAsync(
         OwnSite self,
@@ -114,8 +118,8 @@ internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisp
                 $"/v1/sites/{self.Name}/changes?id={SiteIds.Text(self.Id)}&lineage={SiteIds.Text(self.Lineage)}&{query}"
             )
         );
-        // The page format and the id of the cached table list go into this header, because older sites reject a query
-        // parameter that they don't know.
+        // The newest page format that this site accepts, and the id of the cached list of the other site's tables (0
+        // for none), go into this header, because older sites reject a query parameter that they don't know.
         var cachedList = _tableLists.LastListOf(site);
         request.Headers.TryAddWithoutValidation(
             "Accept",

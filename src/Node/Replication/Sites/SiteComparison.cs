@@ -26,7 +26,10 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
     /// <summary>Where the previous page of the current table ended; empty before its first page.</summary>
     private byte[] _bookmark = [];
 
-    /// <summary>The current table's vector of forgotten tombstones. It comes first, and is applied last.</summary>
+    /// <summary>
+    /// The current table's vector of forgotten tombstones. It arrives with the first page, but is applied after the
+    /// last: it also covers old rows that are still to come, which would then count as deleted.
+    /// </summary>
     private SiteChange? _forgotten;
 
     /// <summary>What it has found so far.</summary>
@@ -102,6 +105,7 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
     private Table? SelectTable(List<LinkedTable> tables)
     {
         var table =
+            // CopyRecord names the table and its sharings, so a table that was shared again starts over.
             tables.Find(one => one.CopyRecord == _currentTable)
             ?? tables.Find(one => !_comparedTables.Contains(one.Local.Name));
         if (table is not null && table.CopyRecord != _currentTable)
@@ -123,6 +127,7 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
     )
     {
         var query = TableTransfer.QueryOf(table.Name, site.Position, _bookmark);
+        // A site that supports only the first page format sends no hashes.
         var sendsHashes = site.Format >= PageFormats.Second;
         if (sendsHashes)
         {

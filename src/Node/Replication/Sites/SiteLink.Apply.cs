@@ -25,6 +25,8 @@ internal sealed partial class SiteLink
         CancellationToken stop
     )
     {
+        // The changes are buffered in chunks, each of which becomes one log entry. Each step that applies chunks
+        // returns the site's row with its new revision.
         var head = page.Head;
         var incoming = new IncomingPage(local, self, followed);
         Invariant.Holds(head.Site.Id == site.Id, "a position counts only under the id that gave it");
@@ -38,8 +40,11 @@ internal sealed partial class SiteLink
         // The changes of a table that is not followed were skipped, so its earlier copy is no longer valid.
         var copied = site.Copied.Select(copy => incoming.Follows(copy.Table) ? copy : copy.Unfollowed()).ToList();
         var hasRows = incoming.WrittenTables.Count > 0;
+        // Whether the other site has written anything but its own links' positions since the stored position. Those
+        // alone don't count, or two idle sites would keep storing each other's positions forever.
         var hasPassedWrites = _cursor.HasPassedWrites || head.Moved;
         var isPositionDue = IsPositionDue(site, head, hasPassedWrites);
+        // A write that this site has forwarded to its row's home waits until the stored position has passed it.
         var mustStore = hasRows || incoming.MayUnblockForwardedWrite || isPositionDue;
         if (mustStore || !copied.SequenceEqual(site.Copied))
         {
@@ -47,6 +52,7 @@ internal sealed partial class SiteLink
             site = site with
             {
                 Position = head.Next - 1,
+                // Identifies the transaction at that position, to detect a rollback of the other site.
                 Mark = head.Last,
                 Confirmed = head.Confirmed,
                 Copied = [.. copied],
@@ -69,7 +75,8 @@ internal sealed partial class SiteLink
     private bool IsPositionDue(SiteRow site, PageHead head, bool hasPassedWrites)
     {
         var freesHistory = hasPassedWrites || head.Confirmed - site.Confirmed >= MinRevisionsToStore;
-        // No history is held for a site that shares no table.
+        // No history is held for a site that shares no table. The cursor reads the row again after each store, so
+        // RowReadAt tells when the last one was.
         return freesHistory
             && !head.Tables.IsEmpty
             && local.Time.GetElapsedTime(_cursor.RowReadAt) >= _minStoreInterval;

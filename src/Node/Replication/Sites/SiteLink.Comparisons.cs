@@ -8,6 +8,8 @@ namespace RaftCluster.Node.Replication.Sites;
 internal sealed partial class SiteLink
 {
     private SiteComparison? _comparison;
+
+    /// <summary>The timestamp at which the last step ended, and how long it took.</summary>
     private (long Ended, TimeSpan Took) _lastComparedPage;
 
     /// <summary>How long after one comparison the next starts.</summary>
@@ -16,14 +18,19 @@ internal sealed partial class SiteLink
     /// <summary>The number of the last comparison that an operator has requested; 0 for none.</summary>
     public Func<long> RequestedRound { get; init; } = static () => 0;
 
-    /// <summary>Runs one step of a comparison, if one is due.</summary>
+    /// <summary>
+    /// Runs one step of a comparison, if one is due. <c>head</c> is that of the page of changes which was just applied,
+    /// and <c>site</c> is the local row about the other site, with the link's position.
+    /// </summary>
     private async Task CompareAsync(PageHead head, List<LinkedTable> followed, CancellationToken stop)
     {
         var (self, site) = ReadSites();
         var lastResult = site.Compared ?? new ComparedRows(Round: 0);
         var round = CurrentRound(site, head, lastResult, followed);
         var pageEnd = head.Next - 1;
-        // The row is written below with this page's end as its position, which must not move it back.
+
+        // Stop if this round has already finished. Also stop if the page ends before the stored position, because the
+        // site's row is written below with the page's end, and the position must not move back.
         if (round == lastResult.Round || pageEnd < site.Position)
         {
             return;
@@ -40,15 +47,21 @@ internal sealed partial class SiteLink
         {
             // Store the round first. The heads of this site's pages then carry it, so the other site compares too.
             _ = await local.StoreRowAsync(site with { Round = round }, stop);
+
+            // Keep the next request from waiting for changes, so that the comparison starts at once.
             _isCaughtUp = false;
             return;
         }
 
         if (_comparison is null || _comparison.Findings.Round != round)
         {
-            _comparison = new SiteComparison(local, round, _comparison?.Findings.Repaired ?? 0, head.Revision);
+            // A comparison that a newer round interrupts passes on its count of repaired rows.
+            var repaired = _comparison?.Findings.Repaired ?? 0;
+            _comparison = new SiteComparison(local, round, repaired, startRevision: head.Revision);
         }
 
+        // Wait while a table is being copied, or the link has not applied all that the other site had at the start.
+        // Rows would be missing then anyway.
         if (State.Copying is not null || !_comparison.IsReady(site, head) || IsComparisonPausing())
         {
             return;

@@ -4,7 +4,8 @@ namespace RaftCluster.Node.Replication.Sites;
 internal sealed partial class SiteLink
 {
     /// <summary>
-    /// A copy fetches a page while it applies the previous one, so this request proves that one was applied.
+    /// A copy fetches the second page while it applies the first. So its third request is the first to prove that a
+    /// page was applied.
     /// </summary>
     private const int FirstRequestAfterProgress = 3;
 
@@ -47,6 +48,8 @@ internal sealed partial class SiteLink
     {
         if (FindResumableTransfer(site, tables, revision) is not { } transfer)
         {
+            // Keep-alives from before the tables were shared are only in the leader's memory. Write them to the log, or
+            // the other site would expire the rows at their original deadlines.
             await SharedLeases.RenewKeptAliveAsync(local, tables, stop);
             transfer = CreateTransfer(site, tables, revision ?? head.Revision);
             _transfer = transfer;
@@ -54,7 +57,9 @@ internal sealed partial class SiteLink
 
         var requests = 0;
         await transfer.RunAsync(site, tables, GetCopyPageAsync, stop);
-        // The revision of the followed tables is compacted there, so all tables must be copied again.
+
+        // The other site has compacted the revision that the followed tables have reached, so all tables must be copied
+        // again. If none is followed, the next step just copies at a newer revision.
         if (transfer.IsRevisionCompacted && revision is not null)
         {
             await RestartAsync(ReadSites().Site, head, stop);
@@ -67,7 +72,8 @@ internal sealed partial class SiteLink
             State = State with { Copying = transfer.Table };
             if (++requests >= FirstRequestAfterProgress)
             {
-                // Whatever stalled the link earlier has ended, so stop reporting it during a long copy.
+                // Whatever stalled the link earlier has ended. During a long copy, report only the problem of another
+                // table, if any.
                 ReportFault(problem);
             }
 

@@ -6,12 +6,17 @@ internal sealed partial class SiteLink
     private readonly SiteRollbackDetector _localRollback = new(local);
 
     /// <summary>Handles a rollback, a departure from a table, a restore, a compaction or an upgrade.</summary>
+    /// <param name="self">This site.</param>
+    /// <param name="site">What this site has stored about the other one.</param>
+    /// <param name="head">What the other site reports now.</param>
+    /// <param name="stop">Cancels the writes.</param>
     /// <returns>
-    /// Whether it has written something. The step must end then, so the next one reads the new state.
+    /// Whether it has written something. The link must then drop this page, and continue from the new state.
     /// </returns>
     /// <exception cref="LinkException">The other site was rolled back, and has not taken a new id yet.</exception>
     private async Task<bool> HandleHeadAsync(OwnSite self, SiteRow site, PageHead head, CancellationToken stop)
     {
+        // If the head shows that this site was rolled back, this site takes a new id.
         if (await _localRollback.RecoverAsync(self, head, stop))
         {
             LogSetBack(log, name);
@@ -19,13 +24,16 @@ internal sealed partial class SiteLink
         }
 
         ThrowIfIdIsRetired(site, head);
-        // A site that was rolled back may have lost a table, which must not be mistaken for leaving it.
+        // The other site was rolled back if its transaction before this page is not the one that the link has read at
+        // that revision. It may then have lost a table, which must not be mistaken for leaving it. Otherwise Departures
+        // stops following the tables that the head no longer lists.
         var hasOtherHistory = HistoryMark.Differ(_cursor.Mark, head.Before);
         if (!hasOtherHistory && await new Departures(local).HandleAsync(self, site, head, stop))
         {
             return true;
         }
 
+        // The other site has a new id, or has compacted the revisions that the link requested.
         if (head.Site.Id != site.Id || head.Next == PageHead.Compacted)
         {
             await RestartAsync(site, head, stop);
@@ -85,6 +93,7 @@ internal sealed partial class SiteLink
     /// </summary>
     private static bool ShouldAdoptNewerRules(OwnSite self, SiteRow site, PageHead head)
     {
+        // Rules is null for version 1. A site of release 0.2.0 accepts only the first page format.
         var currentRules = self.Rules ?? 1;
         var sharesWithLaterRelease = site.Format >= PageFormats.Second && !head.Tables.IsEmpty;
         return self.Format > currentRules && sharesWithLaterRelease;
@@ -119,7 +128,12 @@ internal sealed partial class SiteLink
             site = site with { GapTime = local.Now };
         }
 
-        State = State with { CaughtUpHead = null };
+        // The link is no longer caught up. It continues at the newest revision, and with Copied empty it copies every
+        // table again.
+        State = State with
+        {
+            CaughtUpHead = null,
+        };
         var restarted = site.WithId(head.Site.Id) with
         {
             Lineage = head.Site.Lineage,

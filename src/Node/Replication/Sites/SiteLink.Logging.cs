@@ -16,10 +16,12 @@ internal sealed partial class SiteLink
     private void UpdateState(PageHead head, List<LinkedTable> followed, string? tableToCopy)
     {
         var now = local.Time.GetTimestamp();
+        // head.Revision is the other site's newest revision, and head.Next the first that this link has not applied.
         var revisionsBehind = head.Revision - head.Next + 1;
         var isAtNewest = revisionsBehind == 0;
         var followsAllTables = State.Fault is null && tableToCopy is null;
         var caughtUpAt = State.CaughtUpAt;
+        // The link has caught up as of now, or as of the time of the target that it has just passed. Set a new target.
         if (followsAllTables && (isAtNewest || head.Next > _catchUpTarget.Revision))
         {
             caughtUpAt = isAtNewest ? now : Math.Max(caughtUpAt, _catchUpTarget.At);

@@ -12,9 +12,14 @@ internal sealed partial class SiteLink
     private const int LongTimeoutFactor = 10;
     private const int ClockOffsetSamples = 4;
 
+    /// <summary>
+    /// How long the other site may send nothing: the time for which it holds an idle request open, and a margin.
+    /// </summary>
     private static readonly TimeSpan _idleTimeout = SiteClient.LongPollTime + TimeSpan.FromSeconds(4);
 
     private readonly Queue<TimeSpan> _clockOffsets = new();
+
+    // Rises with each failure, so that the next attempt tries the site's next URL.
     private int _addressIndex;
     private int _timeoutsSinceSuccess;
 
@@ -85,6 +90,7 @@ internal sealed partial class SiteLink
             ClockOffset = _clockOffsets.Max(),
             Confirmed = head.Confirmed,
             AdvertisedTables = head.Tables,
+            // The time of its log never runs backwards, so it stays ahead after a fast clock was corrected.
             HistoryAhead = TimeSpan.FromMicroseconds(head.Time - head.Clock),
             MaxWeight = head.MaxWeight,
         };

@@ -77,6 +77,7 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
     private async Task StepAsync(CancellationToken stop)
     {
         var (self, site) = ReadSites();
+        // A restore suspends the links until an operator resumes them. The reason Here blames this cluster.
         if (site.IsSuspended)
         {
             throw new LinkException(LinkReason.Here, ShareAdvice.OfRestored(self.Name));
@@ -88,12 +89,16 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
         var page = await GetPageAsync(self, site, query, body, stop);
         var head = page.Head;
         _isCaughtUp = false;
+        // True means that the head has led to a write here, as after a restore or a rollback. The page was requested
+        // under the old state, so it is discarded.
         if (await HandleHeadAsync(self, site, head, stop))
         {
             return;
         }
 
+        // Adopt the other site's definitions. "problem" says why some table can't be replicated; null if all can.
         var (tables, problem) = await _definitions.ReconcileAsync(self, site, head, stop);
+        // A table is followed once its initial copy is complete. The other tables are copied first.
         var completeCopies = site.Copied.ToHashSet();
         var followed = tables.FindAll(table => completeCopies.Contains(table.CopyRecord));
         if (FindTablesToCopy(tables, followed) is { Count: > 0 } tablesToCopy)
@@ -118,6 +123,7 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
         ReportFault(problem);
         UpdateState(head, followed, tableToCopy: tables.Except(followed).FirstOrDefault()?.Local.Name);
         await CompareAsync(head, followed, stop);
+        // Several transactions in one page mean that writes keep coming.
         if (_isCaughtUp && transactionCount > 1)
         {
             await Task.Delay(_batchDelay, local.Time, stop);
@@ -143,7 +149,7 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
 
     private string QueryOfNextPage()
     {
-        // A comparison makes one step between two pages, so a long wait would slow it down.
+        // While a comparison runs, it makes one step between two pages, so a long wait would slow it down.
         var waitIfCaughtUp = _comparison is null ? SiteClient.LongPollTime : _batchDelay;
         var wait = Duration.Format(_isCaughtUp ? waitIfCaughtUp : TimeSpan.Zero);
         return string.Create(CultureInfo.InvariantCulture, $"from={_cursor.Next}&wait={wait}");
@@ -158,6 +164,7 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
             ReportFault(fault);
         }
 
+        // The retry uses the site's next address. Timeouts are counted, so that every few attempts get a longer one.
         _addressIndex++;
         _failuresInRow = Math.Min(_failuresInRow + 1, MaxRetryPauses);
         _isCaughtUp = false;

@@ -29,18 +29,24 @@ internal sealed record SitePage(PageHead Head, ReadOnlyMemory<byte> Changes)
     public byte[] ToArray()
     {
         var head = JsonSerializer.SerializeToUtf8Bytes(Head, SiteJson.Default.PageHead);
+        // The four zeros make space for the head's length.
         byte[] page = [Format, 0, 0, 0, 0, .. head, .. Changes.Span];
         BinaryPrimitives.WriteInt32LittleEndian(page.AsSpan(1), head.Length);
         return page;
     }
 
-    /// <summary>The offset of the changes in a page that starts with these bytes.</summary>
+    /// <summary>
+    /// The offset of the changes in a page that starts with these bytes. If they are too few to tell, it is the number
+    /// of bytes that are needed for that.
+    /// </summary>
     public static long StartOfChanges(ReadOnlySpan<byte> page) =>
         page.Length < PrefixLength
             ? PrefixLength
             : PrefixLength + (long)BinaryPrimitives.ReadInt32LittleEndian(page[1..]);
 
-    /// <summary>The same page with a hash in place of its changes.</summary>
+    /// <summary>
+    /// The same page with a hash in place of its changes, by which a comparison checks rows without sending them.
+    /// </summary>
     public SitePage ToDigest() =>
         this with
         {

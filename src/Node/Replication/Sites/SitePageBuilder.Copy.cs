@@ -24,6 +24,10 @@ internal sealed partial class SitePageBuilder
         Lost,
     }
 
+    /// <summary>
+    /// Whether the page has half the usual length of a page of changes, or reading more could make the request time
+    /// out.
+    /// </summary>
     private bool IsCopyPageFull => _changes.WrittenCount >= MaxBytes / 2 || _bytesRead >= MaxReadBytes;
 
     /// <summary>Whether a bookmark is past all rows and tombstones.</summary>
@@ -44,19 +48,22 @@ internal sealed partial class SitePageBuilder
 
         if (revision < _rows.OldestRevision)
         {
-            // The head's Next is still PageHead.Compacted, which reports this.
-            return new SitePage(_head, default);
+            // The revision is compacted. A page without changes reports that, because the Next of its head still has
+            // the initial value, PageHead.Compacted.
+            return new SitePage(_head, Changes: default);
         }
 
         var head = BuildCopyHead(name, revision, isFirstPage: after.Length == 0);
         var scanned = 0;
         var lastStage = withLost ? Stage.Lost : Stage.Tombstones;
+        // An empty bookmark starts with the first stage.
         for (var stage = (Stage)after.FirstOrDefault(); stage <= lastStage; stage++)
         {
             foreach (var row in _rows.Range(StoredTableOf(stage, name), KeysToRead(stage, name, after), revision))
             {
                 AddCopiedRow(table, stage, row, revision);
-                // The second stage reads the record of every row, and may send none of them.
+                // The tombstone stage reads the record of every row, and may send none of them. So its reads count
+                // toward the page's limit.
                 _bytesRead += stage == Stage.Tombstones ? row.Value.Length : 0;
                 if (++scanned == MaxScanned || IsCopyPageFull)
                 {
@@ -73,11 +80,17 @@ internal sealed partial class SitePageBuilder
 
     private PageHead BuildCopyHead(string table, long revision, bool isFirstPage)
     {
-        var head = _head with { Next = revision + 1, Last = HistoryMark.Of(_rows, revision) };
+        // After the copy, the link follows the changes from Next on. Last identifies the copied revision's transaction,
+        // so that the link notices if this site is rolled back.
+        var head = _head with
+        {
+            Next = revision + 1,
+            Last = HistoryMark.Of(_rows, revision),
+        };
         // Forgotten tombstones can't be sent one by one, so the first page carries the vector that covers them.
         if (isFirstPage && SharedRows.Forgotten(_rows, table, revision) is { Origins.IsEmpty: false } forgotten)
         {
-            return head with { Forgotten = new SharedRecord(default, RowVersions.Of(forgotten, [])).ToArray() };
+            return head with { Forgotten = new SharedRecord(Key: default, RowVersions.Of(forgotten, [])).ToArray() };
         }
 
         return head;
@@ -88,6 +101,8 @@ internal sealed partial class SitePageBuilder
         switch (stage)
         {
             case Stage.Rows:
+                // The value is in the row, and its version is in $versions. A row that was not written since the table
+                // became shared has no record there, and counts as written by the base origin.
                 var stored = _rows.Get(
                     SystemTables.Versions,
                     SharedRows.RecordKeyOf(table.Name, row.Key.Span),
@@ -100,6 +115,8 @@ internal sealed partial class SitePageBuilder
                 Add(SiteChangeKind.Row, table, removed);
                 break;
             case Stage.Lost:
+                // The stored Sender is the site from which this site copied the version. That is local information, so
+                // it is cleared.
                 Add(SiteChangeKind.Lost, table, ConflictRecord.Read(row.Value) with { Sender = 0 });
                 break;
         }

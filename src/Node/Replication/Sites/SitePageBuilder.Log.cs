@@ -43,7 +43,9 @@ internal sealed partial class SitePageBuilder
     private bool IsLogPageFull =>
         _changeCount >= MaxChanges || _changes.WrittenCount >= MaxBytes || _bytesRead >= MaxReadBytes;
 
-    /// <summary>Whether the site knows the kinds of changes <c>Replaced</c> and <c>CopiedLost</c>.</summary>
+    /// <summary>
+    /// Whether the site knows the kinds of changes <c>Replaced</c>, which drops a lost version, and <c>CopiedLost</c>.
+    /// </summary>
     private bool AcceptsLostVersionUpdates => Format >= PageFormats.Second;
 
     /// <summary>Reads transactions from a revision on. The last one may continue in <see cref="ReadRest"/>.</summary>
@@ -62,12 +64,13 @@ internal sealed partial class SitePageBuilder
         var next = from;
         var last = before;
         using var iterator = _rows.Changes(new ChangePosition(from));
+        // Removals of rows are not sent, so a range that was removed at once need not be expanded into its rows.
         iterator.ShowsRanges = true;
         while (!IsLogPageFull && next - from < MaxScanned && iterator.NextTransaction())
         {
             Invariant.Holds(iterator.Revision >= next, "a page has its transactions once, and in the order of the log");
             // An interrupted transaction has filled the page, so it is always the last one.
-            _resumeAt = AddTransaction(iterator, default);
+            _resumeAt = AddTransaction(iterator, progress: default);
             next = iterator.Revision + 1;
             last = new HistoryMark(iterator.Revision, iterator.Time);
         }
@@ -160,7 +163,8 @@ internal sealed partial class SitePageBuilder
     {
         var isRecord = iterator.Table.SequenceEqual("$versions"u8);
         var isConflict = iterator.Table.SequenceEqual("$conflicts"u8);
-        // A client's delete is no removal here: it writes a record with a tombstone.
+        // Removals from these tables are skipped. A client's delete is still sent, because it writes a record with a
+        // tombstone.
         if (!(isRecord || isConflict) || iterator.Kind is ChangeOperation.Delete or ChangeOperation.Clear)
         {
             return;
@@ -192,7 +196,7 @@ internal sealed partial class SitePageBuilder
 
     private void AddRecord(Table table, ReadOnlyMemory<byte> stored, long revision)
     {
-        // Don't send a record back to the site from which it came.
+        // Don't send a record back to the site from which it came. The sender is 0 if it came from none.
         var sender = SharedRecord.SenderOf(stored.Span);
         if (sender != 0 && sender == _requesterId)
         {
@@ -238,7 +242,7 @@ internal sealed partial class SitePageBuilder
     // Adds a change that tells the site to drop the lost version with this stamp.
     private void AddReplaced(Table table, ReadOnlyMemory<byte> key, Stamp stamp)
     {
-        var version = new RowVersion(stamp, IsDelete: true, default);
+        var version = new RowVersion(stamp, IsDelete: true, Content: default);
         Add(SiteChangeKind.Replaced, table, new SharedRecord(key, RowVersions.Of(VersionVector.Empty, [version])));
     }
 

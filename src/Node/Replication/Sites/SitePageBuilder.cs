@@ -64,7 +64,10 @@ internal sealed partial class SitePageBuilder
         _head = BuildHead(self, site, byIsSharedWithRequester[false], clock);
     }
 
-    /// <summary>The newest of <see cref="PageFormats"/> that the requesting site accepts.</summary>
+    /// <summary>
+    /// The newest of <see cref="PageFormats"/> that the requesting site accepts. The second adds deadlines and merged
+    /// rows with branches, and the third adds clients' leases.
+    /// </summary>
     public byte Format { get; init; } = PageFormats.First;
 
     /// <summary>The oldest of <see cref="PageFormats"/> that can hold the page's changes.</summary>
@@ -94,10 +97,15 @@ internal sealed partial class SitePageBuilder
             Tables: AdvertiseTables(remoteBases, lineageOf)
         )
         {
+            // These two let the requesting site detect that it was rolled back: its transaction at the confirmed
+            // revision, as it was received here, and whether it uses an id that it had already replaced.
             Mark = site.Mark?.Revision == site.Position ? site.Mark : null,
             IsIdRetired = site.HasRetired(_requesterId),
+            // The number of the last comparison that this site has started, and what the last finished one found.
             Round = site.Round,
             Compared = site.Compared,
+            // These two tell the requesting site why a table is missing: this site shares it without the requester,
+            // or has left it.
             Without =
             [
                 .. sharedWithOthersOnly.Select(static table => new OtherSharing(
@@ -138,6 +146,7 @@ internal sealed partial class SitePageBuilder
     /// <summary>Adds a record to the page, in the form that the requesting site's page format allows.</summary>
     private void Add(SiteChangeKind kind, Table table, SharedRecord record)
     {
+        // A record without versions has nothing to send.
         if (record.Versions.Newest is null)
         {
             return;

@@ -49,7 +49,7 @@ internal sealed class SiteRollbackDetector(LocalSite local)
         }
 
         var newIdentity = BuildNewIdentity(self);
-        // Block first: this site has lost writes, which may include the latest ones of the rows whose home it is.
+        // First block the writes to the rows whose home this site is, because it may have lost their latest versions.
         await HomeManager.BlockWritesAsync(local, stop);
         _ = await local.ProposeAsync(newIdentity, stop);
         return true;
@@ -75,8 +75,8 @@ internal sealed class SiteRollbackDetector(LocalSite local)
         return OwnSite.For(self.Name, current.Cluster, asIfRestored).ToReplace(rows);
     }
 
-    // Whether the other site knows a later id of this site, a later revision, or another transaction at the same
-    // revision.
+    // Whether the other site knows a later id of this site (IsIdRetired; null from a site that is too old to report
+    // it), a later revision, or another transaction at the same revision.
     private bool ShowsLostTransaction(PageHead head)
     {
         using var rows = local.Store.Read();

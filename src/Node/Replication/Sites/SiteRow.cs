@@ -111,7 +111,10 @@ internal sealed record SiteRow(
             ? Of(rows, row)
             : null;
 
-    /// <summary>Whether a table's initial copy from this site is complete, under its current local sharing.</summary>
+    /// <summary>
+    /// Whether a table's initial copy from this site is complete, under its current local sharing. <c>Here</c> is the
+    /// id of the local sharing into which a copy was made, and <c>Base</c> the id of the current one.
+    /// </summary>
     public bool HasCopyOf(Table table) => Copied.Any(copy => copy.Here == table.Definition.Sharing.Base);
 
     /// <summary>Whether the site has used this id earlier, and has since replaced it.</summary>
@@ -146,6 +149,9 @@ internal sealed record SiteRow(
         );
 
     /// <summary>Returns the operations that write its row, and the separate list if that has changed.</summary>
+    /// <param name="storesCopiedSeparately">
+    /// Whether <see cref="Copied"/> may be stored in a separate row, which nodes of an older version would not find.
+    /// </param>
     /// <returns>The site as it is stored then, and the writes.</returns>
     public (SiteRow Site, Operation[] Puts) ToPuts(bool storesCopiedSeparately)
     {

@@ -22,6 +22,7 @@ internal sealed partial class SiteService
     {
         if (!HasIdentity)
         {
+            // Make the leader check the identity now, instead of at its next poll.
             Wake();
             await Task.WhenAll(_identityAssigned.Task, _origin.Decided)
                 .WaitAsync(cancellation)
@@ -37,14 +38,15 @@ internal sealed partial class SiteService
         {
             if (FindNewIdentity() is { } identityUpdate)
             {
-                // Block first: with the new id clients may write, and a restored home lacks its latest rows.
+                // First block the writes to the rows whose home this site is. With the new id clients may write, and a
+                // restored site may lack the latest versions of those rows.
                 await HomeManager.BlockWritesAsync(_local, leadershipEnded);
                 _ = await _local.ProposeAsync(identityUpdate, leadershipEnded);
             }
         }
         catch (LinkException fault) when (fault.Reason == LinkReason.Version)
         {
-            // Old nodes are still there, so no table is shared, and writes needn't wait for a name.
+            // Some members are too old for shared tables. So no table is shared, and writes need not wait for an id.
         }
 
         _ = _identityAssigned.TrySetResult();
@@ -63,9 +65,9 @@ internal sealed partial class SiteService
             return null;
         }
 
-        // A restored cluster may be a copy for a test, which must not touch the live
-        // sites. So its links are suspended.
+        // A restored cluster may be a copy for a test, which must not touch the live sites. So its links are suspended.
         var isRestored = self is not null;
+        // ToReplace makes a transaction that writes the site's row, unless that has changed since this read.
         var identityUpdate = WithFormat(OwnSite.For(name, _options.ClusterId, self)).ToReplace(rows);
         var suspensions = SiteRow
             .ReadAll(rows)

@@ -21,17 +21,28 @@ internal sealed partial class SiteService
     /// <summary>This site's id when the links were last checked.</summary>
     private ulong? _idOfLinks;
 
-    /// <summary>The revision that this node had applied when it became the leader.</summary>
+    /// <summary>
+    /// The revision that this node had applied when it became the leader. Earlier leaders wrote all revisions up to it.
+    /// </summary>
     private long _leaderSince;
 
+    /// <summary>
+    /// How often tombstones are swept. It scales with the backlog limit: the time for which history is kept for a site
+    /// that has not confirmed it.
+    /// </summary>
     private TimeSpan TombstoneSweepInterval =>
         TimeSpan.FromSeconds(Math.Clamp(BacklogLimit.TotalSeconds / SweepsPerBacklogLimit, min: 1, SecondsPerHour));
 
+    /// <summary>How often each link compares the other site's rows with the local ones.</summary>
     private TimeSpan ComparisonPeriod =>
         TimeSpan.FromSeconds(
             Math.Clamp(BacklogLimit.TotalSeconds / ComparisonsPerBacklogLimit, min: 10, 6 * SecondsPerHour)
         );
 
+    /// <summary>
+    /// Runs the four loops until the leadership ends, and then stops the links. The cleanup loops remove old lost
+    /// versions, expire rows whose lease no site will end (orphans), and forget tombstones that all sites have.
+    /// </summary>
     private async Task LeadAsync(long term, CancellationToken leadershipEnded)
     {
         var lostVersions = new LostVersionRetention(_local.Consensus, _local.Store, _local.Time)
@@ -64,6 +75,8 @@ internal sealed partial class SiteService
     private async Task ReconcileAsync(CancellationToken leadershipEnded)
     {
         await EnsureIdentityAsync(leadershipEnded);
+
+        // The first leader after a restart of all nodes switches to a spare origin, in case the disks were rolled back.
         await _origin.AcquireAsync(leadershipEnded);
         string[] configured;
         var previousId = _idOfLinks;
@@ -75,6 +88,8 @@ internal sealed partial class SiteService
 
         // If this site's id has changed, restart all links: their state says nothing about what it lacks now.
         await StopLinksAsync(_idOfLinks == previousId ? _links.Keys.Except(configured) : _links.Keys);
+
+        // Store which page format this site accepts, if that has changed, as after an upgrade.
         if (configured.Length > 0 && FindNewFormat() is { } formatUpdate)
         {
             _ = await _local.ProposeAsync(formatUpdate, leadershipEnded);
@@ -129,6 +144,7 @@ internal sealed partial class SiteService
         leadershipEnded.ThrowIfCancellationRequested();
     }
 
+    /// <summary>Runs <see cref="LoopAsync"/> in the background, and restarts it after an unexpected error.</summary>
     private Task RepeatAsync(Func<Task> pause, Func<Task> act, CancellationToken leadershipEnded) =>
         BackgroundTasks.RunAsync(
             "site upkeep",
@@ -152,6 +168,7 @@ internal sealed partial class SiteService
             }
             catch (StorageException failed)
             {
+                // A node whose row store has failed must exit.
                 _local.Consensus.Fail(failed);
                 return;
             }

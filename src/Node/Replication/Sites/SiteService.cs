@@ -26,7 +26,7 @@ internal sealed partial class SiteService : IAsyncDisposable
         StringComparer.Ordinal
     );
 
-    /// <summary>For each site, the round of the last comparison that an operator has requested.</summary>
+    /// <summary>For each site, the number (round) of the last comparison that an operator has requested.</summary>
     private readonly ConcurrentDictionary<string, long> _requestedRounds = new(StringComparer.Ordinal);
 
     private readonly HomeManager _homes;
@@ -38,12 +38,19 @@ internal sealed partial class SiteService : IAsyncDisposable
     /// <param name="log">Where the state of the links is reported.</param>
     public SiteService(LocalSite local, NodeOptions options, ILogger log)
     {
-        _local = local with { AdvertisedBy = AdvertisedBy, LeaderSince = () => Volatile.Read(ref _leaderSince) };
+        // The links get from _local what only this service knows.
+        _local = local with
+        {
+            AdvertisedBy = AdvertisedBy,
+            LeaderSince = () => Volatile.Read(ref _leaderSince),
+        };
         _options = options;
         _log = log;
         _origin = new SpareOrigin(local);
         Client = new SiteClient(options, local.Time);
         Warnings = new SiteWarnings(local, LinkOf, options.SiteBacklog, log);
+
+        // Writes of shared rows wait for _identityAssigned. A site that needs no new id can let them through at once.
         if (FindNewIdentity() is null)
         {
             _identityAssigned.SetResult();
@@ -71,6 +78,7 @@ internal sealed partial class SiteService : IAsyncDisposable
     /// <summary>Makes the leader check its identity and its links now, instead of at the next poll.</summary>
     public void Wake()
     {
+        // One pending wake-up is enough. After the stop the semaphore may be disposed.
         if (_wake.CurrentCount == 0 && !_stop.IsCancellationRequested)
         {
             _wake.Release();
@@ -133,8 +141,12 @@ internal sealed partial class SiteService : IAsyncDisposable
         _stop.Dispose();
     }
 
+    /// <summary>The head of the last page that reached a site's newest revision; null for none.</summary>
     private PageHead? CaughtUpHeadOf(string site) => LinkOf(site)?.CaughtUpHead;
 
+    /// <summary>
+    /// The tables that a site last advertised as shared with this one; null before its first response.
+    /// </summary>
     private ImmutableArray<AdvertisedTable>? AdvertisedBy(string site) =>
         _links.TryGetValue(site, out var link) && link.Link.State is { LastResponseAt: not null } state
             ? state.AdvertisedTables

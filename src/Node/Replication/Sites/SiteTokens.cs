@@ -17,6 +17,8 @@ internal sealed class SiteTokens(string? file)
     {
         try
         {
+            // A line is "SITE TOKEN", "SITE=TOKEN" or "SITE: TOKEN", and the token may be quoted. The last line for a
+            // site wins.
             var line = TokenLines
                 .Of(file is null ? "" : TextFile.Read(file))
                 .Select(static line => line.Text.Split(_separators, 2))

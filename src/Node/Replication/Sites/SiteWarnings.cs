@@ -31,9 +31,12 @@ internal sealed partial class SiteWarnings(
     private const string RolledBack = "set-back";
     private const string Gap = "gap";
 
+    // The risks that the last LogNew found. One that ends and returns is logged again.
     private HashSet<(string Kind, string Site)> _logged = [];
 
-    /// <summary>The kinds of risks that another site can have.</summary>
+    /// <summary>
+    /// The kinds of risks that another site can have. A rollback is reported only by the site that had it.
+    /// </summary>
     public static IReadOnlyList<string> KindsOfOthers { get; } = [OldVersion, HistoryAhead, Gap];
 
     /// <summary>Finds all risks.</summary>
@@ -48,6 +51,7 @@ internal sealed partial class SiteWarnings(
             return found;
         }
 
+        // SetBackTime is when this site noticed that it was rolled back.
         if (FormatIfRecent(self.SetBackTime) is { } noticed)
         {
             found.Add(OfRollback(self.Name, noticed));
@@ -63,9 +67,8 @@ internal sealed partial class SiteWarnings(
 
         if (copiedFrom.Count > 0)
         {
-            found.AddRange(
-                OfVersionAndClock(self.Name, self.Format, TimeSpan.FromMicroseconds(rows.Position.Time - local.Now))
-            );
+            var localHistoryAhead = TimeSpan.FromMicroseconds(rows.Position.Time - local.Now);
+            found.AddRange(OfVersionAndClock(self.Name, self.Format, localHistoryAhead));
         }
 
         foreach (var site in copiedFrom)
@@ -89,9 +92,15 @@ internal sealed partial class SiteWarnings(
         _logged = [.. found.Select(static one => (one.Kind, one.Site))];
     }
 
-    private static IEnumerable<SiteWarning> OfVersionAndClock(string site, byte format, TimeSpan historyAhead)
+    /// <summary>The warnings about a site's version and clock.</summary>
+    /// <param name="site">The site's name.</param>
+    /// <param name="pageFormat">The newest page format that it accepts. The third comes with state version 6.</param>
+    /// <param name="historyAhead">
+    /// How far the time of its log is ahead of its clock. Its writes are stamped no earlier than the time of its log.
+    /// </param>
+    private static IEnumerable<SiteWarning> OfVersionAndClock(string site, byte pageFormat, TimeSpan historyAhead)
     {
-        if (format < PageFormats.Third)
+        if (pageFormat < PageFormats.Third)
         {
             yield return new SiteWarning(
                 OldVersion,
@@ -136,7 +145,10 @@ internal sealed partial class SiteWarnings(
                 + $"this, run 'raftctl site name {self}'"
         );
 
-    /// <summary>The time of an event as text; null for none, or when it is long past.</summary>
+    /// <summary>
+    /// Formats the time of an event, given in microseconds since 1970; null if there is none, or its warning period has
+    /// passed.
+    /// </summary>
     private string? FormatIfRecent(long? time) =>
         time is { } at && TimeSpan.FromMicroseconds(local.Now - at) < period
             ? UnixTime.FromMicroseconds(at).ToString("u", CultureInfo.InvariantCulture)

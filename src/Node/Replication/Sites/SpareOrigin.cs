@@ -43,7 +43,7 @@ internal sealed class SpareOrigin(LocalSite local)
 
         using var rows = local.Store.Read();
         // Only a leader chooses the origin. A follower knows that one has, once it sees a write from after its own
-        // start.
+        // start. LedTerm is 0 on a node that does not lead.
         var isLeader = local.Consensus.LedTerm != 0;
         if (!isLeader && HasClusterContinued(rows))
         {
@@ -51,7 +51,7 @@ internal sealed class SpareOrigin(LocalSite local)
             return true;
         }
 
-        // A cluster that is no site has nothing to protect.
+        // The decision is still open, so writes must wait, unless this cluster is no site and has nothing to protect.
         return rows.SizeOf(SystemTables.Sites).Rows == 0;
     }
 
@@ -87,6 +87,8 @@ internal sealed class SpareOrigin(LocalSite local)
         Transaction release;
         using (var rows = local.Store.Read())
         {
+            // Origin is the spare origin, and null while the site writes under its usual one (Id). Stop if there is
+            // none to release, or if some other site's changes have not all arrived.
             if (
                 OwnSite.Read(rows) is not { Origin: not null } self
                 || SiteRow.ReadAll(rows).Others.Any(site => caughtUpHead(site.Name) is null)
@@ -95,6 +97,7 @@ internal sealed class SpareOrigin(LocalSite local)
                 return;
             }
 
+            // ToReplace builds a transaction that writes the row, unless it has changed since it was read.
             release = (self with { Origin = null }).ToReplace(rows);
         }
 
@@ -124,6 +127,10 @@ internal sealed class SpareOrigin(LocalSite local)
     }
 
     /// <summary>Whether another leader has written since this node started, and so has already decided.</summary>
+    /// <remarks>
+    /// A higher revision alone does not show that, because a starting node also applies entries from before its start.
+    /// So the time of the last transaction is checked too.
+    /// </remarks>
     private bool HasClusterContinued(IRowReader rows) =>
         rows.Position.Revision > _startRevision && HistoryMark.Of(rows, rows.Position.Revision)?.Time > _startTime;
 }

@@ -40,10 +40,15 @@ internal readonly record struct StagedChunks(int Count, long Weight)
         byte[] key = [.. PrefixOf(site.Name), (byte)(Count >> 7), (byte)(Count & 127)];
         ImmutableArray<Operation> stage =
         [
-            new Operation.Put(SystemTables.Staged, key, chunk, null),
-            new Operation.Rewrite(SystemTables.Sites, Encoding.UTF8.GetBytes(site.Name), null, null),
+            new Operation.Put(SystemTables.Staged, key, chunk, ContentType: null),
+            new Operation.Rewrite(SystemTables.Sites, Encoding.UTF8.GetBytes(site.Name), Value: null, Lease: null),
         ];
         // The first chunk removes those of an earlier attempt.
-        return new Transaction([], [site.Unchanged()], Count == 0 ? stage.Insert(0, Drop(site.Name)) : stage, []);
+        return new Transaction(
+            Requires: [],
+            If: [site.Unchanged()],
+            Then: Count == 0 ? stage.Insert(0, Drop(site.Name)) : stage,
+            Else: []
+        );
     }
 }

@@ -45,7 +45,7 @@ internal sealed class TableAdmission(LocalSite local)
     /// </summary>
     private string? RejectOldRows(TablePair pair, string self)
     {
-        // A site without the table only copies the other one.
+        // A site that has no shared table of this name only copies the other one, and brings no rows.
         if (pair.LocalDefinition is not { Sites.IsEmpty: false } localDefinition)
         {
             return null;
@@ -60,9 +60,9 @@ internal sealed class TableAdmission(LocalSite local)
             return ShareAdvice.OfOldRows(pair.Advertised.Name, hasSums);
         }
 
-        // The mirror case: both tables are new, and the other one has old rows. Wait until that site has joined. Under
-        // version 1 of the merge rules (Rules is null) no lineage is stored, so a table that was only copied would look
-        // new forever. There is no waiting then.
+        // The mirror case: both tables are new, and the other one has old rows. Wait until that site has joined. The
+        // exception is version 1 of the merge rules (Rules is null). It stores no lineage, so a table that was only
+        // copied would look new for ever, and the wait would never end.
         var isRemoteBlocked =
             remoteLineage.IsNew && !localLineage.MayJoin && HasOldRows(remoteLineage, pair.RemoteSite, localLineage);
         return isRemoteBlocked && local.Rules is not null
@@ -96,6 +96,7 @@ internal sealed class TableAdmission(LocalSite local)
             pair.LocalLineage.Left.IsEmpty && pair.RemoteLineage.Merged.Any(origin => IsOfSite(origin, self));
         foreach (var site in pair.RemoteDefinition.Sites.Where(site => site != self && site != pair.RemoteSite))
         {
+            // AdvertisedBy is null until that site has responded.
             if (local.AdvertisedBy(site) is not { } tables)
             {
                 if (replacesLostSite && !pair.LocalLineage.MayJoin)
@@ -132,6 +133,7 @@ internal sealed class TableAdmission(LocalSite local)
             return false;
         }
 
+        // The third table has merged with other sharings, but with none of the offered table: two tables are in use.
         if (!third.IsNew)
         {
             return true;

@@ -56,7 +56,8 @@ internal sealed record TableLineage(
     public bool IsNew => Merged.IsEmpty;
 
     /// <summary>
-    /// Whether an operator has let it join another site's table, although deleted rows may come back.
+    /// Whether an operator has let it join another site's table, although deleted rows may come back. The next merge
+    /// uses up this permission.
     /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool MayJoin { get; init; }
@@ -100,8 +101,9 @@ internal sealed record TableLineage(
             return stored with { Edition = sharing.Edition };
         }
 
+        // The site has left the table of the earlier sharing. If the list gets too long, the oldest entries go.
         var left = stored?.Left.Concat(stored.Merged.Select(one => new OtherSharing(one, stored.Edition))) ?? [];
-        return new TableLineage(sharing.Base, sharing.Edition, [], [.. left.TakeLast(MaxOrigins)]);
+        return new TableLineage(sharing.Base, sharing.Edition, Merged: [], Left: [.. left.TakeLast(MaxOrigins)]);
     }
 
     /// <summary>Whether both describe the same table, that is, they have a sharing in common.</summary>
@@ -123,6 +125,8 @@ internal sealed record TableLineage(
     public bool HasLeft(TableLineage other, ulong copiedByOther)
     {
         var otherSharings = other.Sharings().ToHashSet();
+
+        // The other site has noticed once it follows no sharing of this site, or already the current one.
         var hasOtherNoticedDeparture = copiedByOther == 0 || copiedByOther == Base;
         return Left.Any(left => otherSharings.Contains(left.Base) && !WasAddedAgain(left));
 
@@ -159,10 +163,18 @@ internal sealed record TableLineage(
     {
         var key = Encoding.UTF8.GetBytes(table.Table);
         return new Transaction(
-            [table],
-            [Condition.OnNumber(SystemTables.Lineages, key, ConditionSubject.Revision, Comparison.Equal, revision)],
-            [new Operation.Put(SystemTables.Lineages, key, Encoding.UTF8.GetBytes(ToText()), SystemTables.ContentType)],
-            []
+            Requires: [table],
+            If: [Condition.OnNumber(SystemTables.Lineages, key, ConditionSubject.Revision, Comparison.Equal, revision)],
+            Then:
+            [
+                new Operation.Put(
+                    SystemTables.Lineages,
+                    key,
+                    Encoding.UTF8.GetBytes(ToText()),
+                    SystemTables.ContentType
+                ),
+            ],
+            Else: []
         );
     }
 

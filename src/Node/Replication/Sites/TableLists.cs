@@ -6,7 +6,8 @@ namespace RaftCluster.Node.Replication.Sites;
 /// <summary>
 /// Delta-encodes the list of tables in page heads, so that idle tables cost no bytes. Both the sender and the receiver
 /// cache the last list for each site, and a head then carries only what has changed. If they have cached different
-/// lists, it carries all tables.
+/// lists, it carries all tables. In a delta, <c>List</c> is the id of the new list, <c>Tables</c> has the new and
+/// changed tables, <c>Gone</c> the names of the removed ones, and <c>Without</c> is null if it is unchanged.
 /// </summary>
 internal sealed class TableLists
 {
@@ -28,6 +29,7 @@ internal sealed class TableLists
         var list = last;
         if (list is null || !hasSameWithout || !list.Tables.SequenceEqual(head.Tables))
         {
+            // The list has changed, so it gets a new random id.
             list = new TableList(SiteIds.New(site), head.Tables, without);
             _last[site] = list;
         }

@@ -41,8 +41,12 @@ internal sealed class TableTransfer(
     /// </summary>
     private readonly List<SiteChange> _forgotten = [];
 
+    /// <summary>The other site's transaction at the revision, stored so that its rollback can be detected.</summary>
     private HistoryMark? _markAtRevision;
+
+    /// <summary>Whether all tables were empty here when the copy first started; null before that.</summary>
     private bool? _wereTablesEmpty;
+
     private int _tableIndex;
 
     /// <summary>Where the previous page of the current table ended; empty before its first page.</summary>
@@ -101,6 +105,7 @@ internal sealed class TableTransfer(
             var fetching = fetch(QueryOf(Table, revision, _bookmark));
             await Task.WhenAll(fetching, ApplyAsync());
             var page = await fetching;
+            // The other site has compacted the revision, or has a new id since a restore.
             if (page.Head.Next == PageHead.Compacted || page.Head.Site.Id != sourceId)
             {
                 IsRevisionCompacted = true;
@@ -119,6 +124,7 @@ internal sealed class TableTransfer(
         _forgotten.Clear();
         await _buffered.ApplyRestAsync(local, WithCopyCompleted(site), localTables, stop);
 
+        // Applies the chunks that have ended. The one that is still being filled stays in the buffer.
         async Task ApplyAsync() => site = await _buffered.ApplyFullAsync(local, site, localTables, stop);
     }
 

@@ -6,7 +6,11 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Tools.LogTool;
 
-/// <summary>Formats a command entry for a log dump, as text or as JSON.</summary>
+/// <summary>
+/// Formats a command entry for a log dump, as text or as JSON. Each of its transactions has one of three forms: a
+/// clearing (the removal of a large range, with a transaction that runs first), a full transaction, or a single put,
+/// delete or range delete. A frame may wrap any of them with an idempotency key and fences.
+/// </summary>
 internal static class EntryText
 {
     private const int MaxTransactionsDisplayed = 3;
@@ -119,6 +123,7 @@ internal static class EntryText
             json.WriteString("table", clearing.Table);
             BytesText.Write(json, "start", clearing.Range.Start.Span);
             BytesText.Write(json, "end", clearing.Range.End.Span);
+            // The size that the range had at an earlier revision.
             json.WriteNumber("revision", clearing.Known.Revision);
             json.WriteNumber("rows", clearing.Known.Size.Rows);
             json.WriteNumber("bytes", clearing.Known.Size.Bytes);

@@ -24,7 +24,9 @@ internal sealed class JsonDump : IDump, IDisposable
         );
     }
 
-    /// <inheritdoc/>
+    /// <summary>Prints one finding in the log as a line.</summary>
+    /// <param name="step">The finding, with its index and the entries that it replaced.</param>
+    /// <param name="malformed">Why a command entry can't be decoded; null when it can.</param>
     public void Print(LogStep step, string? malformed)
     {
         _json.WriteStartObject();
@@ -32,10 +34,13 @@ internal sealed class JsonDump : IDump, IDisposable
             "record",
             step.Finding switch
             {
+                // A segment that is obsolete, because the log was reset in a later one.
                 LogFinding.Void => "void",
                 LogFinding.SegmentBegins => "segment",
                 LogFinding.Written => "entry",
+                // A marker that everything before it was synced.
                 LogFinding.Marked => "mark",
+                // What a crash has left of an unfinished write.
                 LogFinding.Torn => "torn",
                 _ => "damage",
             }
@@ -84,6 +89,7 @@ internal sealed class JsonDump : IDump, IDisposable
         _json.WriteNumber("previousTerm", written.PreviousTerm);
         _json.WriteString("kind", Kinds.Name(entry.Kind));
         _json.WriteNumber("length", entry.Payload.Length);
+        // The offset up to which the file was on disk when this entry was written.
         _json.WriteNumber("synced", written.Synced);
         _json.WriteString(
             "payloadHash",

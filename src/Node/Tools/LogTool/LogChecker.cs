@@ -26,7 +26,8 @@ internal sealed record LogStep(LogFinding Finding, long? Index, Replaced? Replac
 /// </summary>
 internal sealed class LogChecker
 {
-    // The terms of the entries so far. Its floor is the index before the first one that it knows.
+    // The terms of the entries so far; null before the first segment. Its floor is the index before the first entry
+    // that it knows.
     private TermIndex? _terms;
 
     // Whether damage was found in the current segment, so that a gap before the next one is no new finding.
@@ -44,7 +45,10 @@ internal sealed class LogChecker
     /// <summary>The term of the first entry; null when it is not known any more, as after damage.</summary>
     public long? FirstTerm => _terms?.TermAt(FirstIndex);
 
-    /// <summary>Puts findings into context.</summary>
+    /// <summary>
+    /// Takes what a scan of the segment files found: segment headers, records and damage. It adds the log index to
+    /// each, and inserts a <c>Damaged</c> finding where a segment or a record does not follow from what came before.
+    /// </summary>
     public IEnumerable<LogStep> Check(IEnumerable<LogFinding> findings)
     {
         foreach (var finding in findings)
@@ -54,11 +58,11 @@ internal sealed class LogChecker
                 case LogFinding.SegmentBegins begins:
                     if (FindSegmentGap(begins) is { } gap)
                     {
-                        yield return new LogStep(new LogFinding.Damaged(begins.File, 0, gap), LastIndex + 1);
+                        yield return new LogStep(new LogFinding.Damaged(begins.File, Offset: 0, gap), LastIndex + 1);
                     }
 
                     Begin(begins);
-                    yield return new LogStep(begins, null);
+                    yield return new LogStep(begins, Index: null);
                     break;
                 case LogFinding.Written written:
                     if (FindOrderError(written) is { } wrong)
@@ -67,6 +71,7 @@ internal sealed class LogChecker
                             new LogFinding.Damaged(written.File, written.Offset, wrong),
                             written.Entry.Index
                         );
+                        // Continue as if the log began with this record, so that the error is reported only once.
                         Restart(written.Entry.Index - 1, written.PreviousTerm);
                     }
 
@@ -77,12 +82,14 @@ internal sealed class LogChecker
                     yield return new LogStep(finding, LastIndex + 1);
                     break;
                 default:
-                    yield return new LogStep(finding, null);
+                    yield return new LogStep(finding, Index: null);
                     break;
             }
         }
     }
 
+    // The error if a segment does not continue where the log ends; otherwise null. Any start is valid for the first
+    // segment, after damage, and after a reset of the log.
     private string? FindSegmentGap(LogFinding.SegmentBegins begins) =>
         _terms is null
         || _isInterrupted
@@ -92,6 +99,7 @@ internal sealed class LogChecker
             : $"it continues after index {begins.BaseIndex} of term {begins.BaseTerm}, "
                 + $"and the log before it ends at {LastIndex} of term {LastTerm}";
 
+    // Starts a segment. Unless it continues the log so far, the earlier entries are forgotten.
     private void Begin(LogFinding.SegmentBegins begins)
     {
         if (_terms is null || begins.IsReset || begins.BaseIndex != LastIndex || begins.BaseTerm != LastTerm)
@@ -102,10 +110,13 @@ internal sealed class LogChecker
         _isInterrupted = false;
     }
 
+    // The error if a record can't follow the log so far; otherwise null. A record may replace entries, but it may leave
+    // no gap, and terms never fall.
     private string? FindOrderError(LogFinding.Written written)
     {
         var entry = written.Entry;
         var terms = _terms!;
+        // Configuration is the highest kind.
         if (entry.Kind > LogEntryKind.Configuration)
         {
             return $"a record of kind {(byte)entry.Kind}, which this program does not know";
@@ -116,6 +127,7 @@ internal sealed class LogChecker
             return $"a record with index {entry.Index} and term {entry.Term} after index {terms.Last}";
         }
 
+        // At or below the floor, the term of the previous entry is unknown, and so can't be compared.
         return entry.Index <= terms.Floor || terms.TermAt(entry.Index - 1) == written.PreviousTerm
             ? null
             : $"a record that follows term {written.PreviousTerm} where the log has term "
@@ -144,5 +156,6 @@ internal sealed class LogChecker
         return replaced;
     }
 
+    // Forgets all entries, and continues after the index "floor", whose entry has this term.
     private void Restart(long floor, long term) => _terms = new TermIndex(floor, term);
 }

@@ -24,6 +24,7 @@ internal static class LogCommand
         using var buffered = new BufferedStream(output, BufferBytes);
         if (LogRequest.Read(words, out var problem) is not { } request)
         {
+            // No request and no error means that the user asked for help.
             if (problem is null)
             {
                 using var help = Text(buffered);
@@ -67,10 +68,13 @@ internal static class LogCommand
         using var text = Text(output);
         using var json = new JsonDump(output);
         IDump dump = request.Json ? json : new TextDump(text);
+
+        // The exit code covers the complete log, including the records that are not printed.
         var isSound = true;
         var printed = 0;
         foreach (var step in new LogChecker().Check(location.Read()))
         {
+            // A record may be intact on disk, and still hold an entry that can't be decoded.
             var malformed = step.Finding is LogFinding.Written written ? Malformed.FindError(written.Entry) : null;
             isSound &= malformed is null && step.Finding is not LogFinding.Damaged;
             if (!IsSelected(request, step))
@@ -82,6 +86,7 @@ internal static class LogCommand
             if (++printed % RecordsPerClosedCheck == 0)
             {
                 text.Flush();
+                // The reader has seen enough, as with "| head".
                 if (isClosed())
                 {
                     return ExitCode.Ok;
@@ -108,6 +113,10 @@ internal static class LogCommand
         return verification.IsSound ? ExitCode.Ok : ExitCode.Corrupt;
     }
 
+    /// <summary>
+    /// Whether a finding is printed: damage always, an entry if its index is in the requested range, and the rest (such
+    /// as the start of a segment) only if no range was requested.
+    /// </summary>
     private static bool IsSelected(LogRequest request, LogStep step) =>
         step.Finding switch
         {

@@ -41,7 +41,7 @@ internal sealed record LogRequest(LogVerb Verb, string Folder, bool Json, long F
     /// <summary>Parses the arguments after <c>log</c>.</summary>
     /// <param name="words">The arguments.</param>
     /// <param name="error">The usage error; null if there is none, or help was requested.</param>
-    /// <returns>Null when there is nothing to do.</returns>
+    /// <returns>Null after a usage error, or if help was requested.</returns>
     public static LogRequest? Read(ReadOnlySpan<string> words, out string? error)
     {
         error = null;

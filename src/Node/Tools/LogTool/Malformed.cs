@@ -9,6 +9,7 @@ internal static class Malformed
     /// <summary>Returns why no node could apply an entry; null if it is valid.</summary>
     public static string? FindError(LogEntry entry)
     {
+        // Only commands have transactions to decode.
         if (entry.Kind != LogEntryKind.Command || entry.Payload.IsEmpty)
         {
             return null;
@@ -16,6 +17,8 @@ internal static class Malformed
 
         try
         {
+            // Within this scope, a broken invariant throws instead of ending the process. Reading all transactions is
+            // the check, so they are discarded.
             using var tolerance = Invariant.Tolerate();
             var reader = EntryCodec.ReadTransactions(entry.Payload.Span);
             while (reader.Next(out _)) { }

@@ -2,7 +2,10 @@ using System.Runtime.InteropServices;
 
 namespace RaftCluster.Node.Tools.LogTool;
 
-/// <summary>Detects that the reader of standard output has closed it. Writes do not report that.</summary>
+/// <summary>
+/// Detects that the reader of standard output has closed it, as <c>head</c> does, so that a long dump can stop. Writes
+/// do not report that.
+/// </summary>
 internal static partial class StandardOutput
 {
     private const int Descriptor = 1;
@@ -18,8 +21,9 @@ internal static partial class StandardOutput
             return false;
         }
 
+        // No events are requested, because poll always reports errors.
         var descriptor = new PollDescriptor { File = Descriptor };
-        return Poll(ref descriptor, 1, 0) > 0 && (descriptor.ReturnedEvents & Error) != 0;
+        return Poll(ref descriptor, count: 1, milliseconds: 0) > 0 && (descriptor.ReturnedEvents & Error) != 0;
     }
 
     [LibraryImport("libc", EntryPoint = "poll")]

@@ -5,9 +5,12 @@ namespace RaftCluster.Node.Tools.LogTool;
 /// <summary>Prints a log as a table for people.</summary>
 internal sealed class TextDump(TextWriter writer) : IDump
 {
-    private string? _file;
+    private bool _hasPrintedHeadings;
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Prints one line for what was found at one offset of a log file. <paramref name="malformed"/> says why a command
+    /// entry can't be decoded, and is null if it can.
+    /// </summary>
     public void Print(LogStep step, string? malformed)
     {
         var finding = step.Finding;
@@ -18,23 +21,23 @@ internal sealed class TextDump(TextWriter writer) : IDump
                 $"the log is reset behind a snapshot, after index {begins.BaseIndex} of term {begins.BaseTerm}",
             LogFinding.SegmentBegins begins =>
                 $"a segment begins, after index {begins.BaseIndex} of term {begins.BaseTerm}",
-            LogFinding.Written written => Of(written.Entry, malformed) + Of(step.Replaces),
+            LogFinding.Written written => FormatEntry(written.Entry, malformed) + FormatReplaced(step.Replaces),
             LogFinding.Marked => "mark: everything before is synced",
             LogFinding.Torn => "torn tail: never reported as synced",
             LogFinding.Damaged damaged =>
                 $"DAMAGED: {damaged.What}; the log can't be trusted from index {step.Index} on",
             _ => throw new System.Diagnostics.UnreachableException(),
         };
-        if (_file is null)
+        if (!_hasPrintedHeadings)
         {
             writer.WriteLine("file                     offset       index  term  kind             length  holds");
         }
 
-        _file = finding.File;
+        _hasPrintedHeadings = true;
         writer.WriteLine($"{finding.File, -20} {finding.Offset, 10}  {what}");
     }
 
-    private static string Of(LogEntry entry, string? malformed)
+    private static string FormatEntry(LogEntry entry, string? malformed)
     {
         var content = entry.Kind switch
         {
@@ -45,7 +48,8 @@ internal sealed class TextDump(TextWriter writer) : IDump
         return $"{entry.Index, 10}  {entry.Term, 4}  {kindName, -13}  {entry.Payload.Length, 8}  {content}".TrimEnd();
     }
 
-    private static string Of(Replaced? replaced) =>
+    /// <summary>Names the earlier entries that an entry overwrote, as a new leader's may; empty for none.</summary>
+    private static string FormatReplaced(Replaced? replaced) =>
         replaced switch
         {
             null => "",

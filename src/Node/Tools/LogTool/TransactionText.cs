@@ -164,6 +164,7 @@ internal static class TransactionText
         json.WriteEndArray();
     }
 
+    /// <summary>Decodes the list of a <c>RevisionIn</c> condition, which has 8 bytes for each revision.</summary>
     private static IEnumerable<long> Revisions(Condition condition) =>
         Enumerable
             .Range(0, condition.Operand.Length / 8)

@@ -14,7 +14,11 @@ internal sealed class Verification
     private readonly List<LogStep> _damage = [];
     private readonly LogChecker _checker;
     private readonly string _folder;
+
+    // Void counts the segments from before a reset of the log, and Replaced the entries that later records overwrote.
     private (long Segments, long Void, long Records, long Replaced) _totals;
+
+    // An incomplete write at the end of the log. A crash leaves that, and it is no damage.
     private LogFinding.Torn? _torn;
     private long? _voteTerm;
     private bool _voteNeedsRepair;
@@ -69,6 +73,7 @@ internal sealed class Verification
         }
 
         writer.WriteLine($"records   {_totals.Records}, by which {_totals.Replaced} entries were replaced");
+        // The index 0 means none. A log without entries may still know the last one before it, as after a snapshot.
         var afterEntry =
             _checker.LastIndex == 0 ? "" : $" after entry {_checker.LastIndex} of term {_checker.LastTerm}";
         writer.WriteLine(
@@ -193,6 +198,7 @@ internal sealed class Verification
         }
     }
 
+    /// <summary>Checks the vote file, which stores the term and the vote twice, and compares it with the log.</summary>
     private void CheckVote()
     {
         var path = Path.Combine(_folder, LogFolder.Vote);
@@ -200,7 +206,7 @@ internal sealed class Verification
         {
             if (_totals.Records > 0)
             {
-                AddDamage(LogFolder.Vote, 0, "it is missing beside a log that has entries", null);
+                AddDamage(LogFolder.Vote, offset: 0, "it is missing beside a log that has entries", index: null);
             }
 
             return;
@@ -210,33 +216,37 @@ internal sealed class Verification
         var (first, second) = VoteFile.ReadCopies(file);
         if (first is null && second is null)
         {
-            AddDamage(LogFolder.Vote, 0, "neither copy of the term and vote can be read", null);
+            AddDamage(LogFolder.Vote, offset: 0, "neither copy of the term and vote can be read", index: null);
             return;
         }
 
         var vote = VoteFile.Newest(file, first, second);
         _voteTerm = vote.Term;
         _voteNeedsRepair = first?.Sequence != second?.Sequence;
+        // Sequence counts the earlier saves of the file. Above 0 the node has been in use, so it must have had a log.
         if (_totals.Segments == 0 && IsSound && vote.Sequence > 0)
         {
             AddDamage(
                 LogFolder.SegmentName(1),
-                0,
+                offset: 0,
                 $"all segments are missing, and the vote file beside them is in term {vote.Term}",
-                1
+                index: 1
             );
         }
         else if (vote.Term < _checker.LastTerm)
         {
             AddDamage(
                 LogFolder.Vote,
-                0,
+                offset: 0,
                 $"it is in term {vote.Term}, and the log holds an entry of term {_checker.LastTerm}",
-                null
+                index: null
             );
         }
     }
 
+    /// <summary>
+    /// Records damage. The index is that of the first entry that can't be trusted; null if it concerns no entry.
+    /// </summary>
     private void AddDamage(string file, long offset, string what, long? index) =>
         _damage.Add(new LogStep(new LogFinding.Damaged(file, offset, what), index));
 }

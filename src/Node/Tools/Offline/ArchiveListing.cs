@@ -5,7 +5,9 @@ namespace RaftCluster.Node.Tools.Offline;
 /// <summary><c>raftcluster-node backup list</c>: prints what an archive can restore.</summary>
 internal static class ArchiveListing
 {
-    /// <summary>Prints the histories with their ranges.</summary>
+    /// <summary>
+    /// Prints each history of the archive (one epoch of a cluster) with the ranges of revisions that can be restored.
+    /// </summary>
     public static void Print(List<ArchivedHistory> histories, bool asJson, TextWriter output)
     {
         if (asJson)
@@ -21,6 +23,7 @@ internal static class ArchiveListing
 
         foreach (var history in histories)
         {
+            // Without ranges, the history's own text says that it has no full backup.
             output.WriteLine(history.Ranges.Count == 0 ? history.ToString() : history.Name);
             history.Ranges.ForEach(range => output.WriteLine($"  {range}"));
         }

@@ -45,7 +45,7 @@ internal static partial class BackupCommand
         """;
 
     private static readonly TimeSpan _progressInterval = TimeSpan.FromSeconds(5);
-    private static readonly string[] _target = ["--to-revision", "--to-time"];
+    private static readonly string[] _targetOptions = ["--to-revision", "--to-time"];
 
     /// <summary>Runs the command.</summary>
     /// <param name="words">The arguments after <c>backup</c>.</param>
@@ -55,12 +55,13 @@ internal static partial class BackupCommand
     public static Task<int> RunAsync(string[] words, TextWriter output, TextWriter error)
     {
         var verb = words.Length == 0 ? "" : words[0];
+        // The last case is restore. An unknown verb is parsed like it, so that --help still works.
         (string[] Options, string[] Switches) own = verb switch
         {
             "list" or "rows" => ([], []),
-            "verify" => ([.. _target, "--scratch"], ["--quick"]),
+            "verify" => ([.. _targetOptions, "--scratch"], ["--quick"]),
             _ => (
-                [.. _target, "--data", "--node", "--http", "--peer", "--cluster"],
+                [.. _targetOptions, "--data", "--node", "--http", "--peer", "--cluster"],
                 ["--rows-later", RevisionRaise.Raise, RevisionRaise.Keep]
             ),
         };
@@ -114,6 +115,8 @@ internal static partial class BackupCommand
                             return ExitCode.Ok;
                         }
 
+                    // An increment that is named alone has no full backup to build on, so only its checksums are
+                    // verified. For a full backup, TryRunOnIncrement returns false, and the code below verifies it.
                     case "verify"
                         when !location.IsArchive
                             && await location.NamedFilesAsync() is [var file]
@@ -121,6 +124,7 @@ internal static partial class BackupCommand
                         return ExitCode.Ok;
                 }
 
+                // The chain is a full backup, followed by the increments that lead up to the target.
                 var chain = await location.ChainAsync(target);
                 // For named files, raftctl shows the progress itself.
                 await using var progress = location.IsArchive ? StartProgress(chain, error) : null;
@@ -214,6 +218,7 @@ internal static partial class BackupCommand
             return problem.Code;
         }
 
+        // raisedTo is the revision at which the new cluster continues, if it was raised; otherwise null.
         var (position, identity, raisedTo) = restored!;
         var data = Path.GetFullPath(restore.Data);
         foreach (var table in restored.Leaderless.Where(table => table.File is null))
@@ -274,9 +279,12 @@ internal static partial class BackupCommand
         }
         else if (!RevisionRaise.KeepsIdsApart(raises: false, chain.Last.StateVersion))
         {
+            // Without a raise, an old state version lets the new cluster reuse the old one's fences and lease ids.
             output.WriteLine(RevisionRaise.IdReuseWarning);
         }
 
+        // The operator has left the choice to the default, and the backup knows of no etcd client. Warn that one may
+        // have come later.
         if (raisedTo is null && restore.RaisesRevision is null)
         {
             output.WriteLine(RevisionRaise.NoEtcdClients);
@@ -298,6 +306,7 @@ internal static partial class BackupCommand
         return ExitCode.Ok;
     }
 
+    /// <summary>Reads the revision or the time to restore. Returns the usage error, or null.</summary>
     private static string? ReadTarget(OfflineArguments arguments, out RestoreTarget target)
     {
         target = default;
@@ -330,14 +339,16 @@ internal static partial class BackupCommand
             return "--to-revision does not go with --to-time";
         }
 
+        var targetOption = target.Time is null ? "--to-revision" : "--to-time";
         return arguments.Has("--rows-later") && target != default
-            ? $"--rows-later does not go with {_target[target.Time is null ? 0 : 1]}: leave out the later files instead"
+            ? $"--rows-later does not go with {targetOption}: leave out the later files instead"
             : null;
     }
 
     [GeneratedRegex(@"^\d{4}-\d\d-\d\d[Tt ]\d\d:\d\d:\d\d(\.\d+)?([Zz]|[+-]\d\d:\d\d)\z")]
     private static partial Regex Rfc3339();
 
+    /// <summary>Reads the options of <c>restore</c>. Returns the usage error, or null.</summary>
     private static string? ReadRestore(OfflineArguments arguments, out BackupRestore? restore)
     {
         restore = null;

@@ -27,7 +27,10 @@ namespace RaftCluster.Node.Tools.Offline;
 /// <param name="Cluster">The cluster's name; null for that of the backup.</param>
 internal sealed record BackupRestore(string Data, string Node, string Http, string Peer, string? Cluster)
 {
-    /// <summary>Whether to raise the revision; null to do it when etcd's clients have used the cluster.</summary>
+    /// <summary>
+    /// Whether to continue above every revision that the old cluster can have reached. Null does so if etcd's clients
+    /// have used the cluster, because they know no epochs, and must never see the revision go back.
+    /// </summary>
     public bool? RaisesRevision { get; init; }
 
     /// <summary>Whether to leave out the rows of placed tables, for <c>raftctl backup load</c> to add later.</summary>
@@ -65,13 +68,17 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
             return (fault, null);
         }
 
+        // Unless Keep is called, this removes what was restored.
         using var unfinished = new UnfinishedFolder(data, existed);
         using (folder)
         {
             var restored = await BuildFolderAsync(chain, folder!).ConfigureAwait(false);
-            new ReplicaLineage(Recovery.IdOf(restored.Identity), []).Save(folder!.Path);
+            // The new history has no ancestors, so no replica's folder from before the restore belongs to it.
+            new ReplicaLineage(Recovery.IdOf(restored.Identity), Ancestors: []).Save(folder!.Path);
             using var audit = AuditLog.Of(data, Node);
             await audit.RecordAsync(AuditAction.OfUser("restore", json => Write(json, restored))).ConfigureAwait(false);
+
+            // The identity is written last. Only with it can a node start on the folder.
             fault = folder!.Claim(restored.Identity, SpecifiedOptions.All);
             if (fault is null)
             {
@@ -90,27 +97,24 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
         // can't start on what a crash leaves from here on.
         var log = Path.Combine(folder.Path, LogFolder.Name);
         disk.CreateFolder(log);
+
         // 2. Assemble the rows, and collect those of the tables without a leader.
+        var rowsFolder = Path.Combine(folder.Path, StorePointer.First.Folder);
         chain.SkipsLeaderlessRows = RowsLater;
-        var position = chain.Assemble(Path.Combine(folder.Path, StorePointer.First.Folder));
+        var position = chain.Assemble(rowsFolder);
         var last = chain.Last;
-        var postponedTables = RowsLater
-            ? RestoredReplicas.LeavePlacedOut(chain, Path.Combine(folder.Path, StorePointer.First.Folder))
-            : [];
+        var postponedTables = RowsLater ? RestoredReplicas.LeavePlacedOut(chain, rowsFolder) : [];
         if (postponedTables.Length > 0)
         {
+            // This marker tells the node that rows are missing, and the time of the backup that has them.
             DurableFile.Replace(
                 Path.Combine(folder.Path, LocalReplicaManager.RowsLaterName),
                 BitConverter.GetBytes(chain.Backups[^1].Header.CreatedAt.UtcTicks)
             );
         }
 
-        var tables = RestoredReplicas.Gather(
-            chain,
-            Path.Combine(folder.Path, StorePointer.First.Folder),
-            position.Revision
-        );
-        var replicaRows = Path.Combine(folder.Path, StorePointer.First.Folder, ReplicasFile.Name);
+        var tables = RestoredReplicas.Gather(chain, rowsFolder, position.Revision);
+        var replicaRows = Path.Combine(rowsFolder, ReplicasFile.Name);
         if (File.Exists(replicaRows))
         {
             // The node imports these rows when it starts.
@@ -118,24 +122,27 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
             disk.SyncFolder(folder.Path);
         }
 
-        // 3. Raise the revision or shift the ids, so that the new cluster reuses no fence or lease id.
+        // 3. Raise the revision or shift the ids, so that the new cluster reuses no fence or lease id. An old state
+        // version can't shift them. The step also runs to record that etcd's clients have used the cluster.
         var raises = RaisesRevision ?? last.EtcdClients;
         var start =
             RevisionRaise.KeepsIdsApart(raises, last.StateVersion) || last.EtcdClients
                 ? RevisionRaise.Run(
-                    Path.Combine(folder.Path, StorePointer.First.Folder),
+                    rowsFolder,
                     last.EtcdClients,
                     raises,
                     TimeProvider.System.GetUtcNow(),
                     last.StateVersion
                 )
                 : position;
+
         // 4. Write the term, an empty log that continues after the rows, and the pointer to the rows.
         using (var vote = VoteStore.Open(log, IgnoreFatalError))
         {
-            vote.Save(Math.Max(start.Term, last.CurrentTerm), []);
+            vote.Save(Math.Max(start.Term, last.CurrentTerm), votedFor: []);
         }
 
+        // A term without a log normally means that the log was lost. Here that is expected (mayBeGone).
         await using (
             var newLog = SegmentedLog.Open(
                 log,
@@ -151,13 +158,13 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
             }
         }
 
-        new StorePointer(StorePointer.First.Folder, start.Index, start.Term, RebuildPhase.None, "").Write(
+        new StorePointer(StorePointer.First.Folder, start.Index, start.Term, RebuildPhase.None, Reason: "").Write(
             disk,
             folder.Path
         );
         if (last.StateVersion > 0)
         {
-            // An older version must neither open these rows nor join them.
+            // Store the state version with the members, so that an older release neither opens these rows nor joins.
             var self = Recovery.MemberAt(Node, Http, Peer);
             var members = ClusterConfiguration.Initial([self]).WithStateVersion(last.StateVersion);
             ConfigurationStore.Replace(disk, folder.Path, new ConfigurationAt(start.Index, start.Term, members));

@@ -18,19 +18,23 @@ internal static class BackupRows
     {
         using (var reader = file.Open())
         {
-            var first = new ArrayBufferWriter<byte>();
+            var timeRow = new ArrayBufferWriter<byte>();
             ReplicaDump.Write(
-                first,
-                new StoredReplicaRow(StorageKeys.Of(0, []), BitConverter.GetBytes(reader.Header.CreatedAt.UtcTicks))
+                timeRow,
+                new StoredReplicaRow(
+                    StorageKeys.Of(partition: 0, key: []),
+                    BitConverter.GetBytes(reader.Header.CreatedAt.UtcTicks)
+                )
             );
-            output.Write(first.WrittenSpan);
+            output.Write(timeRow.WrittenSpan);
         }
 
+        // Copy the rows of all tables, and collect the ids of those that have any.
         var tables = new HashSet<long>();
         var header = WriteRows(
             file,
             output,
-            table =>
+            isSelected: table =>
             {
                 tables.Add(table);
                 return true;
@@ -47,13 +51,14 @@ internal static class BackupRows
         output.Flush();
     }
 
-    /// <summary>Copies the rows of some tables.</summary>
+    /// <summary>Copies the rows of the tables whose ids are selected, and verifies the whole backup.</summary>
     /// <exception cref="BackupException">The backup is damaged.</exception>
     public static BackupHeader WriteRows(BackupInput file, Stream output, Func<long, bool> isSelected)
     {
         using var reader = file.Open();
         if (reader.Header.IsIncrement)
         {
+            // An increment has these rows among its other changes. A replay without a target only checks the rest.
             reader.OpenLeaderlessTarget = _ => new Filter(output, isSelected);
             new IncrementReplay(reader, target: null).Run();
         }
@@ -85,6 +90,7 @@ internal static class BackupRows
                 }
             }
 
+            // Keep only the incomplete last row, at the start of the buffer.
             rest.CopyTo(GetBuffer());
             SetLength(rest.Length);
             output.Write(_rows.WrittenSpan);

@@ -7,6 +7,7 @@ namespace RaftCluster.Node.Tools.Offline;
 /// </summary>
 internal sealed class OfflineArguments
 {
+    /// <summary>The only option that may be specified more than once.</summary>
     private const string RepeatableOption = "--identity";
 
     private readonly List<(string Name, string Value)> _options = [];
@@ -57,6 +58,7 @@ internal sealed class OfflineArguments
             }
             else if (!word.StartsWith('-') || word == "-")
             {
+                // A lone "-" is no option, although it starts with a dash.
                 parsed.Positional.Add(words[at]);
             }
             else if (!options.Contains(word))
@@ -80,11 +82,12 @@ internal sealed class OfflineArguments
         return parsed;
     }
 
+    /// <summary>Splits <c>--name=value</c> at its equals sign. For any other word the value is null.</summary>
     private static (string Word, string? Assigned) Split(string word)
     {
-        var assigned = word.StartsWith("--", StringComparison.Ordinal)
+        var equalsAt = word.StartsWith("--", StringComparison.Ordinal)
             ? word.IndexOf('=', StringComparison.Ordinal)
             : -1;
-        return assigned < 0 ? (word, null) : (word[..assigned], word[(assigned + 1)..]);
+        return equalsAt < 0 ? (word, null) : (word[..equalsAt], word[(equalsAt + 1)..]);
     }
 }

@@ -35,8 +35,8 @@ internal static class RecoverCommand
     {
         var arguments = OfflineArguments.Read(
             words,
-            ["--data"],
-            [Accept, "--json", RevisionRaise.Raise, RevisionRaise.Keep],
+            options: ["--data"],
+            switches: [Accept, "--json", RevisionRaise.Raise, RevisionRaise.Keep],
             out var problem
         );
         if (arguments.Help)
@@ -61,6 +61,7 @@ internal static class RecoverCommand
             problem = "--data names a folder twice";
         }
 
+        // Whether to raise the revision is null without either switch. Giving both is the error.
         var conflict = RevisionRaise.Read(arguments, out var raises);
         problem ??= conflict;
         if (problem is not null)
@@ -93,7 +94,7 @@ internal static class RecoverCommand
 
         if (recovery.FindRejection() is { } rejection)
         {
-            WriteJson(output, asJson, recovery, done: false);
+            WriteJsonIfRequested(output, asJson, recovery, done: false);
             error.WriteLine($"raftcluster-node: {rejection}; nothing was changed");
             return ExitCode.DataFolder;
         }
@@ -108,7 +109,8 @@ internal static class RecoverCommand
 
         if (!accepts)
         {
-            WriteJson(output, asJson, recovery, done: false);
+            // This is a dry run, which only shows what the recovery would do.
+            WriteJsonIfRequested(output, asJson, recovery, done: false);
             if (!asJson)
             {
                 Warn(output, recovery.Newest!);
@@ -123,7 +125,7 @@ internal static class RecoverCommand
             return problem.Code;
         }
 
-        WriteJson(output, asJson, recovery, done: true);
+        WriteJsonIfRequested(output, asJson, recovery, done: true);
         if (!asJson)
         {
             output.WriteLine(
@@ -136,6 +138,7 @@ internal static class RecoverCommand
             }
             else if (!RevisionRaise.KeepsIdsApart(raises: false, recovery.Newest.Members?.StateVersion ?? 0))
             {
+                // With so old a state version, the new cluster may issue the old one's fences and lease ids again.
                 output.WriteLine($"Note that {RevisionRaise.IdReuseWarning}.");
             }
 
@@ -179,7 +182,7 @@ internal static class RecoverCommand
         );
     }
 
-    private static void WriteJson(TextWriter output, bool asJson, Recovery recovery, bool done)
+    private static void WriteJsonIfRequested(TextWriter output, bool asJson, Recovery recovery, bool done)
     {
         if (asJson)
         {

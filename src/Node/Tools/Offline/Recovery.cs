@@ -28,7 +28,10 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
         DrainMark.FileName,
     ];
 
-    /// <summary>Whether to raise the revision; null to do it when etcd's clients have used the cluster.</summary>
+    /// <summary>
+    /// Whether to raise the revision beyond all that the old cluster can have reached, so that etcd's clients, which
+    /// know no epochs, read everything again. Null does it when such clients have used the cluster.
+    /// </summary>
     public bool? RaisesRevision { get; init; }
 
     /// <summary>The revision at which the new cluster continues; null if it was not raised.</summary>
@@ -127,10 +130,11 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
     }
 
     // Raft's rule for comparing logs: the one with the newer last entry has every committed entry that any of the
-    // others has.
+    // others has. Between equal logs, the folder whose rows have applied more wins.
     private static (long, long, long) Rank(SurvivingFolder folder) =>
         (folder.Last.Term, folder.Last.Index, folder.Rows?.Position.Index ?? 0);
 
+    /// <summary>Gives the folder a new cluster id and epoch, and makes its node the only member.</summary>
     private NodeIdentity RewriteIdentity(SurvivingFolder chosen, DateTimeOffset now)
     {
         var disk = LocalDisk.Instance;
@@ -148,7 +152,8 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
         SmallFile.Replace(disk, Path.Combine(originalsFolder, "recovery.json"), Record(chosen, identity, now));
 
         // Save the lineage, which records the history that the new one continues, before the identity. A node that does
-        // not know its ancestor would treat its own replicas as foreign.
+        // not know its ancestor would treat its own replicas as foreign. A history's id is the cluster id, mixed with
+        // the random origin that a new cluster draws (0 for none).
         var parent = IdOf(before) ^ (chosen.Members?.Origin ?? 0);
         ReplicaLineage
             .Of(IdOf(identity), parent, chosen.Last.Index, before.Epoch, ReplicaLineage.Load(chosen.Path))
@@ -166,9 +171,12 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
                 ClusterConfiguration.Initial([self]).WithStateVersion(chosen.Members?.StateVersion ?? 0)
             )
         );
+
+        // No member is left to rebuild this node from, or to lead in its place, so end a rebuild and a drain.
         if (chosen.Pointer is { Phase: not RebuildPhase.None } pointer)
         {
-            SyncMarker.Remove(disk, chosen.Path); // It may be of a log that was lost.
+            // The marker says how far the log was synced. If it is of a log that was lost, this one would look damaged.
+            SyncMarker.Remove(disk, chosen.Path);
             (pointer with { Phase = RebuildPhase.None, Reason = "" }).Write(disk, chosen.Path);
         }
 
@@ -199,6 +207,8 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
         var lineage = ReplicaLineage.Load(chosen.Path)!;
         if (!raises && !MayHaveLeaderlessTables(chosen))
         {
+            // Only tables without a leader need the fork. There are none, so record that nothing is shared, which saves
+            // opening the rows.
             lineage.ForkedAt(0).Save(chosen.Path);
             return null;
         }
@@ -207,6 +217,8 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
         await using var storage = await NodeStorage
             .OpenAsync(chosen.Path, [MemberAt(identity.Node, identity.Http, identity.Peer)], stop: static (_, _) => { })
             .ConfigureAwait(false);
+
+        // Apply the rest of the log. The revision that this reaches is the fork.
         RevisionRaise.ApplyRest(storage.Rows, storage.Log);
         lineage.ForkedAt(storage.Rows.Applied.Revision).Save(chosen.Path);
         var stateVersion = storage.Newest.Configuration.StateVersion;

@@ -3,7 +3,7 @@ using System.Text.Json;
 
 namespace RaftCluster.Node.Tools.Offline;
 
-/// <summary>Prints what each surviving data folder contains.</summary>
+/// <summary>Prints what each surviving data folder contains, for the <c>recover</c> command.</summary>
 internal static class RecoveryReport
 {
     /// <summary>Prints the report for people.</summary>
@@ -11,7 +11,7 @@ internal static class RecoveryReport
     {
         foreach (var folder in recovery.Folders)
         {
-            var isChosen = folder == recovery.Newest && recovery.Diverged is [];
+            var isChosen = IsChosen(recovery, folder);
             output.WriteLine($"folder     {folder.Path}{(isChosen ? "   <- the newest that can be used" : "")}");
             if (folder.Identity is { } identity)
             {
@@ -26,6 +26,7 @@ internal static class RecoveryReport
                 output.WriteLine($"members    {members}");
             }
 
+            // A folder without any log entry or term has no log to report.
             if (folder.Last.Index > 0 || folder.Term > 0)
             {
                 output.WriteLine(
@@ -76,7 +77,7 @@ internal static class RecoveryReport
         {
             json.WriteStartObject();
             json.WriteString("folder", folder.Path);
-            json.WriteBoolean("newest", folder == recovery.Newest && recovery.Diverged is []);
+            json.WriteBoolean("newest", IsChosen(recovery, folder));
             json.WriteBoolean("usable", folder.IsUsable);
             json.WriteString("node", folder.Identity?.Node);
             json.WriteString("clusterId", folder.Identity?.ClusterId);
@@ -103,4 +104,11 @@ internal static class RecoveryReport
 
         json.WriteEndArray();
     }
+
+    /// <summary>
+    /// Whether a folder is the one to recover from: the newest usable one. If the history of another folder diverges
+    /// from it, none is chosen, because only the operator can decide between two histories.
+    /// </summary>
+    private static bool IsChosen(Recovery recovery, SurvivingFolder folder) =>
+        folder == recovery.Newest && recovery.Diverged is [];
 }

@@ -16,7 +16,8 @@ namespace RaftCluster.Node.Tools.Offline;
 internal sealed record RestoredTable(string Name, long Rows, string? File)
 {
     /// <summary>
-    /// Whether its rows are newer than the restored revision, and it has a column that is not nullable.
+    /// Whether its rows are newer than the restored revision, and it has a column that is not nullable. If that column
+    /// was dropped in between, later rows show null in it, so the restore warns.
     /// </summary>
     public bool MayLackColumns { get; init; }
 }
@@ -32,11 +33,16 @@ internal static class RestoredReplicas
     /// <param name="revision">The revision at which that stopped.</param>
     public static List<RestoredTable> Gather(BackupChain chain, string folder, long revision)
     {
+        // Assembling has left the rows of the last backup in "path". If the restore stops before that backup's
+        // revision, "earlier" has those of the backup before it, because the last one lacks the tables that were
+        // dropped in between.
         var path = Path.Combine(folder, ReplicasFile.Name);
         var earlier = Path.Combine(folder, ReplicasFile.Earlier);
         var header = chain.Backups[^1].Header;
         var reachesEnd = header.Revision <= revision;
-        // A segment may have created a table of which no file has rows.
+
+        // The last backup has no such table, so there is nothing to collect. That is not certain if archive segments
+        // were replayed after it: they carry no rows of such tables, but may have created one.
         if (reachesEnd && !File.Exists(path) && chain.Segments == 0)
         {
             File.Delete(earlier);
@@ -45,8 +51,9 @@ internal static class RestoredReplicas
 
         var tables = TablesOf(folder);
         var counts = Count(path, header);
-        // Whether that backup has the table's rows. Backup format 2 does not list its tables, and has no record of an
-        // empty one.
+
+        // Whether the last backup has the table's rows. Its header lists the tables, except in backup format 2. There a
+        // table is included if it has records, or if it existed at the backup's revision and so was merely empty.
         bool IsInLastBackup(Table table) =>
             header.Leaderless.IsDefault
                 ? counts.ContainsKey(table.Created) || (reachesEnd && header.HasReplicas)
@@ -92,7 +99,10 @@ internal static class RestoredReplicas
         ];
     }
 
-    /// <summary>Extracts the rows of the tables that are not placed, after a chain was assembled without any.</summary>
+    /// <summary>
+    /// Extracts the last backup's rows of the tables that are not placed, for a restore that loads the placed tables
+    /// later. The chain must have been assembled without the rows of any table without a leader.
+    /// </summary>
     /// <returns>The names of the placed tables, whose rows are left out.</returns>
     public static string[] LeavePlacedOut(BackupChain chain, string folder)
     {
@@ -110,11 +120,14 @@ internal static class RestoredReplicas
         return [.. new TableRouter(store).Leaderless.OrderBy(table => table.Name, StringComparer.Ordinal)];
     }
 
-    /// <summary>Counts the rows of each table that has any record.</summary>
+    /// <summary>
+    /// Counts the rows that were live when the backup was made, by table id. A table with only tombstones is listed
+    /// with 0, and a record that can't be read counts as a row.
+    /// </summary>
     private static Dictionary<long, long> Count(string path, BackupHeader header)
     {
         var counts = new Dictionary<long, long>();
-        var backupTime = header.CreatedAt.ToUnixTimeMilliseconds() * 1000;
+        var backupTime = header.CreatedAt.ToUnixTimeMilliseconds() * TimeSpan.MicrosecondsPerMillisecond;
         foreach (var (storageKey, record) in File.Exists(path) ? ReplicaDump.Read(path) : [])
         {
             var isLive =
@@ -126,6 +139,9 @@ internal static class RestoredReplicas
         return counts;
     }
 
+    /// <summary>
+    /// Appends the rows of some tables from the earlier file. Even without any, it creates the file and syncs it.
+    /// </summary>
     private static void Append(string path, string earlier, HashSet<long> tables)
     {
         using var file = new FileStream(path, FileMode.Append, FileAccess.Write, FileShare.None, 128 << 10);

@@ -31,7 +31,10 @@ internal static class RevisionRaise
     public const string NoEtcdClients =
         $"the backup knows of no client of etcd: if one came later, its watches miss changes unless you use {Raise}";
 
+    /// <summary>The revisions that are skipped when the clock can't bound those of the old cluster.</summary>
     private const long Margin = 1_000_000_000;
+
+    /// <summary>How much of the log is read at a time.</summary>
     private const int ReadBytes = 4 << 20;
 
     /// <summary>Reads the two switches.</summary>
@@ -62,12 +65,15 @@ internal static class RevisionRaise
     public static long TargetOf(in AppliedPosition position, DateTimeOffset now)
     {
         var clock = UnixTime.ToMicroseconds(now);
+        if (clock > position.Revision && clock > position.Time)
+        {
+            return clock;
+        }
 
         // If the clock is behind, or the revision was already raised beyond it, the time does not bound the old
-        // cluster's revisions. Add a margin instead.
-        return clock > position.Revision && clock > position.Time
-            ? clock
-            : Math.Max(position.Revision, position.Time) + Margin + Math.Max(0, clock - position.Time);
+        // cluster's revisions. Add a margin instead, and one revision for each microsecond since the last entry.
+        var sinceLastEntry = Math.Max(0, clock - position.Time);
+        return Math.Max(position.Revision, position.Time) + Margin + sinceLastEntry;
     }
 
     /// <summary>Applies the rest of a log, treating all of it as committed.</summary>
@@ -77,6 +83,7 @@ internal static class RevisionRaise
         {
             foreach (var entry in log.Read(rows.Applied.Index + 1, log.LastIndex, ReadBytes))
             {
+                // Only commands change rows. Other entries are applied without a payload, to advance the position.
                 _ = rows.Apply(entry.Index, entry.Term, entry.Kind == LogEntryKind.Command ? entry.Payload : default);
             }
         }
@@ -101,6 +108,7 @@ internal static class RevisionRaise
         if (ChangesOf(rows, raises, stateVersion, now) is [_, ..] changes)
         {
             var entry = EntryOf(rows, changes);
+            // Rows without any entry have term 0, but an entry needs at least term 1.
             var term = Math.Max(1, rows.Applied.Term);
             var index = log.Append(term, LogEntryKind.Command, entry);
             _ = await log.SyncAsync(index).ConfigureAwait(false);
@@ -139,7 +147,10 @@ internal static class RevisionRaise
         return rows.Applied;
     }
 
-    /// <summary>Whether the new cluster is certain not to reuse a fence or a lease id of the old one.</summary>
+    /// <summary>
+    /// Whether the new cluster is certain not to reuse a fence or a lease id of the old one. That needs a raised
+    /// revision, or a state version whose nodes add the offset to their ids.
+    /// </summary>
     public static bool KeepsIdsApart(bool raises, int stateVersion) =>
         raises || stateVersion >= Notes.FirstWithIdOffset;
 
@@ -149,6 +160,7 @@ internal static class RevisionRaise
     {
         using var view = rows.Read();
         var offset = Notes.IdOffsetOf(view);
+        // An earlier restore may have set an offset. The target must then be above the ids too, not only the revisions.
         var target = TargetOf(rows.Applied with { Revision = rows.Applied.Revision + offset }, now);
         if (!raises)
         {
@@ -177,8 +189,8 @@ internal static class RevisionRaise
     }
 
     /// <summary>
-    /// The transactions that raise the revision. Subscriptions without a backlog continue after the new revision; the
-    /// others are lost.
+    /// The transactions that raise the revision, which drops all older history. Subscriptions without a backlog are
+    /// first moved past the new revision. The others are lost, because their undelivered events are dropped.
     /// </summary>
     private static Transaction[] RaiseTransactions(IRowReader view, long target)
     {
@@ -189,7 +201,7 @@ internal static class RevisionRaise
             where !found.HasBacklog(view, progress)
             let moved = progress with
             {
-                Reached = new EventPosition(target + 1, 0),
+                Reached = new EventPosition(Revision: target + 1, Position: 0),
             }
             select Transaction.Of(
                 new Operation.SaveProgress(name, ProgressPart.Position, moved.ToArray(), Definition: found.Row.Revision)

@@ -103,7 +103,7 @@ internal sealed record SurvivingFolder(string Path)
         }
 
         // This folder has applied no write yet, and the other has. Within one history, this newer log would then
-        // contain the other's first write.
+        // contain the other's first write: an entry that is no later than the earliest write which the other knows.
         return !LogTool
             .LogLocation.Find(Path, out _)!
             .Read()
@@ -163,7 +163,8 @@ internal sealed record SurvivingFolder(string Path)
             return found.WithProblem($"its rows are damaged: {damaged.Reason}");
         }
 
-        // A snapshot installation was interrupted, so the rows are ahead of the log. The next start finishes it.
+        // The pointer names the last snapshot that was installed. If that is beyond the log's end, the installation was
+        // interrupted, and the next start finishes it. So the snapshot's entry is the last one.
         var last =
             pointer.Index > Last.Index && rows.Position.Index >= pointer.Index
                 ? new LogPosition(pointer.Index, pointer.Term)
@@ -179,7 +180,9 @@ internal sealed record SurvivingFolder(string Path)
 
     private SurvivingFolder ReadMembers()
     {
+        // Nothing is written here, so the callback for a failed write does nothing.
         var known = ConfigurationStore.Open(LocalDisk.Instance, Path, static (_, _) => { }).Last?.Configuration;
+        // No configuration is stored, so the members are still those that the cluster started with.
         if (known is null && Identity is { } identity)
         {
             var problem = default(string);

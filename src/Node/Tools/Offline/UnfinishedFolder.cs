@@ -4,7 +4,7 @@ namespace RaftCluster.Node.Tools.Offline;
 
 /// <summary>
 /// A folder that a command is filling. Unless it is kept, it is removed when it is disposed, and also when a signal
-/// ends the process: it may have the clear rows of an encrypted backup.
+/// ends the process: it may have the decrypted rows of an encrypted backup.
 /// </summary>
 internal sealed class UnfinishedFolder : IDisposable
 {
@@ -30,7 +30,7 @@ internal sealed class UnfinishedFolder : IDisposable
         );
     }
 
-    /// <summary>Says that the folder is complete.</summary>
+    /// <summary>Marks the folder as complete, so that it is not removed.</summary>
     public void Keep()
     {
         lock (_gate)

@@ -16,8 +16,13 @@ internal static class VerifiedBackup
         using var reader = file.Open();
         if (reader.Header.IsIncrement)
         {
+            // Without a target store, the replay only reads the file to its end.
             new IncrementReplay(reader, target: null).Run();
-            Print(asJson, output, new Verified([new ChainFile(file, reader.Header)], 0, reader.Header.Position, null));
+            Print(
+                asJson,
+                output,
+                new Verified([new ChainFile(file, reader.Header)], Segments: 0, reader.Header.Position, Survey: null)
+            );
         }
 
         return reader.Header.IsIncrement;
@@ -40,9 +45,10 @@ internal static class VerifiedBackup
             return;
         }
 
+        // Restore the chain into a temporary folder, which is removed on disposal, and read all of its rows (a survey).
         var folder = Path.Combine(scratch ?? Path.GetTempPath(), $"raftcluster-verify-{Guid.NewGuid():n}");
         using var unfinished = new UnfinishedFolder(folder, existed: false);
-        // The chain compares each file's position and state hash with the store's.
+        // After each file, the chain compares that file's position and state hash with the restored store's.
         var position = chain.Assemble(folder);
         var survey = StoreSurvey.Of(folder);
         var leaderless = RestoredReplicas.Gather(chain, folder, position.Revision);
@@ -181,7 +187,10 @@ internal static class VerifiedBackup
             }
         });
 
-    /// <summary>What was verified. The survey is null if only the checksums were.</summary>
+    /// <summary>
+    /// What was verified. Segments are the small files of new revisions that an archive saves between backups. The
+    /// survey is null if only the checksums were verified.
+    /// </summary>
     private sealed record Verified(
         List<ChainFile> Backups,
         int Segments,

@@ -63,6 +63,7 @@ public sealed partial class ReplicaStore
             return;
         }
 
+        // The partition ids of a table are consecutive, so they end where those of the next table id would start.
         var first = StorageKeys.Partition(table, 0);
         var end = StorageKeys.Partition(table + 1, 0);
         DeleteFiles(StorageKeys.Of(first, []), StorageKeys.Of(end, []));

@@ -5,13 +5,18 @@ namespace RaftCluster.StateMachine.Storage.Replicas;
 /// <content>Measuring, limiting and reclaiming the store's disk space.</content>
 public sealed unsafe partial class ReplicaStore
 {
-    /// <summary>The number of deleted keys from which rewriting a file is cheaper than scanning over them.</summary>
+    /// <summary>
+    /// From this many deleted keys on, rewriting a file is cheaper than letting scans skip their markers.
+    /// </summary>
     public const int DenseRemovals = 2000;
 
     /// <summary>What RocksDB's "raw key size" counts for each entry beside its key.</summary>
     private const int KeySuffix = 8;
 
-    /// <summary>The disk space that it needs beyond the reserve, for flushes and for rewriting files.</summary>
+    /// <summary>
+    /// The disk space that it needs beyond the reserve: for flushing the memtables, and for one rewrite, which is at
+    /// most as large as all files after that flush.
+    /// </summary>
     public long WorkingSpace =>
         WhileOpen(() =>
         {
@@ -64,6 +69,8 @@ public sealed unsafe partial class ReplicaStore
                 return true;
             }
 
+            // A rewrite writes its new files before it deletes the old ones. They hold the live rows and the deletion
+            // markers, but are no larger than the old files, or than one step of a long rewrite.
             var need = live + (rows * SpaceReclaim.EntryBytes) + SpaceReclaim.RemovalBytes(files);
             if (free() < Math.Min(need, Math.Min(files.Bytes, SpaceReclaim.MaxRewriteBytes)) + SpaceReclaim.Margin)
             {
@@ -78,10 +85,14 @@ public sealed unsafe partial class ReplicaStore
 
     private FamilyFiles Files() => FamilyFiles.Of(_rocks, _rocks.Families[Rows]);
 
+    /// <summary>
+    /// Measures the current rows. It stops at <paramref name="max"/> bytes, where a rewrite no longer pays.
+    /// </summary>
     private (long Bytes, long Rows) MeasureLiveData(long max, CancellationToken stop)
     {
         var bytes = 0L;
         var rows = 0L;
+        // Empty bounds cover all rows. A long scan does not take the lock that limits concurrent iterators.
         using var iterator = new ReplicaIterator(_folder, _rocks.Handle, _rocks.Families[Rows], [], [], isLong: true);
         for (var isValid = iterator.Start(atEnd: false); isValid && bytes < max; isValid = iterator.Move(back: false))
         {
@@ -129,6 +140,9 @@ public sealed unsafe partial class ReplicaStore
         ThrowOn(error);
     }
 
+    /// <summary>
+    /// Runs a function while the native store can't be freed. It throws if the store is disposed already.
+    /// </summary>
     private T WhileOpen<T>(Func<T> act)
     {
         Enter();

@@ -11,10 +11,11 @@ namespace RaftCluster.StateMachine.Storage.Replicas;
 /// </summary>
 public sealed unsafe partial class ReplicaStore : IDisposable
 {
+    // The indexes of the column families.
     private const int Rows = 0;
     private const int Meta = 1;
 
-    // RocksDB's kPersistedTier.
+    // RocksDB's kPersistedTier: a read that sees only what is flushed to files.
     private const int PersistedTier = 2;
 
     private const byte Format = 1;
@@ -112,6 +113,7 @@ public sealed unsafe partial class ReplicaStore : IDisposable
             Leave();
         }
 
+        // A large entry leaves large arrays behind, so this may trigger a garbage collection when memory is short.
         MemoryReturn.AfterRecord(entry.Length);
     }
 
@@ -241,12 +243,14 @@ public sealed unsafe partial class ReplicaStore : IDisposable
         }
     }
 
+    /// <summary>Copies a record. A large one may trigger a garbage collection when memory is short.</summary>
     private static byte[] ToManagedArray(ReadOnlySpan<byte> record)
     {
         MemoryReturn.AfterRecord(record.Length);
         return record.ToArray();
     }
 
+    /// <summary>Adds one change of an entry to the write batch.</summary>
     private void Add(ReplicaChangeKind kind, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
         switch (kind)
@@ -264,6 +268,7 @@ public sealed unsafe partial class ReplicaStore : IDisposable
                 DropPartitions(StorageKeys.TableOf(key));
                 break;
             default:
+                // The remaining kind is metadata of the replica itself.
                 _batch.Put(_rocks.Families[Meta], key, value);
                 break;
         }
@@ -275,7 +280,8 @@ public sealed unsafe partial class ReplicaStore : IDisposable
         var space = new SpaceLimit(folder);
         var rows = tuning.For(Family.Rows);
         space.AttachTo(tuning.Store);
-        // A scan must skip deleted keys, so have RocksDB rewrite a file that has many of them close together.
+        // A scan must skip deleted keys, so have RocksDB rewrite a file that has many of them close together: half of
+        // any 2 * DenseRemovals consecutive keys.
         RocksApi.rocksdb_options_add_compact_on_deletion_collector_factory(rows, 2 * DenseRemovals, DenseRemovals);
         try
         {
@@ -299,6 +305,7 @@ public sealed unsafe partial class ReplicaStore : IDisposable
         }
     }
 
+    /// <summary>Rejects a store of another format, and writes the format into a new store.</summary>
     private void CheckFormat()
     {
         if (Get(Meta, _formatKey, _readLatest) is { } format)

@@ -6,7 +6,8 @@ namespace RaftCluster.StateMachine.Storage.Rocks;
 /// <summary>Tunes the C library's allocator, from which RocksDB takes its memory.</summary>
 internal static partial class NativeHeap
 {
-    // glibc's M_MMAP_THRESHOLD.
+    // The number of glibc's option M_MMAP_THRESHOLD: the size from which a block is mapped separately, and so returns
+    // to the system when it is freed.
     private const int MapThreshold = -3;
 
     private const long LittleMemory = 2L << 30;
@@ -24,7 +25,7 @@ internal static partial class NativeHeap
     /// If memory is short, returns free pages to the system. Otherwise each glibc arena would keep as many as the block
     /// cache once used there.
     /// </summary>
-    public static void Trim() => CallIfMemoryShort(static () => TrimArenas(0));
+    public static void Trim() => CallIfMemoryShort(static () => TrimArenas(kept: 0));
 
     /// <summary>The resident bytes of the process that are not backed by files; 0 if unknown.</summary>
     public static long ReadResident()

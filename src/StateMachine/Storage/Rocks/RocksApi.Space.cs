@@ -2,9 +2,13 @@ using System.Runtime.InteropServices;
 
 namespace RaftCluster.StateMachine.Storage.Rocks;
 
-/// <content>The functions that measure a store's files and reclaim disk space.</content>
+/// <content>
+/// The functions of RocksDB's C API (<c>rocksdb/c.h</c>) that measure a store's files and reclaim disk space. An
+/// <c>nint</c> is a native handle or string, and <c>error</c> receives a message on failure.
+/// </content>
 internal static unsafe partial class RocksApi
 {
+    /// <summary>Deletes the files whose keys are all within a range, without rewriting any.</summary>
     [LibraryImport(Library)]
     public static partial void rocksdb_delete_file_in_range_cf(
         nint database,
@@ -16,6 +20,7 @@ internal static unsafe partial class RocksApi
         nint* error
     );
 
+    /// <summary>Lists the store's files. The next three functions read the list, and the fourth frees it.</summary>
     [LibraryImport(Library)]
     public static partial nint rocksdb_livefiles(nint database);
 
@@ -31,9 +36,11 @@ internal static unsafe partial class RocksApi
     [LibraryImport(Library)]
     public static partial void rocksdb_livefiles_destroy(nint files);
 
+    /// <summary>Sets whether new files are preallocated: 1 for yes, 0 for no.</summary>
     [LibraryImport(Library)]
     public static partial void rocksdb_options_set_allow_fallocate(nint options, byte allows);
 
+    /// <summary>Changes options of an open column family, given as pairs of strings.</summary>
     [LibraryImport(Library)]
     public static partial void rocksdb_set_options_cf(
         nint database,
@@ -44,9 +51,13 @@ internal static unsafe partial class RocksApi
         nint* error
     );
 
+    /// <summary>Aborts the rewrites that were requested explicitly, and rejects further ones.</summary>
     [LibraryImport(Library)]
     public static partial void rocksdb_disable_manual_compaction(nint database);
 
+    /// <summary>
+    /// Makes RocksDB rewrite a file that has this many deletions among any <paramref name="window"/> consecutive keys.
+    /// </summary>
     [LibraryImport(Library)]
     public static partial void rocksdb_options_add_compact_on_deletion_collector_factory(
         nint options,

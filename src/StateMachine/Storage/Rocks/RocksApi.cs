@@ -4,11 +4,13 @@ namespace RaftCluster.StateMachine.Storage.Rocks;
 
 /// <summary>
 /// The RocksDB functions that the store uses, with the names of its C header,
-/// https://github.com/facebook/rocksdb/blob/main/include/rocksdb/c.h. An error argument must be 0 before the call.
+/// https://github.com/facebook/rocksdb/blob/main/include/rocksdb/c.h. An error argument must be 0 before the call,
+/// and points to a message afterwards if the call has failed.
 /// </summary>
 /// <remarks>
 /// Only the package's native library is used. Its managed binding generates code for more than a thousand functions at
-/// startup, which would take a third of a node's start time.
+/// startup, which would take a third of a node's start time. <c>SuppressGCTransition</c> makes a call cheaper, and is
+/// only for functions that return at once.
 /// </remarks>
 internal static unsafe partial class RocksApi
 {

@@ -135,15 +135,15 @@ internal sealed unsafe class RocksFolder : IDisposable
         }
     }
 
-    /// <summary>Reads a numeric RocksDB property.</summary>
+    /// <summary>Reads a numeric RocksDB property of one family, or of the database if the family is 0.</summary>
     public ulong Number(string property, nint family = 0)
     {
         ulong number;
-        var unknown =
+        var status =
             family == 0
                 ? RocksApi.rocksdb_property_int(Handle, property, &number)
                 : RocksApi.rocksdb_property_int_cf(Handle, family, property, &number);
-        Invariant.Holds(unknown == 0, "RocksDB knows its properties");
+        Invariant.Holds(status == 0, "RocksDB knows its properties");
         return number;
     }
 
@@ -165,7 +165,7 @@ internal sealed unsafe class RocksFolder : IDisposable
         Marshal.FreeCoTaskMem(valueText);
     }
 
-    /// <summary>The lengths of the first and last keys of all files.</summary>
+    /// <summary>The total length of the first and last keys of all files, which RocksDB keeps in memory.</summary>
     public long BytesOfBounds()
     {
         var files = RocksApi.rocksdb_livefiles(Handle);

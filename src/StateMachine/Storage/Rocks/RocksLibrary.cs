@@ -11,6 +11,7 @@ internal static class RocksLibrary
     private static readonly Lazy<bool> _initialized = new(() =>
     {
         NativeLibrary.SetDllImportResolver(typeof(RocksApi).Assembly, Resolve);
+        // Configure the C allocator before RocksDB allocates anything.
         NativeHeap.Tune();
         return true;
     });
@@ -18,7 +19,9 @@ internal static class RocksLibrary
     /// <summary>Must be called before any function of <see cref="RocksApi"/>.</summary>
     public static void Initialize() => _ = _initialized.Value;
 
-    /// <summary>Loads it now, if it is there. The first use reports a library that is missing.</summary>
+    /// <summary>
+    /// Loads the library now, if it is there, to save time later. If it is missing, its first use reports that.
+    /// </summary>
     public static void Load() => _ = Resolve(RocksApi.Library, typeof(RocksApi).Assembly, path: null);
 
     /// <returns>

@@ -35,6 +35,7 @@ internal sealed record Branch(Stamp Stamp, ReadOnlyMemory<byte> Head, VersionVec
         var joined = MergedRow.None.Columns.ToBuilder();
         foreach (var name in branches.SelectMany(static branch => branch.Columns.Keys).Distinct())
         {
+            // For each branch: the writes that it has seen, and its state of this column (null if it lacks the column).
             var states = branches
                 .Select(branch => (branch.Seen, Column: branch.Columns.GetValueOrDefault(name)))
                 .ToList();
@@ -68,8 +69,11 @@ internal sealed record Branch(Stamp Stamp, ReadOnlyMemory<byte> Head, VersionVec
         }
 
         var order = Head.Span.SequenceCompareTo(other.Head.Span);
-        order =
-            order != 0 ? order : MergedRowCodec.BytesOf(this).AsSpan().SequenceCompareTo(MergedRowCodec.BytesOf(other));
+        if (order == 0)
+        {
+            order = MergedRowCodec.BytesOf(this).AsSpan().SequenceCompareTo(MergedRowCodec.BytesOf(other));
+        }
+
         return order >= 0 ? this : other;
     }
 
@@ -77,7 +81,7 @@ internal sealed record Branch(Stamp Stamp, ReadOnlyMemory<byte> Head, VersionVec
     /// Chooses the form (plain value, sum, set or map) that a column has in the join, and returns a state of that form.
     /// Branches usually agree. They differ if the column was dropped and re-added with another rule while a writer
     /// still used the old rule. Then each state is scored by its latest write that a branch of another form had not
-    /// seen. The latest such write wins, and the higher rank breaks a tie.
+    /// seen. The latest such write wins. Each form has a fixed number, its rank, and the higher rank breaks a tie.
     /// </summary>
     /// <remarks>
     /// Example: a plain column is re-added as a sum. A adds to the sum at time 7, and B, which does not know of that
@@ -119,6 +123,7 @@ internal sealed record Branch(Stamp Stamp, ReadOnlyMemory<byte> Head, VersionVec
         List<(VersionVector Seen, MergedColumn? Column)> states
     )
     {
+        // Only the branches in which the column has the chosen form take part.
         var present = states
             .Where(one => (one.Column as MergedColumn.Collection)?.IsMap == isMap)
             .Select(static one => (one.Seen, Items: new ItemIndex((MergedColumn.Collection)one.Column!)))

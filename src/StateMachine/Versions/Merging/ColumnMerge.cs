@@ -42,12 +42,14 @@ internal readonly record struct ColumnMerge(ReadOnlyMemory<byte> From, ReadOnlyM
             case ColumnRule.Map:
                 return TryMergeMembers(current, out merged);
             default:
+                // A plain column has a conflict if another writer has changed it to a third value, unless Wins is set.
                 var isAlreadySet = JsonMembers.AreSame(current, To);
                 merged = isAlreadySet ? current : To;
                 return isAlreadySet || Wins || JsonMembers.AreSame(current, From);
         }
     }
 
+    /// <summary>Parses a number. A missing value, or one that is no number, counts as 0.</summary>
     private static DecimalText NumberOf(ReadOnlySpan<byte> json) =>
         DecimalText.TryParse(json, out var number) ? number : DecimalText.Zero;
 
@@ -77,6 +79,7 @@ internal readonly record struct ColumnMerge(ReadOnlyMemory<byte> From, ReadOnlyM
         }
 
 #endif
+        // No other writer has changed the sum, so the written value is the result.
         if (JsonMembers.AreSame(current, From))
         {
             return true;

@@ -30,7 +30,8 @@ internal sealed class ItemIndex
         _isMap = column.IsMap;
         foreach (var (text, writes) in column.Items)
         {
-            // A row of the older form may have one item in two spellings, such as 1.0 and 1. Their writes are united.
+            // A row in the form of version 0.2.0 may have one item in two spellings, such as 1.0 and 1. Their writes
+            // are united.
             var identity = JsonIdentity.Of(text);
             _items[identity] = Find(identity) is { } known
                 ? known with

@@ -15,6 +15,7 @@ namespace RaftCluster.StateMachine.Versions.Merging;
 /// </remarks>
 internal static class JsonIdentity
 {
+    // Twice the depth that input may have, so that parsing a checked value never fails for its depth.
     private static readonly JsonDocumentOptions _options = new() { MaxDepth = 2 * UserJson.MaximumDepth };
 
     /// <summary>Reads JSON that was checked when it came in.</summary>
@@ -30,13 +31,15 @@ internal static class JsonIdentity
     /// <summary>The identity of a value.</summary>
     public static string Of(JsonElement value) => Append(new StringBuilder(), value).ToString();
 
-    /// <inheritdoc cref="Of(JsonElement)"/>
+    /// <summary>
+    /// The identity of a value. A string without escapes is its own identity, and need not be parsed.
+    /// </summary>
     public static string Of(string json) =>
         json is ['"', .., '"'] && !json.Contains('\\', StringComparison.Ordinal)
             ? json
             : Of(Encoding.UTF8.GetBytes(json));
 
-    /// <inheritdoc cref="Of(JsonElement)"/>
+    /// <summary>The identity of a value. For invalid JSON, it is the text itself.</summary>
     public static string Of(ReadOnlyMemory<byte> json)
     {
         // Values from other sites get here too, and applying an entry must never fail.
@@ -74,6 +77,7 @@ internal static class JsonIdentity
                 }
 
                 return text.Append(']');
+            // Only a string with escapes has several spellings, so it is written again in one fixed way.
             case JsonValueKind.String when BytesOf(value).Contains((byte)'\\'):
                 return text.Append(Quote(value.GetString()!));
             case JsonValueKind.Number when DecimalText.TryParse(BytesOf(value), out var number):

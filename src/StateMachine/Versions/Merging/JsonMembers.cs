@@ -11,13 +11,13 @@ internal sealed class JsonMembers
 
     public IEnumerable<string> Names => _members.Keys;
 
-    /// <summary>A member's value; empty for a missing member.</summary>
+    /// <summary>A member's value; empty for a missing member. Setting an empty value removes the member.</summary>
     public ReadOnlyMemory<byte> this[string name]
     {
         get => _members.GetValueOrDefault(name);
         set
         {
-            // An empty value stays as a gap, because a removal would move all later members.
+            // A removed member keeps its slot, which ToJson skips, because a real removal would move all later ones.
             if (!value.IsEmpty || _members.ContainsKey(name))
             {
                 _members[name] = value;

@@ -7,7 +7,7 @@ namespace RaftCluster.StateMachine.Versions.Merging;
 /// <summary>
 /// The CRDT state of one column of a merged row: a last-writer-wins register, a counter, or an observed-remove set or
 /// map. All values are JSON, as the row has them. The <c>Merge</c> and <c>Write</c> methods here serve only rows in the
-/// older form, without branches.
+/// older form, which has one state for each column, instead of a branch for each concurrent write.
 /// </summary>
 internal abstract record MergedColumn
 {
@@ -100,6 +100,7 @@ internal abstract record MergedColumn
         /// </summary>
         private const int MaxIntegerDigitsOfPart = DecimalText.MaximumDigits + 30;
 
+        /// <summary>The total, clamped to the number of digits that a row may show.</summary>
         public override ReadOnlyMemory<byte>? Value => this.Format();
 
         internal override int Rank => 1;
@@ -174,6 +175,7 @@ internal abstract record MergedColumn
                     json.Append(json.Length > 1 ? "," : "").Append(item);
                     if (IsMap)
                     {
+                        // The writes are sorted by stamp, so of concurrent values the latest is shown.
                         json.Append(':').Append(Encoding.UTF8.GetString(writes.Last().Value.Span));
                     }
                 }
@@ -218,6 +220,8 @@ internal abstract record MergedColumn
             {
                 var writes = Items.GetValueOrDefault(item, _noWrites);
                 var otherWrites = otherState.GetValueOrDefault(item, _noWrites);
+                // A dot is the stamp of a write. One that only one side has stays, unless the other side has seen it,
+                // and so must have removed it.
                 var kept = Dots.Merge([.. writes.Keys], seen, [.. otherWrites.Keys], otherSeen);
                 if (!kept.IsEmpty)
                 {

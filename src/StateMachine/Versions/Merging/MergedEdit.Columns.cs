@@ -5,6 +5,11 @@ namespace RaftCluster.StateMachine.Versions.Merging;
 
 // Sets one column by its merge rule. Only what the client has really changed gets this write's stamp. A value that it
 // merely sent back keeps its old stamp, or it would beat a concurrent change.
+//
+// The parameter "read" is the context: a summary of the values that the client had read. It is null if the client sent
+// none, and the current row is then compared instead. _row is the row before this write, and _columns are its columns
+// as this write changes them. An item is an element of a set or a member of a map, and its identity is its canonical
+// JSON text (for a member, that of its name).
 public sealed partial class MergedEdit
 {
     /// <summary>
@@ -12,6 +17,7 @@ public sealed partial class MergedEdit
     /// </summary>
     private void Set(string name, JsonElement value, ReadContext? read, bool isExplicit)
     {
+        // A value whose type does not fit the column's rule, such as null in a sum, is merged as a single value.
         switch (RuleOf(name).For(value))
         {
             case ColumnRule.Sum:
@@ -43,11 +49,14 @@ public sealed partial class MergedEdit
         // exact total is used, because the displayed one may be clamped.
         var hasReadCurrent = read is null || read.SumOf(name).SequenceEqual(sum.Format().Span);
         var change = Minus(value, hasReadCurrent ? sum.Total() : read!.SumOf(name));
+        // A number with too many digits to be added changes nothing. With AssignsSums, a put sets the sum to its value
+        // instead of adding the difference.
         if (SumParts.IsWithinLimits(value) && !IsZero(change))
         {
             sum = AssignsSums ? sum.Assigned(value, _seen, _writerStamp) : sum.Plus(change, _writerStamp);
         }
 
+        // The sum is displayed with as many decimal places as the client wrote.
         _columns[name] = sum.WithScaleOf(value, _writerStamp);
     }
 
@@ -59,6 +68,7 @@ public sealed partial class MergedEdit
         foreach (var (identity, text, memberValue) in ItemIndex.ItemsOf(value))
         {
             specified.Add(identity);
+            // An element of a set has an empty memberValue. An item's last write is the one that reads show.
             var isSame =
                 read?.Has(name, identity, memberValue.IsEmpty ? "" : JsonIdentity.Of(memberValue))
                 ?? (items.Find(identity) is { } known && JsonIdentity.AreSame(known.Writes.Last().Value, memberValue));
@@ -68,8 +78,9 @@ public sealed partial class MergedEdit
             }
         }
 
-        // Remove only the items that the client has seen. A client that read an existing row has also seen the items of
-        // the column's earlier value, even if the row did not store them yet, so the seed counts as seen.
+        // Remove only the items that the client has seen (all, if seen is null). A client that read an existing row,
+        // whose version vector has origins, has also seen the items of the column's earlier value, even if the row did
+        // not store them yet. So their stamp, the seed, counts as seen.
         var seen = read is { Seen.Origins.IsEmpty: false } ? read.Seen.With(SeedOf(name)) : read?.Seen;
         foreach (var identity in items.All.Keys.Where(identity => !specified.Contains(identity)).ToList())
         {
@@ -77,6 +88,7 @@ public sealed partial class MergedEdit
         }
     }
 
+    // Applies a merge patch to a map column: null removes a member, and any other value patches it.
     private void PatchMembers(ItemIndex items, JsonElement patch)
     {
         foreach (var member in patch.EnumerateObject())

@@ -7,11 +7,14 @@ namespace RaftCluster.StateMachine.Versions.Merging;
 // "earlier value", which the table defines. Example: a set is added with the earlier value ["new"]. The first write
 // that changes the set stores "new" under a fixed stamp, the column's seed. All writers use the same seed, so when one
 // of them removes "new", a concurrent writer does not bring it back.
+//
+// _row is the row before this write, and _columns are its columns as this write changes them. _forms has each
+// column's merge rule and earlier value. _seen is the version vector of the writes that this one builds on.
 public sealed partial class MergedEdit
 {
     /// <summary>
     /// The seed stamp of a column: the stamp of the value that rows from before the column was added show in it. It is
-    /// the same for all writers, so that the value counts once.
+    /// the same for all writers, so that the value counts once. Its time is so early that any write wins over it.
     /// </summary>
     private static Stamp SeedOf(string column) =>
         Stamp.At(BeforeWrites, XxHash3.HashToUInt64(Encoding.UTF8.GetBytes(column)));
@@ -68,6 +71,7 @@ public sealed partial class MergedEdit
     {
         foreach (var (name, form) in _forms)
         {
+            // Sums still has the parts of the deleted row. Cleared adds a negative part for each of them.
             var removed = _row.Sums.GetValueOrDefault(name) as MergedColumn.Sum ?? SumParts.None;
             if (form.Rule == ColumnRule.Sum)
             {
@@ -83,8 +87,9 @@ public sealed partial class MergedEdit
     }
 
     /// <summary>
-    /// Converts the columns that were re-added with another rule. It covers all columns, even those that the write
-    /// leaves alone, because one of two different forms is lost in a merge.
+    /// Converts the columns that were dropped and added again with another merge rule, such as a sum that is now a
+    /// plain value. It converts even those that the write leaves alone, because a merge of two different forms of a
+    /// column loses one of them. A value that does not fit the new rule is removed.
     /// </summary>
     private void ConvertReaddedColumns()
     {

@@ -46,6 +46,8 @@ public sealed partial class MergedEdit
         _row = row;
         _originalStamp = stamp;
         _forms = forms;
+        // A live row is built on what its live writes have seen. A deleted one is built on all that was seen, so that
+        // the new write replaces it. WriterIdOf reads this value.
         _seen = row.Exists ? row.SeenByWrites : row.Seen;
         _writerStamp = Stamp.At(stamp.Time, WriterIdOf(stamp.Origin));
         _seen = _seen.With(_writerStamp);
@@ -76,7 +78,8 @@ public sealed partial class MergedEdit
     /// </param>
     public void Put(ReadOnlyMemory<byte> json, ReadContext? read = null)
     {
-        // A context helps only if the row exists and the context lists its cells. Otherwise compare with the row.
+        // A context helps only if the row exists and the context lists the values that the client has read (its cells).
+        // That of a large row has only a digest. Otherwise compare with the row.
         read = _row.Exists && read is { HasCells: true } ? read : null;
         var specified = new HashSet<string>(StringComparer.Ordinal);
         using var row = JsonIdentity.Parse(json);
@@ -85,10 +88,12 @@ public sealed partial class MergedEdit
         )
         {
             specified.Add(member.Name);
+            // Not explicit: a value that is unchanged keeps its old stamp.
             Set(member.Name, member.Value, read, isExplicit: false);
         }
 
-        // Remove the columns that the put omits, but not those that were written after the client's read.
+        // Remove the columns that the put omits. With a context, remove only plain values that the client has seen:
+        // others were written after its read, or are sums, sets or maps, which may have been.
         foreach (var (name, column) in _columns.Where(column => !specified.Contains(column.Key)).ToList())
         {
             if (read is null || (column is MergedColumn.Latest latest && read.Seen.Has(latest.Stamp)))
@@ -113,6 +118,8 @@ public sealed partial class MergedEdit
             switch (RuleOf(name).For(value))
             {
                 case ColumnRule.Sum:
+                    // The default is the sum's base, which all writers share, rather than this writer's own part. The
+                    // sum shows as many decimal places as the default.
                     _columns[name] = SumOf(name)
                         .WithDefaultBase(JsonIdentity.BytesOf(value))
                         .WithScaleOf(JsonIdentity.BytesOf(value), _writerStamp);
@@ -156,6 +163,7 @@ public sealed partial class MergedEdit
             }
             else
             {
+                // An object in a plain column is patched as one value, so the latest write wins as a whole.
                 _columns[name] = new MergedColumn.Latest(_writerStamp, Patched(VisibleValue(name), value));
             }
         }
@@ -174,7 +182,7 @@ public sealed partial class MergedEdit
     /// <summary>Adds an element to a set. It survives a concurrent removal.</summary>
     public void AddElement(string column, ReadOnlyMemory<byte> element) =>
         OpenCollection(column)
-            .Set(JsonIdentity.Of(element), Encoding.UTF8.GetString(element.Span), _writerStamp, default);
+            .Set(JsonIdentity.Of(element), Encoding.UTF8.GetString(element.Span), _writerStamp, memberValue: default);
 
     /// <summary>Removes an element from a set.</summary>
     public void RemoveElement(string column, ReadOnlyMemory<byte> element) =>
@@ -193,6 +201,8 @@ public sealed partial class MergedEdit
             _columns[name] = items.ToColumn();
         }
 
+        // The row covers all that it had seen, and this write under both of its stamps. The new branch covers only what
+        // this write was built on.
         var seen = _row.Seen.With(_seen).With(_originalStamp);
         if (mayBranch || _row.IsBranched)
         {
@@ -222,7 +232,7 @@ public sealed partial class MergedEdit
         {
             _columns[name] = column switch
             {
-                MergedColumn.Latest { Json: not null } => new MergedColumn.Latest(_writerStamp, null),
+                MergedColumn.Latest { Json: not null } => new MergedColumn.Latest(_writerStamp, Json: null),
                 MergedColumn.Sum sum => sum.Cleared(_seen),
                 MergedColumn.Collection collection => MergedColumn.Collection.None(collection.IsMap),
                 _ => column,

@@ -11,6 +11,8 @@ public static class MergedItems
     /// Counts the items of a row or a patch: the elements of each set, the members of each map, and one for every other
     /// column.
     /// </summary>
+    /// <param name="forms">The merge rule of each column, by the column's name.</param>
+    /// <param name="row">The row or the patch.</param>
     public static long Count(IReadOnlyDictionary<string, ColumnForm> forms, JsonElement row) =>
         row.ValueKind != JsonValueKind.Object
             ? 0
@@ -24,7 +26,7 @@ public static class MergedItems
                     }
                 );
 
-    /// <inheritdoc cref="Count(IReadOnlyDictionary{string, ColumnForm}, JsonElement)"/>
+    /// <summary>Parses a row or a patch, and counts its items like the other overload.</summary>
     public static long Count(IReadOnlyDictionary<string, ColumnForm> forms, ReadOnlyMemory<byte> json)
     {
         using var row = JsonIdentity.Parse(json);

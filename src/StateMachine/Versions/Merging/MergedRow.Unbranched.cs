@@ -5,8 +5,9 @@ using System.Text.Json;
 
 namespace RaftCluster.StateMachine.Versions.Merging;
 
-// The older form of a merged row, which version 0.2.0 reads and writes. It has one set of columns for all its writes,
-// and keeps them when it is deleted, because a concurrent update may revive the row.
+// The older form of a merged row, which version 0.2.0 reads and writes. It has no branches (a state for each concurrent
+// write), but one set of columns for all its writes. It keeps them when it is deleted, because a concurrent update may
+// revive the row.
 public sealed partial class MergedRow
 {
     private static readonly IReadOnlyDictionary<string, ColumnRule> _noRules = ImmutableDictionary<
@@ -15,8 +16,9 @@ public sealed partial class MergedRow
     >.Empty;
 
     /// <summary>
-    /// Writes the complete row as version 0.2.0 did. Log entries of that version, and rows from before their sharing,
-    /// must produce the same bytes everywhere. All other writes use <see cref="MergedEdit"/>.
+    /// Replaces the complete row, in the older form. This serves log entries of version 0.2.0, and rows that existed
+    /// before their table was shared, because those must produce the same bytes on every version. All other writes use
+    /// <see cref="MergedEdit"/>.
     /// </summary>
     /// <param name="stamp">The write's stamp, later than <see cref="Last"/>.</param>
     /// <param name="json">The row, a JSON object; null to remove it.</param>
@@ -32,6 +34,7 @@ public sealed partial class MergedRow
         var seen = Seen.With(stamp);
         if (json is not { } text)
         {
+            // A delete leaves no live write, which is what makes the row absent.
             return new MergedRow(seen, writes: [], stamp, head, Columns);
         }
 
@@ -74,9 +77,11 @@ public sealed partial class MergedRow
             );
         }
 
-        // The later write gives the head. If it is the same write, the greater bytes win, so that all replicas agree.
+        // The later write gives the head (the row's metadata). If it is the same write, the greater bytes win, so that
+        // all replicas agree.
         var isLater = Last != other.Last ? Last > other.Last : Head.Span.SequenceCompareTo(other.Head.Span) >= 0;
         var later = isLater ? this : other;
+        // A write stays live unless the other side has seen it and no longer has it.
         var liveWrites = Dots.Merge(Writes, Seen, other.Writes, other.Seen);
         return new MergedRow(Seen.With(other.Seen), liveWrites, later.Last, later.Head, columns.ToImmutable());
     }
@@ -84,6 +89,7 @@ public sealed partial class MergedRow
     private MergedColumn WriteColumn(MergedColumn? column, JsonElement value, in Stamp stamp, ColumnRule rule)
     {
         var text = JsonMarshal.GetRawUtf8Value(value);
+        // A value of the wrong type for its rule, such as a string in a sum, falls to the default: the newest wins.
         switch (rule.For(value))
         {
             case ColumnRule.Sum:
@@ -109,7 +115,7 @@ public sealed partial class MergedRow
     private MergedColumn ClearColumn(MergedColumn column, in Stamp stamp) =>
         column switch
         {
-            MergedColumn.Latest { Json: not null } => new MergedColumn.Latest(stamp, null),
+            MergedColumn.Latest { Json: not null } => new MergedColumn.Latest(stamp, Json: null),
             MergedColumn.Sum sum => sum.Write("0"u8, stamp),
             MergedColumn.Collection collection => collection.Write([], Exists, stamp),
             _ => column,

@@ -47,9 +47,9 @@ public sealed partial class MergedRow
     public static MergedRow None { get; } =
         new(
             VersionVector.Empty,
-            [],
-            default,
-            default,
+            writes: [],
+            last: default,
+            head: default,
             ImmutableSortedDictionary.Create<string, MergedColumn>(StringComparer.Ordinal)
         );
 
@@ -106,7 +106,7 @@ public sealed partial class MergedRow
     internal RowVersion Version =>
         Exists
             ? new RowVersion(Last, IsDelete: false, (byte[])[.. Head.Span, .. Json()])
-            : new RowVersion(Last, IsDelete: true, default);
+            : new RowVersion(Last, IsDelete: true, Content: default);
 
     /// <summary>Creates a row in the form with branches, and joins their columns.</summary>
     internal static MergedRow Of(
@@ -144,7 +144,7 @@ public sealed partial class MergedRow
         }
 
         // The older form can't remove only some of its writes, so the row stays as it is if any survives.
-        return survivors.IsEmpty ? new MergedRow(Seen.With(stamp), [], stamp, head, Columns) : this;
+        return survivors.IsEmpty ? new MergedRow(Seen.With(stamp), writes: [], stamp, head, Columns) : this;
     }
 
     /// <summary>Returns a copy with other heads, in the form with branches.</summary>
@@ -164,7 +164,8 @@ public sealed partial class MergedRow
         IsBranched || other.IsBranched ? MergeBranches(other) : MergeUnbranched(other);
 
     /// <summary>
-    /// Whether both have the same values in all columns but sums, which add up when equal rows are merged.
+    /// Whether both have the same values in all columns except sums. Those are not compared, because they add up when
+    /// two equal rows of different writers are merged.
     /// </summary>
     internal bool IsSameExceptSums(MergedRow other) =>
         Columns

@@ -18,22 +18,31 @@ namespace RaftCluster.StateMachine.Versions.Merging;
 ///   sum (1)             = count:u16, (origin:u64, number:i64, length:u16, part) × count
 ///   set (2) and map (3) = count:u32, (length:u32, item, count:u16, (stamp, length:u32, JSON) × count) × count
 /// </code>
-/// A row without a list of columns may have any members. So a column count or a name length of 65,535 is followed by
-/// the true one as u32.
+/// In a table without a schema, a row may have any number of columns, with names of any length. So a column count or a
+/// name length of 65,535 is followed by the true one as u32.
 /// </summary>
+/// <remarks>
+/// <c>seen</c> is a version vector. A row's <c>stamps</c> are those of its live writes, and its single <c>stamp</c> is
+/// that of its latest write or delete. A <c>head</c> is metadata, such as the expiry, which is not interpreted here.
+/// <c>there</c> is 0 for a column that was removed. A <c>part</c> is what one origin has added to a sum, as text.
+/// An <c>item</c> is an element of a set or the name of a map's member, followed by its writes. The bytes do not tell
+/// whether a row has branches, so the caller chooses the method that reads them.
+/// </remarks>
 internal static class MergedRowCodec
 {
     private const byte LatestKind = 0;
     private const byte SumKind = 1;
     private const byte SetKind = 2;
     private const byte MapKind = 3;
-    private const string Limit = "a row has no more of it than its limit";
+
+    // The message of the invariant that fails if a count or a length does not fit into its field.
+    private const string LimitMessage = "a row has no more of it than its limit";
 
     /// <summary>Writes a row in the form that it has, with or without branches.</summary>
     public static void Write(ByteWriter writer, MergedRow row)
     {
         Write(writer, row.Seen);
-        writer.U16(row.Writes.Length, Limit);
+        writer.U16(row.Writes.Length, LimitMessage);
         if (row.IsBranched)
         {
             foreach (var branch in row.Branches)
@@ -52,14 +61,14 @@ internal static class MergedRowCodec
         }
 
         Write(writer, row.Last);
-        writer.ShortBytes(row.Head.Span, ushort.MaxValue, Limit);
+        writer.ShortBytes(row.Head.Span, ushort.MaxValue, LimitMessage);
         Write(writer, row.Columns);
     }
 
     /// <summary>Writes a version vector.</summary>
     public static void Write(ByteWriter writer, VersionVector seen)
     {
-        writer.U16(seen.Origins.Length, Limit);
+        writer.U16(seen.Origins.Length, LimitMessage);
         foreach (var (origin, number) in seen.Origins)
         {
             writer.I64((long)origin);
@@ -124,14 +133,14 @@ internal static class MergedRowCodec
     private static void Write(ByteWriter writer, Branch branch)
     {
         Write(writer, branch.Stamp);
-        writer.ShortBytes(branch.Head.Span, ushort.MaxValue, Limit);
+        writer.ShortBytes(branch.Head.Span, ushort.MaxValue, LimitMessage);
         Write(writer, branch.Seen);
         Write(writer, branch.Columns);
     }
 
     private static void Write(ByteWriter writer, ImmutableSortedDictionary<string, MergedColumn> columns)
     {
-        writer.U16(Math.Min(columns.Count, ushort.MaxValue), Limit);
+        writer.U16(Math.Min(columns.Count, ushort.MaxValue), LimitMessage);
         if (columns.Count >= ushort.MaxValue)
         {
             writer.U32((uint)columns.Count);
@@ -139,6 +148,7 @@ internal static class MergedRowCodec
 
         foreach (var (name, column) in columns)
         {
+            // Key writes a length of 65,535 or more in the long form.
             writer.Key(Encoding.UTF8.GetBytes(name));
             Write(writer, column);
         }
@@ -188,12 +198,12 @@ internal static class MergedRowCodec
                 break;
             case MergedColumn.Sum sum:
                 writer.U8(SumKind);
-                writer.U16(sum.Parts.Count, Limit);
+                writer.U16(sum.Parts.Count, LimitMessage);
                 foreach (var (origin, (number, part)) in sum.Parts)
                 {
                     writer.I64((long)origin);
                     writer.I64(number);
-                    writer.Text(part, ushort.MaxValue, Limit);
+                    writer.Text(part, ushort.MaxValue, LimitMessage);
                 }
 
                 break;
@@ -203,7 +213,7 @@ internal static class MergedRowCodec
                 foreach (var (item, writes) in collection.Items)
                 {
                     writer.LongBytes(Encoding.UTF8.GetBytes(item));
-                    writer.U16(writes.Count, Limit);
+                    writer.U16(writes.Count, LimitMessage);
                     foreach (var (stamp, memberValue) in writes)
                     {
                         Write(writer, stamp);

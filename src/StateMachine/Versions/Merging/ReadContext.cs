@@ -15,6 +15,8 @@ namespace RaftCluster.StateMachine.Versions.Merging;
 /// cells = count:u16, hash:u64 × count, count:u16, (hash:u64, length:u16, number) × count
 /// </code>
 /// A cell is a column's value, an element of a set, or a member of a map. The second list has the sums, by their names.
+/// <c>seen</c> is the version vector, <c>columns</c> a hash of the schema, and <c>whole</c> says whether the cells
+/// follow or only their digest. <c>check</c> is a hash of the token and of its row's id.
 /// </summary>
 /// <remarks>
 /// For example, a client reads <c>{"x":1,"y":1}</c>, and another writer then sets y to 2. The client puts
@@ -30,6 +32,8 @@ public sealed class ReadContext
     private const byte Format = 2;
     private const int CheckLength = 4;
     private const int HashBytes = sizeof(ulong);
+
+    // The invariant that the writer names if a count or a length does not fit its field.
     private const string Limit = "a context is within its limit";
 
     // The hashes of the cells that were read. A sum is kept as a number instead, because a put adds the difference.
@@ -54,6 +58,8 @@ public sealed class ReadContext
     public static ReadContext Of(MergedRow row, IReadOnlyDictionary<string, ColumnForm> forms)
     {
         var context = new ReadContext(row.SeenByWrites) { _schemaHash = HashOf(forms) };
+
+        // With a schema its columns count, and otherwise those that the row has.
         IEnumerable<string> names = forms.Count > 0 ? forms.Keys : row.Columns.Keys;
         foreach (var name in row.Exists ? names : [])
         {
@@ -74,6 +80,8 @@ public sealed class ReadContext
     public static ReadContext? Read(string token, ReadOnlySpan<byte> rowId)
     {
         ReadOnlySpan<byte> bytes = Base64Url.IsValid(token) ? Base64Url.DecodeFromChars(token) : [];
+
+        // A token has at least the format and the four bytes of the check.
         if (
             bytes is not [Format, _, _, _, _, ..]
             || BinaryPrimitives.ReadUInt32LittleEndian(bytes[^CheckLength..]) != CheckOf(bytes[..^CheckLength], rowId)
@@ -84,6 +92,7 @@ public sealed class ReadContext
 
         try
         {
+            // Outside such a scope, an InvariantException ends the node before it can be caught.
             using var tolerance = Invariant.Tolerate();
             var reader = new SpanReader(bytes[1..^CheckLength], "context");
             return Read(ref reader);
@@ -126,7 +135,7 @@ public sealed class ReadContext
 
     /// <summary>
     /// Whether a put can be compared with this context: the table's columns are the same, and a row that was too large
-    /// to list its cells has not changed.
+    /// to list its cells has not changed. A row that no longer exists has nothing to compare.
     /// </summary>
     public bool IsUsableFor(MergedRow row, IReadOnlyDictionary<string, ColumnForm> forms) =>
         _schemaHash == HashOf(forms) && (HasCells || !row.Exists || Of(row, forms)._digest == _digest);
@@ -179,6 +188,8 @@ public sealed class ReadContext
     private static uint HashOf(IReadOnlyDictionary<string, ColumnForm> forms) =>
         forms.Aggregate(0u, static (hash, column) => hash ^ (uint)HashOf(column.Key, column.Value.Rule.Name(), ""));
 
+    // The hash of one cell; see Has for the arguments. An identity is a canonical text of a JSON value, so that 1.50
+    // and 1.5 hash alike.
     private static ulong HashOf(string column, string item, string value) =>
         XxHash3.HashToUInt64(Encoding.UTF8.GetBytes($"{column}\0{item}\0{value}"));
 
@@ -200,6 +211,7 @@ public sealed class ReadContext
 
     private void AddCells(string name, ColumnRule rule, JsonElement value)
     {
+        // A value whose type does not fit the column's rule counts as a single cell.
         switch (rule.For(value))
         {
             case ColumnRule.Sum:

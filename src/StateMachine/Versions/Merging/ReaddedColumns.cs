@@ -5,20 +5,19 @@ namespace RaftCluster.StateMachine.Versions.Merging;
 /// value in it if the type fits, so a write first converts that value to the form of the new rule. All writers produce
 /// the same form, so it counts once.
 /// </summary>
+/// <remarks>
+/// For example, a column with the rule <c>newest</c> holds 5, and is re-added as a <c>sum</c>. Two writers each convert
+/// the 5 into the same base of a sum, and add 1. Their merge is 7, not 12.
+/// </remarks>
 internal static class ReaddedColumns
 {
     /// <summary>Whether a column is stored in the form of a rule.</summary>
-    public static bool HasFormOf(this MergedColumn column, ColumnRule rule) =>
-        rule
-        == column switch
-        {
-            MergedColumn.Sum => ColumnRule.Sum,
-            MergedColumn.Collection { IsMap: true } => ColumnRule.Map,
-            MergedColumn.Collection => ColumnRule.Set,
-            _ => ColumnRule.Newest,
-        };
+    public static bool HasFormOf(this MergedColumn column, ColumnRule rule) => rule == StoredRuleOf(column);
 
-    /// <summary>The latest write of a column that another writer had not seen; the default for none.</summary>
+    /// <summary>
+    /// The stamp of the latest write of a column that another writer had not seen; the default stamp for none. If
+    /// concurrent writers have stored the column in different forms, the form with the latest such write wins.
+    /// </summary>
     /// <param name="column">The column.</param>
     /// <param name="writerSeen">
     /// The version vector of the column's own writer. It filters out the parts of a sum that represent no write, such
@@ -27,6 +26,8 @@ internal static class ReaddedColumns
     /// <param name="other">The version vector of the other writer.</param>
     public static Stamp LatestUnseen(this MergedColumn column, VersionVector writerSeen, VersionVector other)
     {
+        // The stamps of the column's writes. A set or a map keeps them for each item. A sum has one part for each
+        // origin (the key), with the number of that origin's last write.
         var writes = column switch
         {
             MergedColumn.Latest latest => [latest.Stamp],
@@ -62,7 +63,7 @@ internal static class ReaddedColumns
             return SumParts.None.WithDefaultBase(json.Span);
         }
 
-        var items = new ItemIndex(MergedColumn.Collection.None(rule == ColumnRule.Map));
+        var items = new ItemIndex(MergedColumn.Collection.None(isMap: rule == ColumnRule.Map));
         using var value = JsonIdentity.Parse(json);
         foreach (var (identity, text, memberValue) in ItemIndex.ItemsOf(value.RootElement))
         {
@@ -71,4 +72,13 @@ internal static class ReaddedColumns
 
         return items.ToColumn();
     }
+
+    private static ColumnRule StoredRuleOf(MergedColumn column) =>
+        column switch
+        {
+            MergedColumn.Sum => ColumnRule.Sum,
+            MergedColumn.Collection { IsMap: true } => ColumnRule.Map,
+            MergedColumn.Collection => ColumnRule.Set,
+            _ => ColumnRule.Newest,
+        };
 }

@@ -41,6 +41,7 @@ public static class SumParts
     /// </summary>
     internal static ReadOnlyMemory<byte> Format(this Sum sum)
     {
+        // The total is decimal text, such as -12.50.
         var total = sum.Total();
         var decimals = DecimalsOf(total);
         var point = decimals == 0 ? total.Length : total.Length - decimals - 1;
@@ -66,6 +67,7 @@ public static class SumParts
     internal static Sum WithScaleOf(this Sum sum, ReadOnlySpan<byte> value, in Stamp stamp)
     {
         var scale = ScaleOf(value);
+        // Without a recorded scale, a sum shows the decimal places of its total. A scale is needed only to show fewer.
         var hasScaleAlready = sum.Scale() is { } known ? known == scale : DecimalsOf(sum.Total()) <= scale;
         return hasScaleAlready ? sum : sum.WithScale(scale, stamp);
     }
@@ -76,6 +78,7 @@ public static class SumParts
     /// <summary>Merges two sums, keeping the newest of each part.</summary>
     internal static Sum Join(Sum one, Sum other)
     {
+        // In a part, Number tells which state is newer, and Part is the amount as decimal text.
         var parts = one.Parts;
         foreach (var (origin, part) in other.Parts)
         {
@@ -125,6 +128,7 @@ public static class SumParts
             );
         }
 
+        // The base is not cancelled by another part, but overwritten with 0.
         return parts.ContainsKey(BaseOrigin) ? new Sum(parts).WithDefaultBase("0"u8) : new Sum(parts);
     }
 

@@ -22,7 +22,8 @@ internal abstract record MergeResult
 
 /// <summary>
 /// A three-way merge, as in Git: it applies a writer's change of a row, from the base that it saw, to the current row,
-/// column by column. It serves the uploads of devices that wrote offline.
+/// column by column. It serves the uploads of devices that wrote offline. Values are JSON text, and an empty one means
+/// that the row lacks the column.
 /// </summary>
 /// <remarks>
 /// For example, a device saw <c>{"x":1,"y":1}</c> and wrote <c>{"x":2,"y":1}</c>. If the current row is
@@ -169,6 +170,7 @@ internal sealed class ThreeWayMerge
             }
             else if (column.Rule == ColumnRule.Sum)
             {
+                // Additions never conflict, so a sum fails only by its size.
                 return new MergeResult.Unfit($"the sum '{name}' would have more than 1,000 digits");
             }
             else
@@ -195,12 +197,14 @@ internal sealed class ThreeWayMerge
 
         if (_isInsert)
         {
+            // The writer saw no row, which counts as null in every column.
             return _null;
         }
 
         // The base lacks the column, so it is unknown what the writer saw. The row may have today's default, or the
         // value for rows from before the column was added, which can differ. If it has today's default, assume that the
-        // writer saw that. Otherwise assume the earlier value.
+        // writer saw that. Otherwise assume the earlier value. Without one, a plain column was null, and a sum, a set
+        // or a map had its default.
         return !column.Default.IsEmpty && JsonMembers.AreSame(row[column.Name], column.Default)
             ? column.Default
             : FirstNonEmpty(column.Earlier, column.Rule == ColumnRule.Newest ? _null : column.Default);

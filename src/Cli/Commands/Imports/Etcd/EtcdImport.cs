@@ -37,7 +37,7 @@ internal sealed class EtcdImport
     private readonly HashSet<ByteString> _rejected = [];
     private readonly TimeProvider _time;
     private readonly TimeSpan _timeLimit;
-    private long _total;
+    private long _rowsInSource;
     private long _raisedRevision;
     private int _differences;
     private long _reportedAt;
@@ -152,7 +152,7 @@ internal sealed class EtcdImport
         var revision = (await _transfer.ReadSourceHeaderAsync(stop)).Revision;
         _transfer.StartAt(revision);
         _rejected.Clear();
-        _total = (await _transfer.CountSourceAsync(stop)).Count;
+        _rowsInSource = (await _transfer.CountSourceAsync(stop)).Count;
         await using var watch = new EtcdWatch(_source, revision + 1, _timeLimit, _time, stop);
         await _leases.CopyAsync(stop);
         await _transfer.CompareAsync(ShowCopying, stop);
@@ -167,10 +167,13 @@ internal sealed class EtcdImport
         var stopRequested = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         await using var interruption = _context.Cancellation.Register(stopRequested.SetResult);
         var isCounted = false;
+
+        // Both timestamps are 0 until their event has happened.
         var stopRequestedAt = 0L;
         var leasesCopiedAt = 0L;
         while (true)
         {
+            // Whether the import ends as soon as both are equal.
             var isLast = stopRequested.Task.IsCompleted || _plan.EndsWhenEqual;
             if (stopRequestedAt == 0 && stopRequested.Task.IsCompleted)
             {
@@ -184,6 +187,7 @@ internal sealed class EtcdImport
                 leasesCopiedAt = _time.GetTimestamp();
             }
 
+            // Replay until the watch has no more changes. Reached is then the etcd revision up to which all is copied.
             while (await _transfer.ReplayChangesAsync(watch, stop)) { }
 
             ThrowIfOutOfSync(startedAt, lostLeasesAtStart);
@@ -226,6 +230,8 @@ internal sealed class EtcdImport
             var state = _transfer.Reached >= revision ? "equal" : "behind";
             _progress.Show(_ => $"{state, -7} revision {revision:N0} of etcd, {_leases.Count:N0} leases");
             var pause = Task.Delay(_period, _time, stop);
+            // Wait for new changes, the end of the pause, or a request to stop. After that request its task is
+            // complete, and would make this loop spin, so the pause takes its place.
             _ = await Task.WhenAny(
                 watch.Responses.WaitToReadAsync(stop).AsTask(),
                 pause,
@@ -233,6 +239,7 @@ internal sealed class EtcdImport
             );
             if (watch.Responses.Completion.IsCompleted)
             {
+                // The watch has ended. This throws its failure.
                 await watch.Responses.Completion;
             }
         }
@@ -246,6 +253,8 @@ internal sealed class EtcdImport
             throw new ResyncRequiredException("a lease ended here that its client keeps alive in etcd");
         }
 
+        // A write with an unknown outcome may have been applied late, over a newer one. Compare again, but only once it
+        // can no longer be applied.
         if (_target.LastWriteInDoubtAt > startedAt && !_target.HasWriteInDoubt)
         {
             throw new ResyncRequiredException("the outcome of a write was unknown for a while");
@@ -297,10 +306,10 @@ internal sealed class EtcdImport
 
     private void ShowCopying(long rows)
     {
-        _progress.Show(seconds => $"{rows:N0} of {_total:N0} rows, {rows / seconds:N0}/s");
+        _progress.Show(seconds => $"{rows:N0} of {_rowsInSource:N0} rows, {rows / seconds:N0}/s");
         if (_context.Json && IsReportDue())
         {
-            WriteJson(new EtcdLine("copying", null, rows, _leases.Count, _total));
+            WriteJson(new EtcdLine("copying", Revision: null, rows, _leases.Count, _rowsInSource));
         }
     }
 
@@ -310,6 +319,7 @@ internal sealed class EtcdImport
         _wasEqual = true;
         if (_context.Json)
         {
+            // Always print the last line. Print the others only if they have news, and at most once a second.
             if (isLast || ((isFirst || _transfer.Reached != _reportedRevision) && IsReportDue()))
             {
                 _reportedRevision = _transfer.Reached;
@@ -317,7 +327,7 @@ internal sealed class EtcdImport
                     new EtcdLine(
                         "equal",
                         _transfer.Reached,
-                        null,
+                        Rows: null,
                         _leases.Count,
                         Refused: _rejected.Count > 0 ? _rejected.Count : null,
                         Ended: isLast ? true : null
@@ -328,6 +338,7 @@ internal sealed class EtcdImport
             return;
         }
 
+        // A person is told only twice: when both are first equal, and at the end.
         if (!isFirst && !isLast)
         {
             return;

@@ -80,7 +80,7 @@ internal sealed class EtcdLeases(EtcdNodes source, EtcdNodes target, TimeProvide
                 );
                 if (inEtcd.TTL < 0 || inEtcd.GrantedTTL <= 0)
                 {
-                    return; // It has ended, and its rows go in a moment.
+                    return; // The lease has ended in etcd, which is about to delete its rows.
                 }
 
                 try
@@ -99,7 +99,7 @@ internal sealed class EtcdLeases(EtcdNodes source, EtcdNodes target, TimeProvide
                     // An earlier import created it, or this one did and lost the response.
                 }
 
-                _mirrored[id] = new MirroredLease(TimeSpan.FromSeconds(inEtcd.GrantedTTL), 0);
+                _mirrored[id] = new MirroredLease(TimeSpan.FromSeconds(inEtcd.GrantedTTL), RenewedAt: 0);
             },
             stop
         );
@@ -144,10 +144,12 @@ internal sealed class EtcdLeases(EtcdNodes source, EtcdNodes target, TimeProvide
             (invoker, options) => new Lease.LeaseClient(invoker).LeaseKeepAlive(options),
             stop
         );
+        // Send while reading the responses, so that neither side blocks on a full buffer.
         var sending = SendAsync(stream.RequestStream, due, stop);
         while (await stream.ResponseStream.MoveNext(stop))
         {
             var response = stream.ResponseStream.Current;
+            // A response without a TTL means that the lease no longer exists in the target.
             if (response.TTL > 0)
             {
                 if (_mirrored.TryGetValue(response.ID, out var mirrored))

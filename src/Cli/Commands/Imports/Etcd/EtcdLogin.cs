@@ -33,6 +33,7 @@ internal sealed record EtcdLogin
     internal static EtcdLogin OfEnvironment(Terminal terminal)
     {
         string? Value(string name) => terminal.Environment($"ETCDCTL_{name}") is { Length: > 0 } value ? value : null;
+        // As in etcdctl, ETCDCTL_USER is "name" or "name:password".
         var user = Value("USER")?.Split(':', 2);
         return new EtcdLogin
         {
@@ -60,7 +61,7 @@ internal sealed record EtcdLogin
     {
         var handler = new SocketsHttpHandler
         {
-            // Proxies don't forward this protocol in clear text.
+            // gRPC without TLS does not get through an HTTP proxy.
             UseProxy = false,
             ConnectTimeout = TimeSpan.FromSeconds(2),
             EnableMultipleHttp2Connections = true,
@@ -83,7 +84,11 @@ internal sealed record EtcdLogin
         return handler;
     }
 
-    private static SslStreamCertificateContext? ReadCertificate(string? file, string? keyFile, string names)
+    /// <summary>
+    /// Reads a client certificate and its key from PEM files; null if no file is named. Without a key file, the key is
+    /// in the certificate's file. <paramref name="settingNames"/> is for the error message.
+    /// </summary>
+    private static SslStreamCertificateContext? ReadCertificate(string? file, string? keyFile, string settingNames)
     {
         if (file is null)
         {
@@ -100,7 +105,7 @@ internal sealed record EtcdLogin
         }
         catch (Exception wrong) when (wrong is CryptographicException or ArgumentException)
         {
-            throw new IOException($"{names} name no certificate with its key: {wrong.Message}", wrong);
+            throw new IOException($"{settingNames} name no certificate with its key: {wrong.Message}", wrong);
         }
     }
 }

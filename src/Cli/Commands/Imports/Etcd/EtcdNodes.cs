@@ -71,6 +71,7 @@ internal sealed class EtcdNodes(
             }
             catch (RpcException failed) when (!stop.IsCancellationRequested && IsTransient(failed))
             {
+                // Only "too many requests" proves that the write was not applied.
                 if (isWrite && failed.StatusCode is not StatusCode.ResourceExhausted)
                 {
                     Volatile.Write(ref _lastWriteInDoubtAt, terminal.Time.GetTimestamp());
@@ -97,6 +98,7 @@ internal sealed class EtcdNodes(
             }
             catch (RpcException rejected)
             {
+                // An import calls two clusters. Record which one it was, for NameOf.
                 rejected.Data[nameof(Name)] = name;
                 throw;
             }
@@ -108,7 +110,7 @@ internal sealed class EtcdNodes(
 
     /// <summary>Opens a stream.</summary>
     internal async Task<T> OpenAsync<T>(Func<CallInvoker, CallOptions, T> open, CancellationToken stop) =>
-        open(Invoker(Volatile.Read(ref _currentNode)), await OptionsAsync(null, stop));
+        open(Invoker(Volatile.Read(ref _currentNode)), await OptionsAsync(wait: null, stop));
 
     /// <summary>Whether a failure is transient, so that a retry may succeed.</summary>
     internal static bool IsTransient(RpcException failed) =>
@@ -144,6 +146,9 @@ internal sealed class EtcdNodes(
         }
     }
 
+    /// <summary>
+    /// Logs in if necessary, and builds the options of a call. A null <paramref name="wait"/> sets no deadline.
+    /// </summary>
     private async Task<CallOptions> OptionsAsync(TimeSpan? wait, CancellationToken stop)
     {
         if (login.User is { } user && _token is null)
@@ -155,6 +160,7 @@ internal sealed class EtcdNodes(
             ).Token;
         }
 
+        // With this header, a node without a leader rejects the call instead of holding it, so the next node is tried.
         var headers = new Metadata { { "hasleader", "true" } };
         if (_token is not null)
         {

@@ -8,7 +8,7 @@ namespace RaftCluster.Cli;
 /// <summary>The options of an import from a running etcd.</summary>
 internal sealed class EtcdOptions
 {
-    /// <summary>An election in etcd takes some seconds at worst.</summary>
+    /// <summary>The default timeout, which outlasts an election in etcd. That takes some seconds at worst.</summary>
     private static readonly TimeSpan _defaultTimeout = TimeSpan.FromSeconds(30);
 
     internal Option<string?> From { get; } =
@@ -40,6 +40,7 @@ internal sealed class EtcdOptions
     internal string? Validate(CommandResult result, Argument<string?> file, ReadOnlySpan<Option> ofFiles)
     {
         var hasFile = result.GetResult(file) is { Tokens.Count: > 0 };
+        // Implicit: false means that the option is on the command line. Without --from-etcd, a file is imported.
         if (result.GetResult(From) is not { Implicit: false } from)
         {
             if (!hasFile)
@@ -108,6 +109,7 @@ internal sealed class EtcdOptions
         return await new EtcdImport(context, client, source, target, plan, timeLimit).RunAsync();
     }
 
+    /// <summary>Parses a comma-separated list of addresses; null if it is empty, or one of them is invalid.</summary>
     private static ImmutableArray<Uri>? EndpointsOf(string text)
     {
         var endpoints = ImmutableArray.CreateBuilder<Uri>();

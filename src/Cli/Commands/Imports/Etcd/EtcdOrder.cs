@@ -11,6 +11,9 @@ namespace RaftCluster.Cli;
 /// <param name="upTo">The revision of etcd after which a watch brings the changes.</param>
 internal sealed class EtcdOrder(EtcdValues values, long upTo)
 {
+    /// <summary>The target revision of a step that the target does not have yet.</summary>
+    private const long NotInTarget = 0;
+
     private readonly List<Step> _steps = [];
 
     /// <summary>Plans the writes of one etcd row: its creation and, if it was changed later, its last change.</summary>
@@ -29,20 +32,27 @@ internal sealed class EtcdOrder(EtcdValues values, long upTo)
         var row = new Row(key, values.Store(sourceRow.Value), sourceRow.Lease);
         if (sourceRow.Version <= 1)
         {
+            // The row was never changed, so it is one step. The target has that step only if its row was never changed
+            // either.
             var existsUnchanged = isEqual && targetRow!.CreateRevision == targetRow.ModRevision;
-            _steps.Add(new Step(sourceRow.CreateRevision, 1, row, existsUnchanged ? targetRow!.CreateRevision : 0));
+            var createdInTarget = existsUnchanged ? targetRow!.CreateRevision : NotInTarget;
+            _steps.Add(new Step(sourceRow.CreateRevision, Version: 1, row, createdInTarget));
             return;
         }
 
-        _steps.Add(new Step(sourceRow.CreateRevision, 1, row, targetRow?.CreateRevision ?? 0));
+        _steps.Add(new Step(sourceRow.CreateRevision, Version: 1, row, targetRow?.CreateRevision ?? NotInTarget));
+
+        // A last change after upTo is left to the watch.
         if (sourceRow.ModRevision <= upTo)
         {
-            _steps.Add(new Step(sourceRow.ModRevision, sourceRow.Version, row, isEqual ? targetRow!.ModRevision : 0));
+            var changedInTarget = isEqual ? targetRow!.ModRevision : NotInTarget;
+            _steps.Add(new Step(sourceRow.ModRevision, sourceRow.Version, row, changedInTarget));
         }
     }
 
     /// <summary>
-    /// Returns the changes from the first revision that is missing or out of order in the target, and their number.
+    /// Returns the changes to write, and their number. Writes can only be appended to the target's order, so they are
+    /// all steps from the first etcd revision that is missing or out of order there.
     /// </summary>
     internal (IEnumerable<EtcdChange> Changes, int Count) Missing()
     {

@@ -17,8 +17,12 @@ internal sealed class EtcdTransfer(
     EtcdWriter writer
 )
 {
+    // One replay stops collecting changes at either of these limits.
     private const int MaxChanges = 10_000;
     private const long MaxBytes = 8 << 20;
+
+    /// <summary>The revision that means "now" in a request of etcd's API.</summary>
+    private const long NewestRevision = 0;
 
     private readonly EtcdPages _sourcePages = new(source);
     private readonly EtcdPages _targetPages = new(target);
@@ -42,22 +46,32 @@ internal sealed class EtcdTransfer(
     internal async Task CompareAsync(Action<long> reportProgress, CancellationToken stop)
     {
         KeptExtraRows = 0;
+        // Nothing is put until all rows are read. The order collects them, to write them in the sequence of their etcd
+        // revisions, on which etcd's locks and elections depend.
         using var values = new EtcdValues();
         var order = new EtcdOrder(values, Reached);
-        var isEmpty = (await _targetPages.CountAsync(plan.Target, 0, stop)).Count == 0;
+        var isTargetEmpty = (await _targetPages.CountAsync(plan.Target, NewestRevision, stop)).Count == 0;
         var rows = 0L;
         for (var left = (EtcdRange?)plan.Source; left is { } part; )
         {
             var page = await _sourcePages.ReadAsync(part, stop);
             left = EtcdPages.Remaining(part, page);
-            await ComparePageAsync(page, isEmpty ? null : plan.TargetOf(part, left), order, stop);
+            var targetRange = isTargetEmpty ? (EtcdRange?)null : plan.TargetOf(part, left);
+            await ComparePageAsync(page, targetRange, order, stop);
             rows += page.Kvs.Count;
             reportProgress(rows / 2);
         }
 
         var (changes, count) = order.Missing();
         var written = 0L;
-        await writer.WriteAsync(changes, more => reportProgress((rows + (rows * (written += more) / count)) / 2), stop);
+        await writer.WriteAsync(changes, ReportWritten, stop);
+
+        // Writing is the second half of the progress: from rows / 2 up to rows.
+        void ReportWritten(int more)
+        {
+            written += more;
+            reportProgress((rows + (rows * written / count)) / 2);
+        }
     }
 
     /// <summary>Replays the changes that the watch has buffered.</summary>
@@ -81,7 +95,8 @@ internal sealed class EtcdTransfer(
                 bytes += row.Value.Length;
             }
 
-            // A fragment holds only part of its last revision.
+            // etcd splits a long response into fragments. The last revision of a fragment may continue in the next one,
+            // so it does not count as reached yet.
             reached = response.Events[^1].Kv.ModRevision - (response.Fragment ? 1 : 0);
         }
 
@@ -98,7 +113,8 @@ internal sealed class EtcdTransfer(
     internal void StartAt(long revision) => Reached = revision;
 
     /// <summary>
-    /// Counts the rows on both sides. Where the target's count would be meaningless, returns etcd's for both.
+    /// Counts the rows in etcd (<c>There</c>) and in the target (<c>Here</c>). If extra rows are kept or some rows were
+    /// rejected, the counts need not match, so it returns etcd's count for both.
     /// </summary>
     /// <param name="rejected">How many rows could not be written.</param>
     /// <param name="stop">Cancels the call.</param>
@@ -112,7 +128,7 @@ internal sealed class EtcdTransfer(
                 inSource,
                 plan.Others == OtherRows.Keep || rejected > 0
                     ? inSource
-                    : (await _targetPages.CountAsync(plan.Target, 0, stop)).Count
+                    : (await _targetPages.CountAsync(plan.Target, NewestRevision, stop)).Count
             );
         }
         catch (RpcException compacted) when (compacted.StatusCode == StatusCode.OutOfRange)
@@ -123,7 +139,7 @@ internal sealed class EtcdTransfer(
 
     /// <summary>How many rows there are to copy.</summary>
     internal Task<RangeResponse> CountSourceAsync(CancellationToken stop) =>
-        _sourcePages.CountAsync(plan.Source, 0, stop);
+        _sourcePages.CountAsync(plan.Source, NewestRevision, stop);
 
     /// <summary>etcd's newest revision, and its cluster's id.</summary>
     internal Task<ResponseHeader> ReadSourceHeaderAsync(CancellationToken stop) =>
@@ -136,9 +152,15 @@ internal sealed class EtcdTransfer(
     private static ulong HashOf(ByteString key) => BitConverter.ToUInt64(SHA256.HashData(key.Span));
 
     /// <summary>
-    /// Adds a page of etcd's rows to the write plan, and deletes the target rows in its range that etcd lacks.
+    /// Adds a page of etcd's rows to <paramref name="order"/>, and deletes the target rows in its range that etcd
+    /// lacks. <paramref name="targetRange"/> is null if the target is empty, so that there is nothing to compare.
     /// </summary>
-    private async Task ComparePageAsync(RangeResponse page, EtcdRange? part, EtcdOrder order, CancellationToken stop)
+    private async Task ComparePageAsync(
+        RangeResponse page,
+        EtcdRange? targetRange,
+        EtcdOrder order,
+        CancellationToken stop
+    )
     {
         var rows = page.Kvs.ToDictionary(row => plan.KeyOf(row.Key));
         _copied.UnionWith(rows.Keys.Select(HashOf));
@@ -146,7 +168,7 @@ internal sealed class EtcdTransfer(
             page.Kvs.Where(static row => row.Lease > 0).Select(static row => row.Lease).Distinct(),
             stop
         );
-        for (var left = part; left is { } range; )
+        for (var left = targetRange; left is { } range; )
         {
             var found = await _targetPages.ReadAsync(range, stop);
             var deletes = new List<EtcdChange>();
@@ -158,7 +180,8 @@ internal sealed class EtcdTransfer(
                 }
                 else if (ShouldDelete(inTarget))
                 {
-                    deletes.Add(EtcdChange.Delete(0, inTarget.Key));
+                    // This delete is no change of etcd, so it has no etcd revision.
+                    deletes.Add(EtcdChange.Delete(revision: 0, inTarget.Key));
                 }
             }
 
@@ -166,12 +189,17 @@ internal sealed class EtcdTransfer(
             left = EtcdPages.Remaining(range, found);
         }
 
+        // The rows that remain were not found in the target.
         foreach (var (key, inSource) in rows)
         {
             order.Add(key, inSource, targetRow: null, isEqual: false);
         }
     }
 
+    /// <summary>
+    /// Whether the target's row is what the import would write. A row whose lease is not mirrored in the target is
+    /// written without one (0). Versions count only if the target's release can set them.
+    /// </summary>
     private bool IsEqual(KeyValue inSource, KeyValue inTarget) =>
         inSource.Value == inTarget.Value
         && (leases.Has(inSource.Lease) ? inSource.Lease : 0) == inTarget.Lease

@@ -8,7 +8,7 @@ namespace RaftCluster.Cli;
 /// role or token with other permissions is left unchanged, because it may belong to someone else.
 /// </summary>
 /// <param name="source">etcd.</param>
-/// <param name="target">The cluster.</param>
+/// <param name="target">The cluster, through its etcd API. Its tokens are the users there.</param>
 /// <param name="report">Prints a message for the user.</param>
 internal sealed class EtcdUsers(EtcdNodes source, EtcdNodes target, Action<string> report)
 {
@@ -25,20 +25,22 @@ internal sealed class EtcdUsers(EtcdNodes source, EtcdNodes target, Action<strin
             "Users and roles are",
             async () =>
             {
-                foreach (
-                    var role in (
-                        await CallAsync(source, (auth, options) => auth.RoleListAsync(new Nothing(), options), stop)
-                    ).Items
-                )
+                var roles = await CallAsync(
+                    source,
+                    (auth, options) => auth.RoleListAsync(new Nothing(), options),
+                    stop
+                );
+                foreach (var role in roles.Items)
                 {
                     await TryAsync($"The role '{RowText.Escaped(role)}' is", () => CopyRoleAsync(role, stop));
                 }
 
-                foreach (
-                    var user in (
-                        await CallAsync(source, (auth, options) => auth.UserListAsync(new Nothing(), options), stop)
-                    ).Items
-                )
+                var users = await CallAsync(
+                    source,
+                    (auth, options) => auth.UserListAsync(new Nothing(), options),
+                    stop
+                );
+                foreach (var user in users.Items)
                 {
                     await TryAsync($"The user '{RowText.Escaped(user)}' is", () => CopyUserAsync(user, stop));
                 }
@@ -53,6 +55,7 @@ internal sealed class EtcdUsers(EtcdNodes source, EtcdNodes target, Action<strin
 
     private async Task CopyRoleAsync(string role, CancellationToken stop)
     {
+        // The target has this role built in.
         if (role == Root)
         {
             return;
@@ -110,11 +113,10 @@ internal sealed class EtcdUsers(EtcdNodes source, EtcdNodes target, Action<strin
             return;
         }
 
-        foreach (
-            var role in inSource.Where(role =>
-                role == Root ? !inTarget.Contains("admin") || inSource.Contains("admin") : !inTarget.Contains(role)
-            )
-        )
+        // The target's "admin" shows that the user has "root", unless the user also has a role named "admin" in etcd.
+        var hasRoot = inTarget.Contains("admin") && !inSource.Contains("admin");
+        var missingRoles = inSource.Where(role => role == Root ? !hasRoot : !inTarget.Contains(role));
+        foreach (var role in missingRoles)
         {
             if (!_roles.Contains(role))
             {
@@ -129,6 +131,7 @@ internal sealed class EtcdUsers(EtcdNodes source, EtcdNodes target, Action<strin
         }
     }
 
+    /// <summary>Adds a role or a user to the target.</summary>
     /// <returns>False if it already existed.</returns>
     private async Task<bool> AddAsync(
         Func<Auth.AuthClient, CallOptions, AsyncUnaryCall<Nothing>> add,
@@ -146,6 +149,10 @@ internal sealed class EtcdUsers(EtcdNodes source, EtcdNodes target, Action<strin
         }
     }
 
+    /// <summary>
+    /// Runs a step, and reports a rejection instead of throwing it. The subject starts that message. An untrusted
+    /// certificate still throws, because it would fail every step.
+    /// </summary>
     private async Task TryAsync(string subject, Func<Task> copy)
     {
         try

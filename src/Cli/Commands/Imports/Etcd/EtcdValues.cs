@@ -2,7 +2,10 @@ using Google.Protobuf;
 
 namespace RaftCluster.Cli;
 
-/// <summary>Buffers values until they are written: in memory up to a limit, and then in a temporary file.</summary>
+/// <summary>
+/// Buffers the values of an import from etcd until they are written to the cluster: in memory up to a limit, and then
+/// in a temporary file.
+/// </summary>
 /// <param name="maxInMemory">How many bytes stay in memory.</param>
 internal sealed class EtcdValues(long maxInMemory = 64 << 20) : IDisposable
 {
@@ -17,13 +20,13 @@ internal sealed class EtcdValues(long maxInMemory = 64 << 20) : IDisposable
         if (_inMemory + value.Length <= maxInMemory)
         {
             _inMemory += value.Length;
-            return new StoredValue(value, 0, value.Length);
+            return new StoredValue(value, Offset: 0, value.Length);
         }
 
         _file ??= Open();
         RandomAccess.Write(_file.SafeFileHandle, value.Span, _inFile);
         _inFile += value.Length;
-        return new StoredValue(null, _inFile - value.Length, value.Length);
+        return new StoredValue(Value: null, _inFile - value.Length, value.Length);
     }
 
     /// <summary>Reads a value again.</summary>

@@ -17,14 +17,19 @@ internal sealed class EtcdWatch : IAsyncDisposable
     /// </summary>
     private const long MaxBufferedBytes = 64 << 20;
 
+    // The delay before a reconnect, and between checks of a full buffer.
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(100);
 
     private readonly EtcdNodes _nodes;
+
+    // How long the watch may fail without any response, before it ends with the error.
     private readonly TimeSpan _timeLimit;
     private readonly TimeProvider _time;
     private readonly CancellationTokenSource _stop;
     private readonly Channel<WatchResponse> _responses = Channel.CreateUnbounded<WatchResponse>();
     private readonly Task _reading;
+
+    // The revision from which to watch after a reconnect.
     private long _next;
     private long _bufferedBytes;
 
@@ -60,6 +65,7 @@ internal sealed class EtcdWatch : IAsyncDisposable
         _stop.Dispose();
     }
 
+    /// <summary>Buffers etcd's responses, and reconnects after transient failures, until the watch ends.</summary>
     private async Task ReadAsync(CancellationToken stop)
     {
         long? brokenSince = null;
@@ -79,6 +85,7 @@ internal sealed class EtcdWatch : IAsyncDisposable
                             Key = EtcdRange.First,
                             RangeEnd = EtcdRange.NoEnd,
                             StartRevision = _next,
+                            // Lets etcd split a large revision. Each response but its last then has Fragment set.
                             Fragment = true,
                         },
                     },
@@ -105,6 +112,7 @@ internal sealed class EtcdWatch : IAsyncDisposable
                         return;
                     }
 
+                    // Responses without events, such as the watch's confirmation, are skipped.
                     if (response.Events is [.., var last])
                     {
                         while (Volatile.Read(ref _bufferedBytes) > MaxBufferedBytes)
@@ -127,6 +135,7 @@ internal sealed class EtcdWatch : IAsyncDisposable
             }
             catch (RpcException failed) when (failed.StatusCode == StatusCode.Unauthenticated)
             {
+                // The login token is no longer accepted, so log in again with the next connection.
                 _nodes.ResetLogin();
             }
             catch (RpcException failed)
@@ -152,10 +161,10 @@ internal sealed class EtcdWatch : IAsyncDisposable
 /// <param name="End">The exclusive end, or <see cref="NoEnd"/>.</param>
 internal readonly record struct EtcdRange(ByteString Start, ByteString End)
 {
-    /// <summary>The first of all keys.</summary>
+    /// <summary>The first of all keys: a single zero byte, because etcd has no empty key.</summary>
     internal static readonly ByteString First = ByteString.CopyFrom(0);
 
-    /// <summary>Represents the end of the key space.</summary>
+    /// <summary>The end of the key space, which etcd also writes as a single zero byte.</summary>
     internal static readonly ByteString NoEnd = ByteString.CopyFrom(0);
 
     /// <summary>Returns the range of all keys with a prefix.</summary>

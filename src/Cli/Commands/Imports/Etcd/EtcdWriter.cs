@@ -18,9 +18,15 @@ internal sealed class EtcdWriter(
     Action<string> warn
 )
 {
+    // The limits of one request.
     private const int MaxChanges = 1024;
     private const int MaxChangesPerTransaction = 128;
     private const int MaxBytes = 1 << 20;
+
+    /// <summary>An allowance for the bytes that a change takes in a request besides its key and value.</summary>
+    private const int BytesPerChange = 48;
+
+    /// <summary>How often a batch is tried while one of its leases is missing in the target.</summary>
     private const int Tries = 5;
 
     /// <summary>False when the cluster has members of an earlier version, which can't set a row's version.</summary>
@@ -49,6 +55,8 @@ internal sealed class EtcdWriter(
         {
             while (batch.Count == MaxChanges || (batch.Count > 0 && bytes + LengthOf(change) > MaxBytes))
             {
+                // The batch is full. Cut it before the revision of this change, so that the revision stays together. If
+                // the batch has only that revision, or nothing of it, send all of it.
                 var cut = batch.FindIndex(earlier => earlier.Revision == change.Revision) is > 0 and var at
                     ? at
                     : batch.Count;
@@ -67,7 +75,7 @@ internal sealed class EtcdWriter(
         }
     }
 
-    private static int LengthOf(EtcdChange change) => change.Key.Length + change.Value.Length + 48;
+    private static int LengthOf(EtcdChange change) => change.Key.Length + change.Value.Length + BytesPerChange;
 
     /// <summary>Whether an error is specific to one row, so that the others can still be written.</summary>
     private static bool IsRowError(RpcException wrong) =>
@@ -121,6 +129,7 @@ internal sealed class EtcdWriter(
         }
     }
 
+    /// <summary>Writes changes with the target's own import call, which keeps the versions of the rows.</summary>
     /// <returns>How many of the changes are written.</returns>
     private async Task<int> ImportAsync(List<EtcdChange> batch, CancellationToken stop)
     {
@@ -180,6 +189,7 @@ internal sealed class EtcdWriter(
             }
         }
 
+        // They are two transactions, because etcd's API rejects a delete and a put of the same key in one.
         foreach (var request in new[] { deletes, puts }.Where(static request => request.Success.Count > 0))
         {
             _ = await target.CallAsync(
@@ -192,5 +202,6 @@ internal sealed class EtcdWriter(
         return changes.Count;
     }
 
+    /// <summary>The change's lease; 0, for none, if it has none or the target has no copy of that lease.</summary>
     private long LeaseOf(EtcdChange change) => leases.Has(change.Lease) ? change.Lease : 0;
 }

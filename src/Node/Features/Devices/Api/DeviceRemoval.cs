@@ -11,7 +11,12 @@ namespace RaftCluster.Node.Features.Devices;
 internal sealed class DeviceRemoval(string key)
     : PlainWrite(
         EntryCodec.EncodeTransaction(
-            new Transaction([], [], [new Operation.ForgetDevice(Encoding.ASCII.GetBytes(key))], [])
+            new Transaction(
+                Requires: [],
+                If: [],
+                Then: [new Operation.ForgetDevice(Encoding.ASCII.GetBytes(key))],
+                Else: []
+            )
         )
     )
 {
@@ -23,7 +28,7 @@ internal sealed class DeviceRemoval(string key)
             ? null
             : Problem.Malformed("device", $"device is the SHA-256 of its id, as {KeyLength} hexadecimal digits");
 
-    /// <inheritdoc/>
+    /// <summary>Turns the outcome of the applied transaction into the request's result.</summary>
     public override Result Conclude(RequestContext request, Outcome outcome) =>
         outcome switch
         {

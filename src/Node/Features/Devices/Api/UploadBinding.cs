@@ -41,6 +41,7 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
         (JsonValueKind.False, JsonTokenType.False),
     ];
 
+    // The time for generated defaults, and the cluster's state version, both fixed for the whole upload.
     private readonly DefaultsContext _defaults = request.CaptureMoment();
 
     // Every table that a row named; null for a missing one. The transaction requires that none of them has changed.
@@ -53,6 +54,7 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
     /// <summary>The transaction to propose.</summary>
     public Transaction Bind()
     {
+        // To bind a write is to validate its rows, and to convert them to the form that the log entry carries.
         var rejected = ImmutableArray.CreateBuilder<UploadRejection>();
         var writes = ImmutableArray.CreateBuilder<UploadedWrite>(input.Writes.Length);
         foreach (var write in input.Writes)
@@ -62,7 +64,7 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
             {
                 // The rows bound so far give the index of the row that failed. A rejected write keeps its position,
                 // without rows.
-                rejected.Add(new UploadRejection(writes.Count, bound.Count, kind, Shortened(detail), []));
+                rejected.Add(new UploadRejection(writes.Count, bound.Count, kind, Shortened(detail), Columns: []));
                 bound.Clear();
             }
 
@@ -77,17 +79,21 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
             [.. rejected]
         );
 
-        // A missing table must still be missing: this node may be behind, and a rejection is stored permanently.
+        // A missing table must still be missing, which the revision 0 requires: this node may be behind, and a
+        // rejection is stored permanently.
         var required = _lookedUpTables.Select(static table => new TableRequirement(
             table.Key,
             table.Value?.Revision ?? 0
         ));
-        return new Transaction([.. required], [], [upload], []);
+        return new Transaction([.. required], If: [], Then: [upload], Else: []);
     }
 
     private static string Shortened(string detail) =>
         detail.Length <= MaxDetailLength ? detail : string.Concat(detail.EnumerateRunes().Take(MaxDetailLength)) + "…";
 
+    /// <summary>
+    /// Checks what needs no definition: the table's name, the key, and the JSON kinds. Returns the error, or null.
+    /// </summary>
     private static string? CheckForm(UploadRowInput row) =>
         row switch
         {
@@ -132,15 +138,17 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
             }
         }
 
+        // Finally, limit the number of items in the row's sets and maps.
         return SharedLimits.CheckRow(definition, value, SharedLimits.MaxItems);
     }
 
     private static bool IsGenerated(Column column) => column.Default is ColumnDefault.Now or ColumnDefault.Uuid;
 
+    // Empty stands for null: the base of an insert, or the value of a delete.
     private static byte[] TextOf(JsonElement? json) => json is { } value ? JsonText.Of(value) : [];
 
-    // Adds the token's quota to the sender, unless the token is an administrator's or some member does not support
-    // quotas yet.
+    // The sender has the device's id and the upload's number; null for an upload without a device id. This adds the
+    // token's quota, unless there is no token, it is an administrator's, or some member does not support quotas yet.
     private UploadSender? SenderOf()
     {
         if (
@@ -161,6 +169,7 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
     // Validates the rows of one write and adds them to the list. Returns the first rejection, or null.
     private (RejectionKind, string)? BindWrite(UploadWriteInput write, List<UploadRow> bound)
     {
+        // The rows seen so far, to find duplicates. A single row needs no set.
         var named = write.Rows.Length > 1 ? new HashSet<(string, string)>() : null;
         foreach (var row in write.Rows)
         {
@@ -258,6 +267,8 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
         // The state machine does not parse definitions, so the column's type travels as a bit mask of the JSON kinds
         // that it accepts.
         var kinds = _tokenOfKind.Where(kind => column.Type.Accepts(kind.Token)).Sum(static kind => 1 << (int)kind.Kind);
+
+        // Empty means that the value is required, or generated.
         var byDefault = column.Default switch
         {
             ColumnDefault.Constant constant => constant.Json,

@@ -14,6 +14,9 @@ namespace RaftCluster.Node.Features.Devices;
 internal sealed record UploadRowInput(string Table, byte[] Key, JsonElement? Base, JsonElement? Value);
 
 /// <summary>Rows that change atomically, as a device sends them.</summary>
+/// <param name="Id">The device's id for the write.</param>
+/// <param name="Wins">Whether it also overwrites changes that the device has not seen.</param>
+/// <param name="Rows">Its rows.</param>
 internal sealed record UploadWriteInput(string Id, bool Wins, UploadRowInput[] Rows);
 
 /// <summary>The parsed body of an upload. It is valid only as long as the JSON that it was read from.</summary>
@@ -31,6 +34,7 @@ internal sealed record UploadInput(UploadSender? Sender, UploadWriteInput[] Writ
     /// <returns>The error; null if the body is well-formed.</returns>
     public static ValidationError? Read(JsonElement json, ReadOnlySpan<byte> body, out UploadInput input)
     {
+        // The reader continues after an error, and keeps the first one as its Fault. End rejects unknown members.
         var reader = new ObjectReader(json);
         var device = ReadId(reader, "device");
         var number = reader.Integer("number", 0, long.MaxValue - 1);
@@ -50,6 +54,7 @@ internal sealed record UploadInput(UploadSender? Sender, UploadWriteInput[] Writ
 
         // Only a hash is stored: a reader of $devices must not learn an id, because the id alone identifies a device.
         var key = Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(device ?? "")));
+        // The body's hash tells a retry of an upload from another upload with the same number.
         var sender = number is { } uploadNumber
             ? new UploadSender(Encoding.ASCII.GetBytes(key), uploadNumber, Hash128.Read(SHA256.HashData(body)))
             : null;

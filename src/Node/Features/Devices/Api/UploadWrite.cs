@@ -6,7 +6,7 @@ namespace RaftCluster.Node.Features.Devices;
 /// <summary>Merges the writes that a device made offline into the rows, in one revision.</summary>
 internal sealed class UploadWrite(UploadInput input) : Write
 {
-    /// <summary>The code of a rejection.</summary>
+    /// <summary>The error code that the response has for a rejected write of an upload.</summary>
     public static ProblemCode CodeOf(RejectionKind kind) =>
         kind switch
         {
@@ -25,14 +25,16 @@ internal sealed class UploadWrite(UploadInput input) : Write
     /// <remarks><see cref="UploadBinding"/> checks each row, because a forbidden one rejects only its write.</remarks>
     public override Problem? Authorize(RequestContext request, Caller caller) => caller.Require(Right.Write);
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Checks the writes against the tables and the caller's rights, and builds the upload's one transaction.
+    /// </summary>
     public override Plan Prepare(RequestContext request)
     {
         using var rows = request.Node.Store.Read();
         return Plan.Propose(EntryCodec.EncodeTransaction(new UploadBinding(request, input, rows).Bind()));
     }
 
-    /// <inheritdoc/>
+    /// <summary>Builds the response from the outcome of the applied transaction.</summary>
     public override Result Conclude(RequestContext request, Outcome outcome)
     {
         if (outcome is not Outcome.Transacted { Results: [OperationResult.Uploaded uploaded] })
@@ -40,6 +42,8 @@ internal sealed class UploadWrite(UploadInput input) : Write
             throw new InvariantException($"no answer for {outcome}");
         }
 
+        // A device that got no response sends the same upload again. Such a replay changes nothing, is not counted in
+        // the metrics, and gets the revision of the first attempt.
         request.IsReplayed |= uploaded.State == UploadState.Replayed;
         if (!request.IsReplayed)
         {
@@ -62,6 +66,7 @@ internal sealed class UploadWrite(UploadInput input) : Write
             "number"
         )
         {
+            // The number 0 means that the cluster has no upload of this device, so there is no hash.
             LastUpload = (last.Number, last.Number == 0 ? null : last.Hash.ToString()),
         };
 }

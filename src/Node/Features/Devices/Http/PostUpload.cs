@@ -29,6 +29,7 @@ internal static class PostUpload
             }
             else
             {
+                // Each row counts as one request toward the caller's rate limit, if it has one.
                 call.Account?.ChargeOperations(input.Writes.Sum(static write => write.Rows.Length));
                 await WritePath.RunAsync(call, new UploadWrite(input), request.Body);
             }
@@ -45,6 +46,8 @@ internal static class PostUpload
             json.WriteStartArray("refused");
             foreach (var rejection in upload.Rejections)
             {
+                // A rejection has the index of its write in the upload, and that of the first rejected row in the
+                // write.
                 var write = upload.Writes[rejection.Write];
                 json.WriteStartObject();
                 json.WriteString("id", write.Id);
@@ -70,7 +73,10 @@ internal static class PostUpload
         });
     }
 
-    /// <summary>Rejects the headers that make no sense for devices.</summary>
+    /// <summary>
+    /// Rejects the headers that make no sense for devices: <c>If-Match</c> or <c>If-None-Match</c>, and the durability
+    /// <c>leader</c>. Returns null if there is none.
+    /// </summary>
     public static Problem? RejectHeaders(RequestOptions options)
     {
         if (options.Condition is { } header)

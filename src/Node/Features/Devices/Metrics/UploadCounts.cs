@@ -13,7 +13,10 @@ internal sealed class UploadCounts : ICollector
     private long _applied;
     private long _outOfStep;
 
-    /// <summary>Counts the writes of an upload that was decided. Do not call it for a replay.</summary>
+    /// <summary>
+    /// Counts the writes of an upload that was decided. Do not call it for a retry that got the stored result, whose
+    /// writes were counted before.
+    /// </summary>
     public void Count(int writes, OperationResult.Uploaded upload)
     {
         if (upload.State == UploadState.OutOfStep)

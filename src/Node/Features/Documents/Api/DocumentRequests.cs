@@ -24,7 +24,10 @@ internal static class DocumentRequests
         Retryable = true,
     };
 
-    /// <summary>Checks a document's name.</summary>
+    /// <summary>
+    /// Checks a document's name, and returns the error or null. It must have no <c>#</c>, because the keys of its rows
+    /// are <c>name#id</c>.
+    /// </summary>
     /// <param name="table">Its table.</param>
     /// <param name="bytes">The name; null when an escape in it was malformed.</param>
     /// <param name="name">The document.</param>
@@ -39,7 +42,9 @@ internal static class DocumentRequests
         return Keys.Check("name", bytes, mayBeEmpty: false);
     }
 
-    /// <summary>Rejects a table that can't hold documents.</summary>
+    /// <summary>
+    /// Rejects a table that is absent (null) or can't hold documents. Returns null for a suitable one.
+    /// </summary>
     public static Problem? CheckTable(DocumentName name, Table? table)
     {
         var needed = table switch
@@ -70,10 +75,13 @@ internal static class DocumentRequests
         var memory = node.Budgets.EditorMessages.Open(request.BudgetOwner);
         if (node.Authenticator is not { } authenticator)
         {
+            // Authentication is off, so everyone may write.
             editor = new Editor(mayWrite: true, check: null, memory);
             return null;
         }
 
+        // A caller that may not write becomes a read-only editor. The callback repeats the check later, and returns why
+        // the connection must be closed, or null.
         var mayWrite = CheckAccess(Right.Write) is null;
         editor = new Editor(
             mayWrite,
@@ -85,6 +93,8 @@ internal static class DocumentRequests
         Problem? CheckAccess(Right right)
         {
             var caller = authenticator.Find(credentials);
+
+            // A caller's roles may let it read more rows than it may write. AsReader includes those.
             caller = right == Right.Read ? caller?.AsReader() : caller;
             return caller is null
                 ? Authenticator.NoLongerAuthorized
@@ -107,7 +117,7 @@ internal static class DocumentRequests
             if (leader.Id != node.Options.Node)
             {
                 // A request that was already forwarded is not forwarded again.
-                return request.Options.IsForwarded ? new(_noLeader) : new(null, leader);
+                return request.Options.IsForwarded ? new(_noLeader) : new(Rejection: null, leader);
             }
         }
         catch (OperationCanceledException)
@@ -115,17 +125,20 @@ internal static class DocumentRequests
             return new(_noLeader);
         }
 
+        // This node leads. Confirm that with a majority, and wait until all committed writes are applied.
         if (await node.Gate.ConfirmAsync(deadline.Token) != ReadGateResult.Open)
         {
             return new(_noLeader);
         }
 
+        // The term is 0 if this node has lost the leadership meanwhile.
         var term = node.Consensus.LedTerm;
         return term > 0 ? new(CheckTable(name, RequestRouter.Find(node, name.Table)), Term: term) : new(_noLeader);
     }
 
     /// <summary>
-    /// Translates an error into the close code of a WebSocket, which tells the client whether to reconnect.
+    /// Translates an error into the close code of a WebSocket, which tells the client whether to reconnect. A permanent
+    /// rejection has the code <c>Rejected</c> (4000) plus the error's HTTP status.
     /// </summary>
     public static CloseReason ClosingOf(Problem problem) =>
         new(

@@ -11,12 +11,14 @@ internal sealed class DocumentWrite(DocumentName name, RoomWrite write) : Change
 {
     private ReadOnlyMemory<byte>? _otherWitness;
 
+    /// <summary>The witness's key; empty if the document has no rows yet, so that the write has no condition.</summary>
     private ReadOnlyMemory<byte> Witness => _otherWitness ?? (write.Witness is { } id ? name.KeyOf(id) : []);
 
     /// <summary>Switches to another row as the witness, after a write failed because its witness was gone.</summary>
-    /// <returns>False when the document has no rows any more.</returns>
+    /// <returns>False when the document has no rows any more, or its first row is the marker of its removal.</returns>
     public bool TryOtherWitness(Outcome.Transacted failed)
     {
+        // The transaction's Else branch has read the document's first row.
         if (
             failed.Results is not [OperationResult.Ranged { Rows: [var row] }]
             || row.Key.Span.SequenceEqual(name.KeyOf(DocumentRow.RemovedId))
@@ -29,7 +31,9 @@ internal sealed class DocumentWrite(DocumentName name, RoomWrite write) : Change
         return true;
     }
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Builds the transaction. It requires the table's definition to be unchanged when it is applied.
+    /// </summary>
     public override Plan Prepare(RequestContext request)
     {
         var table = RequestRouter.Find(request.Node, name.Table);
@@ -49,14 +53,16 @@ internal sealed class DocumentWrite(DocumentName name, RoomWrite write) : Change
         var witness = Witness;
         if (witness.IsEmpty)
         {
-            return Propose(new Transaction([table!.Requirement!.Value], [], [.. operations], []));
+            return Propose(new Transaction([table!.Requirement!.Value], If: [], Then: [.. operations], Else: []));
         }
 
         // An edit must not bring back a removed document. Checking one row is cheaper than checking the range.
         var witnessExists = Condition.OnNumber(name.Table, witness, ConditionSubject.Exists, Comparison.Equal, 1);
         var keys = KeyRange.Prefix(name.Prefix());
         var findOther = new Operation.Range(name.Table, keys.Start, keys.End, Limit: 1, KeysOnly: true);
-        return Propose(new Transaction([table!.Requirement!.Value], [witnessExists], [.. operations], [findOther]));
+        return Propose(
+            new Transaction([table!.Requirement!.Value], If: [witnessExists], Then: [.. operations], Else: [findOther])
+        );
     }
 
     private static Plan Propose(Transaction transaction) => Plan.Propose(EntryCodec.EncodeTransaction(transaction));

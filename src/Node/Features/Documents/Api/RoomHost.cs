@@ -14,9 +14,13 @@ internal sealed partial class RoomHost(NodeServices node) : IRoomHost
 {
     private const int MaximumWarnedTables = 10_000;
 
+    // The set of tables for which the warning about dropped content was logged, so that it is logged once for each.
     private readonly ConcurrentDictionary<string, bool> _warnedTables = new(StringComparer.Ordinal);
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Why a document can't stay open; null when it can. This node must still lead in <paramref name="term"/>, in which
+    /// the room was opened, and the table must still be able to hold documents.
+    /// </summary>
     public CloseReason? Check(DocumentName name, long term)
     {
         if (node.Consensus.LedTerm != term)
@@ -29,14 +33,15 @@ internal sealed partial class RoomHost(NodeServices node) : IRoomHost
             : null;
     }
 
-    /// <inheritdoc/>
+    /// <summary>Proposes a write. Returns why it was not committed, or may not have been; null when it was.</summary>
     public async ValueTask<CloseReason?> WriteAsync(DocumentName name, RoomWrite write)
     {
         var request = new InternalRequest(node);
         var change = new DocumentWrite(name, write);
         using var deadline = Deadline.Start(node.Options.Wait, node.Time);
         var decision = await Proposals.DecideAsync(request, change, key: null, deadline);
-        // The write's witness, the row that proves that the document still exists, is gone. Retry with another row.
+        // A write requires that one of the document's rows, its witness, still exists, so that it can't bring a deleted
+        // document back. If that row is gone, retry with another one. If there is none, the document was deleted.
         while (decision.Proposal is Proposal.Done { Outcome: Outcome.Transacted { Succeeded: false } failed })
         {
             if (!change.TryOtherWitness(failed))
@@ -49,6 +54,7 @@ internal sealed partial class RoomHost(NodeServices node) : IRoomHost
 
         var problem = decision.Proposal switch
         {
+            // It was rejected before it was proposed.
             null => decision.Rejection,
             Proposal.Done done => Rejections.Of(done.Outcome, change, request.Options, caller: null),
             var other => Rejections.OfProposal(other, isRetryable: true),
@@ -58,6 +64,8 @@ internal sealed partial class RoomHost(NodeServices node) : IRoomHost
             WarnOfEffects(name, write);
         }
 
+        // Editors reconnect after Restart and Later. IsForSpace tells the room that a fold may help. A permanent
+        // rejection has the close code Rejected plus an HTTP status.
         return problem switch
         {
             null => null,
@@ -68,7 +76,7 @@ internal sealed partial class RoomHost(NodeServices node) : IRoomHost
         };
     }
 
-    /// <inheritdoc/>
+    /// <summary>Reports a failure of the store that has ended a room.</summary>
     public void Fail(StorageException failure)
     {
         LogFailure(node.Log, failure);

@@ -12,6 +12,7 @@ internal sealed class EditorSession(Call call, EditorSocket socket, OpenRoom roo
     /// <summary>A long message is sent in chunks, so that no connection holds a copy of all of it.</summary>
     private const int ChunkSize = 32 << 10;
 
+    /// <summary>A response from more bytes of rows than this needs the permit for long messages.</summary>
     private const int LongResponseBytes = 256 << 10;
 
     /// <summary>Runs until the editor is closed, or has left.</summary>
@@ -29,6 +30,7 @@ internal sealed class EditorSession(Call call, EditorSocket socket, OpenRoom roo
         }
         finally
         {
+            // The first reason counts, so this has an effect only after an unexpected exception.
             editor.Close(CloseReason.Failed);
             call.Api.Get<Rooms>().Leave(room, editor);
         }
@@ -46,6 +48,7 @@ internal sealed class EditorSession(Call call, EditorSocket socket, OpenRoom roo
                 var isClosed = () => editor.IsClosed;
                 while (!editor.IsClosed && await reader.ReadAsync(editor, longMessages) is { } message)
                 {
+                    // Wait until the caller's rate limits allow the message.
                     await EditorPacing.AdmitAsync(call, message is EditorMessage.SyncRequest, isClosed);
                     call.Account?.Charge(Limit.WriteBytes, reader.Length);
                     if (message is EditorMessage.Edit)
@@ -76,6 +79,7 @@ internal sealed class EditorSession(Call call, EditorSocket socket, OpenRoom roo
         }
         finally
         {
+            // Only an unexpected exception gets here with the editor still open.
             editor.Close(CloseReason.Failed);
         }
     }
@@ -86,6 +90,7 @@ internal sealed class EditorSession(Call call, EditorSocket socket, OpenRoom roo
         {
             while (editor.TryTake(out var next))
             {
+                // An item is either an encoded message, or a sync response that has yet to be built.
                 await (next.Message is { } message ? SendAsync(message) : SendAsync(next.Sync!));
             }
         }
@@ -114,8 +119,9 @@ internal sealed class EditorSession(Call call, EditorSocket socket, OpenRoom roo
     /// <returns>An empty array if the editor had to be closed.</returns>
     private byte[] Build(SyncResponse response, Reservation memory)
     {
-        // A new editor needs the whole content of the rows, which is stored as base64. So its size is known before they
-        // are read.
+        // A new editor, which knows nothing, needs the whole content of the rows. That is stored as base64, four
+        // characters for three bytes, so its memory can be reserved before the rows are read. OrAlone also admits a
+        // message beyond the budget if no other large one is in it, because it can't be split.
         var expected = response.Known.Ranges.IsEmpty ? response.RowBytes / 4 * 3 : 0;
         if (!memory.TryResize(expected, Admission.OrAlone))
         {
@@ -123,6 +129,7 @@ internal sealed class EditorSession(Call call, EditorSocket socket, OpenRoom roo
             return [];
         }
 
+        // Null means that compaction has dropped one of the rows since the editor requested them.
         if (response.ToMessage(row => room.Read(row, response.Revision)) is not { } message)
         {
             editor.Close(CloseReason.Compacted);

@@ -23,11 +23,16 @@ internal sealed class EditorSocket : IDisposable
     /// </summary>
     public const string Bearer = "bearer.";
 
+    /// <summary>The longest reason that fits into a WebSocket close frame (RFC 6455).</summary>
     private const int MaxReasonBytes = 123;
 
     private static readonly TimeSpan _closeTimeout = TimeSpan.FromSeconds(5);
+
+    // For a request that got no slot in the budget of open requests, and so must not stay open for long.
     private static readonly TimeSpan _closeTimeoutOverBudget = TimeSpan.FromMilliseconds(100);
 
+    // ASP.NET Core's middleware, which makes HttpContext.WebSockets work for a request. It is called by hand, with an
+    // empty next step, so it completes at once.
     private static readonly WebSocketMiddleware _handshakes = new(
         static _ => Task.CompletedTask,
         Options.Create(
@@ -41,6 +46,8 @@ internal sealed class EditorSocket : IDisposable
     );
 
     private readonly Call _call;
+
+    // The last send that did not complete at once. The close frame must wait for it.
     private Task _sending = Task.CompletedTask;
 
     private EditorSocket(Call call, WebSocket socket)
@@ -77,6 +84,7 @@ internal sealed class EditorSocket : IDisposable
 
     public static async Task<EditorSocket> AcceptAsync(Call call)
     {
+        // On HTTP/2, all that the editor sends counts as the request's body, so that must have no limit.
         if (call.Http.Features.Get<IHttpMaxRequestBodySizeFeature>() is { IsReadOnly: false } body)
         {
             body.MaxRequestBodySize = null;
@@ -146,6 +154,8 @@ internal sealed class EditorSocket : IDisposable
     {
         try
         {
+            // Finish the last send, send the close frame, and wait for the editor's. Stall is how long a connection may
+            // accept no data.
             var stall = _call.Api.Feeds.Limits.Stall;
             if (
                 await CompletesWithinAsync(_sending, stall)
@@ -169,6 +179,7 @@ internal sealed class EditorSocket : IDisposable
     /// <summary>Sends the frame that closes a socket.</summary>
     public static Task SendCloseAsync(WebSocket socket, CloseReason closing)
     {
+        // Count how many of the reason's characters fit into the frame. The encoded bytes are not used.
         _ = Utf8.FromUtf16(closing.Reason, stackalloc byte[MaxReasonBytes], out var fits, out _);
         return socket.CloseOutputAsync(
             (WebSocketCloseStatus)closing.Code,

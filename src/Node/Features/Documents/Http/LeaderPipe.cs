@@ -51,6 +51,9 @@ internal sealed class LeaderPipe(Call call, EditorSocket editor, WebSocket toLea
         }
     }
 
+    /// <summary>
+    /// Relays the leader's messages until that ends, and returns the reason with which to close the editor.
+    /// </summary>
     private async Task<CloseReason> RelayToEditorAsync()
     {
         try
@@ -66,6 +69,7 @@ internal sealed class LeaderPipe(Call call, EditorSocket editor, WebSocket toLea
 
                 if (!await editor.SendAsync(buffer[..chunk.Count], chunk.EndOfMessage))
                 {
+                    // The editor has read nothing for too long.
                     return CloseReason.Slow;
                 }
             }
@@ -90,6 +94,8 @@ internal sealed class LeaderPipe(Call call, EditorSocket editor, WebSocket toLea
             {
                 if (beginsMessage)
                 {
+                    // Step 1 of Yjs's sync protocol requests the document, so it counts as a read. AdmitAsync waits
+                    // until the editor's rate limits allow the message.
                     var asksForState = buffer.Span[..chunk.Count] is [Messages.Sync, Messages.Step1, ..];
                     await EditorPacing.AdmitAsync(call, asksForState, isClosed);
                 }
@@ -118,6 +124,7 @@ internal sealed class LeaderPipe(Call call, EditorSocket editor, WebSocket toLea
             // The loop in the other direction notices that too.
         }
 
+        // Discard what the editor still sends, so that it gets to read the close code.
         await EditorSocket.DrainAsync(editor.Socket);
     }
 }

@@ -38,7 +38,7 @@ internal sealed class MessageReader(WebSocket socket, Call call) : IDisposable
         while (true)
         {
             var chunk = await ReceiveAsync(buffer.AsMemory(length));
-            // The protocol has only binary messages. Anything but text is the frame that closes the connection.
+            // The protocol has only binary messages. Text is an error, and the third type closes the connection.
             if (chunk.MessageType != WebSocketMessageType.Binary)
             {
                 return chunk.MessageType == WebSocketMessageType.Text
@@ -48,14 +48,15 @@ internal sealed class MessageReader(WebSocket socket, Call call) : IDisposable
 
             length += chunk.Count;
             Length = length;
-            // The room may have requested the editor's complete state, which arrives as sync step 2 and may be longer
-            // than an update.
+
+            // RowsToFold is set while the room waits for the editor's complete state. That arrives as Yjs's sync step
+            // 2, which the first two bytes identify, and may be longer than an update.
             var isState = editor.RowsToFold > 0 && buffer is [Messages.Sync, Messages.Step2, ..];
             var maxLength = DocumentLimits.MessageHeader + (isState ? DocumentLimits.State : DocumentLimits.Update);
             var needsLargerBuffer = !chunk.EndOfMessage && length == buffer.Length && length <= maxLength;
             var lacksMemory = needsLargerBuffer && !TryGrow(ref buffer, maxLength);
 
-            // The state is optional unless it must replace an update of this editor that did not fit.
+            // The state is optional unless it must replace an update of this editor that did not fit into the document.
             var isOptionalState = isState && editor.OverflowReason is null;
             if (lacksMemory && !isOptionalState)
             {
@@ -88,6 +89,7 @@ internal sealed class MessageReader(WebSocket socket, Call call) : IDisposable
             return EditorMessage.Read(buffer.AsSpan(0, length));
         }
 
+        // ForceYielding leaves the socket's thread even if the permit is free.
         await longMessages.WaitAsync().ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
         try
         {
@@ -117,6 +119,8 @@ internal sealed class MessageReader(WebSocket socket, Call call) : IDisposable
     {
         // One byte beyond the maximum shows that a message is too long.
         var length = Math.Min(4 * buffer.Length, maxLength + 1);
+
+        // A message can't be split, so OrAlone lets it exceed the budget if it is the only large one.
         if (!_memory.TryResize(length, Admission.OrAlone))
         {
             return false;
@@ -126,6 +130,7 @@ internal sealed class MessageReader(WebSocket socket, Call call) : IDisposable
         return true;
     }
 
+    /// <summary>Reads and discards the rest of a message, up to <see cref="MaxSkippedBytes"/>.</summary>
     /// <returns>Whether the message has ended.</returns>
     private async ValueTask<bool> SkipAsync(byte[] buffer)
     {

@@ -15,10 +15,17 @@ internal static class OpenDocument
     {
         var path = call.Target.Path;
         var end = path.IndexOf('/', Root.Length);
-        call.SetPathParts(end < 0 ? path[Root.Length..] : path[Root.Length..end], end < 0 ? path.Length : end + 1);
+        var hasName = end >= 0;
+        call.SetPathParts(
+            table: hasName ? path[Root.Length..end] : path[Root.Length..],
+            keyStart: hasName ? end + 1 : path.Length
+        );
     }
 
-    /// <summary>Handles the request.</summary>
+    /// <summary>
+    /// Serves the editor until its socket closes. A document's room is always on the leader, so any other node relays
+    /// the socket there.
+    /// </summary>
     public static async ValueTask RespondAsync(Call call)
     {
         var credentials = HttpCredentials.Of(call.Request, call.Api.Options.Security);
@@ -41,11 +48,15 @@ internal static class OpenDocument
         }
         finally
         {
+            // Release the slot that Read has acquired.
             call.Api.Feeds.Leave();
         }
     }
 
-    /// <summary>Validates the request, and acquires a slot among the feed's readers for it.</summary>
+    /// <summary>
+    /// Validates and authorizes the request, and then acquires a slot for it, because editors count toward the node's
+    /// limit on change feed readers. Returns the error, or null if the slot was acquired.
+    /// </summary>
     private static Problem? Read(Call call, Credentials credentials, out DocumentName name, out Editor editor)
     {
         name = null!;

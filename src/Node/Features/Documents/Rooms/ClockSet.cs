@@ -32,6 +32,7 @@ internal sealed class ClockSet
 
     public static ClockSet Union(IEnumerable<ClockSet> sets) => new([.. sets.SelectMany(static set => set._ranges)]);
 
+    /// <summary>Whether this set has every clock of another.</summary>
     public bool Covers(ClockSet other)
     {
         foreach (var range in other.Ranges)
@@ -50,6 +51,7 @@ internal sealed class ClockSet
     public ClockRange? FirstMissing(ClockRange range)
     {
         var at = LastUpTo(range);
+        // Skip the clocks that the preceding range has, and then stop where the following range starts.
         if (at >= 0 && _ranges[at].Client == range.Client)
         {
             range = range with { Start = Math.Max(range.Start, _ranges[at].End) };
@@ -78,6 +80,7 @@ internal sealed class ClockSet
         }
     }
 
+    /// <summary>Whether a range overlaps or touches one that starts no earlier, so that the two are one.</summary>
     private static bool Reaches(ClockRange first, ClockRange next) =>
         first.Client == next.Client && first.End >= next.Start;
 
@@ -99,6 +102,7 @@ internal sealed class ClockSet
             _ranges.Insert(++at, range);
         }
 
+        // The range may now reach the following ones, which it absorbs.
         var end = at + 1;
         for (; end < _ranges.Count && Reaches(_ranges[at], _ranges[end]); end++)
         {
@@ -112,9 +116,11 @@ internal sealed class ClockSet
     private int LastUpTo(ClockRange range)
     {
         var at = _ranges.BinarySearch(range, _order);
+        // Without an exact match, ~at is the index of the first range that starts later.
         return at >= 0 ? at : ~at - 1;
     }
 
+    /// <summary>Sorts the ranges, and joins those that overlap or touch.</summary>
     private void Normalize()
     {
         _ranges.Sort(_order);

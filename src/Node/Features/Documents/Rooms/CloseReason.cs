@@ -5,15 +5,16 @@ namespace RaftCluster.Node.Features.Documents;
 /// <param name="Reason">The reason, as text.</param>
 internal sealed record CloseReason(int Code, string Reason)
 {
-    /// <summary>The editor should reconnect, and send what is missing.</summary>
+    /// <summary>The standard code "service restart". The editor should reconnect, and send what is missing.</summary>
     public const int Restart = 1012;
 
-    /// <summary>A temporary problem.</summary>
+    /// <summary>The standard code "try again later", for a temporary problem.</summary>
     public const int Later = 1013;
 
     /// <summary>A permanent rejection has this code plus its HTTP status.</summary>
     public const int Rejected = 4000;
 
+    /// <summary>A normal close (code 1000): the editor has left.</summary>
     public static CloseReason Left { get; } = new(1000, "");
 
     public static CloseReason Failed { get; } = new(1011, "the node failed; its log says more");
@@ -45,13 +46,20 @@ internal sealed record CloseReason(int Code, string Reason)
     public static CloseReason Full { get; } =
         TooLarge($"beyond {DocumentLimits.Rows >> 20} MiB of rows a document takes only removals");
 
+    /// <summary>The document's outlines, which the leader keeps in memory, have too many ranges.</summary>
     public static CloseReason Fragmented { get; } =
         TooLarge($"a document's rows have at most {DocumentLimits.Ranges / 1_000_000} million ranges of clocks");
 
+    /// <summary>
+    /// A save check is a message that the node echoes once the earlier updates are committed. Sync step 1 is the
+    /// message with which Yjs starts to synchronize.
+    /// </summary>
     public static CloseReason TooManySaveChecks { get; } =
         TooLarge("too many save checks (message 102) wait for the response to sync step 1");
 
-    /// <summary>Whether the rows take too much space, so that a fold may help.</summary>
+    /// <summary>
+    /// Whether a write was rejected for exceeding a table's quota, so that a fold of the rows may help.
+    /// </summary>
     public bool IsForSpace { get; init; }
 
     private static CloseReason TooLarge(string reason) => new(Rejected + 413, reason);

@@ -6,13 +6,15 @@ namespace RaftCluster.Node.Features.Documents;
 /// </summary>
 internal static class DocumentLimits
 {
-    /// <summary>The bytes of a document's name.</summary>
+    /// <summary>The maximum bytes of a document's name.</summary>
     public const int Name = 700;
 
-    /// <summary>The bytes of an update, and of each row's part of a folded state.</summary>
+    /// <summary>The maximum bytes of an update, and of each row's part of a folded state.</summary>
     public const int Update = 3 << 20;
 
-    /// <summary>The bytes of an editor's whole state. No document whose rows are within their limit has more.</summary>
+    /// <summary>
+    /// The maximum bytes of an editor's complete state. A document whose rows are within their limit has no longer one.
+    /// </summary>
     public const int State = (int)Rows;
 
     /// <summary>The bytes that precede an update or a state in its message.</summary>
@@ -24,10 +26,13 @@ internal static class DocumentLimits
     /// <summary>Beyond these bytes of rows, it accepts only folds.</summary>
     public const long RowsWithRemovals = 2 * Rows;
 
-    /// <summary>The ranges of clocks in a document's rows. Each takes two bytes there, and 48 in memory.</summary>
+    /// <summary>
+    /// The maximum number of clock ranges (runs of consecutive changes by one Yjs client) in a document's rows. A range
+    /// can take as little as two bytes in a row, and 48 in memory, so the limit on bytes is not enough.
+    /// </summary>
     public const int Ranges = 2_000_000;
 
-    /// <summary>The bytes of one editor's presence.</summary>
+    /// <summary>The maximum bytes of one editor's presence, such as its name and cursor.</summary>
     public const int Presence = 16 << 10;
 
     /// <summary>
@@ -41,7 +46,9 @@ internal static class DocumentLimits
     /// <summary>Beyond these bytes that wait to be sent, the node closes an editor.</summary>
     public const int Unsent = 8 << 20;
 
-    /// <summary>The bytes of memory for a range of clocks: in its row's outline, and in the union.</summary>
+    /// <summary>
+    /// The bytes of memory for a clock range, which is stored in its row's outline and in the union of all outlines.
+    /// </summary>
     public const int CostOfRange = 48;
 
     /// <summary>The bytes of memory for a row's outline besides its ranges.</summary>

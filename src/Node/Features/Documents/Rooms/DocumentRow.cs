@@ -14,7 +14,7 @@ internal sealed record DocumentName(string Table, string Name)
 {
     public byte[] Prefix() => Encoding.UTF8.GetBytes($"{Name}#");
 
-    /// <summary>The key of a row, by what follows the prefix.</summary>
+    /// <summary>The key of the document's row with this id. A row's id is what follows the <c>#</c>.</summary>
     public byte[] KeyOf(string id) => Encoding.UTF8.GetBytes($"{Name}#{id}");
 }
 
@@ -32,10 +32,10 @@ internal static class DocumentRow
     /// </summary>
     public const char FoldMark = '~';
 
-    /// <summary>The end of a new key. It is random, so sites never write the same row.</summary>
+    /// <summary>The id of a new row. It is random, so sites never write the same row.</summary>
     public static string NewId() => Base64Url.EncodeToString(RandomNumberGenerator.GetBytes(12));
 
-    /// <summary>About how many bytes an update takes in a row.</summary>
+    /// <summary>About how many bytes an update takes in a row: its base64, plus 16 for the JSON around it.</summary>
     public static int SizeOf(DocumentUpdate update) => Base64.GetMaxEncodedToUtf8Length(update.Bytes.Length) + 16;
 
     public static byte[] Write(IEnumerable<DocumentUpdate> updates) =>

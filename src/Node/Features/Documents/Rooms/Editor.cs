@@ -9,23 +9,36 @@ namespace RaftCluster.Node.Features.Documents;
 /// <param name="Shared">The memory of a message that several editors get; null if each editor counts it.</param>
 internal readonly record struct Outgoing(byte[]? Message, SyncResponse? Sync = null, SharedMessage? Shared = null)
 {
+    /// <summary>Its bytes plus a fixed overhead. It counts toward the limit on what may wait for one editor.</summary>
     public long Cost => DocumentLimits.CostOfMessage + (Message?.Length ?? Sync!.Cost);
 
+    /// <summary>
+    /// What is charged to this editor. The bytes of a shared message are charged to the room instead.
+    /// </summary>
     public long OwnMemory => Shared is null ? Cost : DocumentLimits.CostOfMessage;
 }
 
 /// <summary>
 /// One WebSocket connection to a document's room, with its queue of outgoing messages. The properties with setters
-/// belong to the room, and are guarded by its lock. Message 102 is a save check: the room echoes it once all that the
-/// editor sent before is stored.
+/// belong to the room, and are guarded by its lock.
 /// </summary>
+/// <remarks>
+/// In Yjs's protocol, each side first sends "sync step 1", which says what it has, and the other responds with what it
+/// lacks. A save check is a message that the room echoes once all that the editor sent before is stored.
+/// </remarks>
 /// <param name="mayWrite">Whether its updates are accepted.</param>
 /// <param name="check">Returns why it is no longer authorized, or null.</param>
 /// <param name="memory">Counts what waits to be sent to it; null for no budget.</param>
 internal sealed class Editor(bool mayWrite, Func<CloseReason?>? check = null, Reservation? memory = null)
 {
-    /// <summary>Memory is reserved in whole steps, so an editor that keeps up never takes the budget's lock.</summary>
+    /// <summary>
+    /// Memory is reserved in steps of this many bytes, rounded down. So an editor that keeps up reserves nothing, and
+    /// never takes the budget's lock.
+    /// </summary>
     private const int Step = 4 << 10;
+
+    /// <summary>The bytes that are counted for each deferred save check in addition to its length.</summary>
+    private const int SaveCheckOverhead = 16;
 
     private readonly Lock _lock = new();
     private readonly Channel<Outgoing> _outbox = Channel.CreateUnbounded<Outgoing>(new() { SingleReader = true });
@@ -35,10 +48,20 @@ internal sealed class Editor(bool mayWrite, Func<CloseReason?>? check = null, Re
 
     /// <summary>The save checks that wait for its first response, or for its complete state.</summary>
     private List<byte[]> _deferredSaveChecks = [];
+
+    /// <summary>The item that was taken last. Its memory stays charged until the next is taken.</summary>
     private Outgoing? _sending;
+
+    /// <summary>The bytes that are charged to this editor, for the queue and the item being sent.</summary>
     private long _memory;
+
+    /// <summary>Not null while too many of its bytes wait to be stored.</summary>
     private TaskCompletionSource? _readyForMore;
+
+    /// <summary>The bytes that wait in the queue, shared messages included.</summary>
     private long _unsent;
+
+    /// <summary>The bytes that it has sent, and that the room has not stored yet.</summary>
     private long _unstored;
 
     public bool MayWrite => mayWrite;
@@ -85,8 +108,10 @@ internal sealed class Editor(bool mayWrite, Func<CloseReason?>? check = null, Re
     /// </summary>
     public bool IsUnfitToFold { get; set; }
 
+    /// <summary>The bytes of presence (such as cursor positions) that it has announced.</summary>
     public int PresenceSize { get; set; }
 
+    /// <summary>For how many Yjs clients it has announced presence.</summary>
     public int PresentClients { get; set; }
 
     /// <summary>Closes it if its token is no longer valid.</summary>
@@ -100,6 +125,9 @@ internal sealed class Editor(bool mayWrite, Func<CloseReason?>? check = null, Re
 
     public void Send(byte[] message) => Send(new Outgoing(message));
 
+    /// <summary>
+    /// Queues an item. It closes the editor instead if that is too far behind, or the node has no memory for the item.
+    /// </summary>
     public void Send(Outgoing outgoing)
     {
         lock (_lock)
@@ -129,7 +157,8 @@ internal sealed class Editor(bool mayWrite, Func<CloseReason?>? check = null, Re
     /// <summary>Defers a save check that can't be confirmed yet.</summary>
     public void DeferSaveCheck(byte[] saveCheck)
     {
-        if (_deferredSaveChecks.Sum(static deferred => deferred.Length + 16) > DocumentLimits.Unstored)
+        var deferredBytes = _deferredSaveChecks.Sum(static deferred => deferred.Length + SaveCheckOverhead);
+        if (deferredBytes > DocumentLimits.Unstored)
         {
             Close(CloseReason.TooManySaveChecks);
         }

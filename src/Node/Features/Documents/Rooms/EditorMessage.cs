@@ -8,7 +8,10 @@ internal abstract record EditorMessage
 {
     private EditorMessage() { }
 
-    /// <summary>Parses a complete message.</summary>
+    /// <summary>
+    /// Parses a complete message, whose first number is its type. One that is unknown, malformed or has bytes left over
+    /// becomes <see cref="Rejected"/>, and the private readers return null for it.
+    /// </summary>
     public static EditorMessage Read(ReadOnlySpan<byte> message)
     {
         var reader = new WireReader(message);
@@ -45,6 +48,9 @@ internal abstract record EditorMessage
             _ => null,
         };
 
+    /// <summary>
+    /// Reads a state vector: for each Yjs client, the clock below which the editor has all its changes.
+    /// </summary>
     private static SyncRequest? ReadVector(ReadOnlySpan<byte> body)
     {
         var reader = new WireReader(body);
@@ -55,7 +61,7 @@ internal abstract record EditorMessage
             var clock = reader.Number();
             if (clock > 0)
             {
-                ranges.Add(new ClockRange(client, 0, clock));
+                ranges.Add(new ClockRange(client, Start: 0, End: clock));
             }
         }
 
@@ -68,9 +74,11 @@ internal abstract record EditorMessage
         var states = new List<PresenceState>(1);
         for (var left = reader.Number(); left > 0 && !reader.IsDamaged; left--)
         {
-            // Another editor can push a client's clock beyond 53 bits, which is no fault of that client.
             var client = reader.Number();
-            var clock = reader.Number(long.MaxValue);
+            // Numbers are normally limited to JavaScript's 53 bits. Another editor can push a client's clock beyond
+            // that, and the client must not be disconnected for it.
+            var clock = reader.Number(maximum: long.MaxValue);
+            // The state null means that the client has left.
             var json = reader.Json().Trim(" \t\r\n"u8);
             states.Add(new PresenceState(client, clock, json.SequenceEqual("null"u8) ? null : json.ToArray()));
         }
@@ -96,7 +104,10 @@ internal abstract record EditorMessage
     /// <summary>A request for the presence of all editors.</summary>
     public sealed record PresenceQuery : EditorMessage;
 
-    /// <summary>A save check (message 102), with all its bytes, because it is echoed back.</summary>
+    /// <summary>
+    /// An editor's query whether its changes are stored (message 102). It keeps all its bytes, because the response is
+    /// the same message.
+    /// </summary>
     public sealed record SaveCheck(byte[] Message) : EditorMessage;
 
     /// <summary>A message that ends the connection.</summary>

@@ -21,9 +21,10 @@ internal static class FoldPlan
     /// <returns>No steps if the state brings no benefit, or would take the document beyond its limits.</returns>
     public static List<RoomWrite> Of(StoredRows rows, Editor author, DocumentUpdate state)
     {
+        // An outline lists what an update inserts and removes. rows.Union is the outline of all rows together.
         var covered = rows.CoveredBy(state.Outline);
-        // The state must be stored if it has content that no row has, or replaces an update that did not fit.
-        // Otherwise it is worth storing only if it replaces several rows.
+        // The state must be stored if it has content that no row has, or if an update of its author did not fit
+        // into the document (OverflowReason). Otherwise it is worth storing only if it replaces several rows.
         var isNeeded = author.OverflowReason is not null || !rows.Union.Covers(state.Outline);
         var bringsBenefit = isNeeded || covered.Count >= 2;
         if (!bringsBenefit || ExceedsLimits(rows, state, covered))
@@ -39,15 +40,19 @@ internal static class FoldPlan
 
         var steps = new List<RoomWrite>();
         var written = UpdateOutline.Union([]);
-        // The parts after the last one with new content only replace old rows, so their failure loses nothing.
+
+        // The parts after the last one with new content only replace old rows, so their failure loses nothing. A needed
+        // state needs at least its first part. With -1, no part is needed.
         var lastNeeded = isNeeded ? Math.Max(0, parts.FindLastIndex(part => !rows.Union.Covers(part.Outline))) : -1;
         // Yjs garbage-collects the content of deleted items. If the rows still have that content, the fold drops it.
         var dropsContent = covered.Count > 0 && rows.HasContentThatIsCollectedIn(state.Outline);
         foreach (var (at, part) in parts.Index())
         {
             written = UpdateOutline.Union([written, part.Outline]);
-            var isReplaced = covered.ToLookup(row => written.Covers(row.Outline));
-            covered = [.. isReplaced[false]];
+
+            // This step removes the rows that the parts written so far cover. The others wait for a later part.
+            var byIsReplaced = covered.ToLookup(row => written.Covers(row.Outline));
+            covered = [.. byIsReplaced[false]];
 
             var step = new RoomWrite(isFold: true)
             {
@@ -58,7 +63,7 @@ internal static class FoldPlan
             step.Updates.Add(part);
             step.Authors.Add(author);
             steps.Add(step);
-            AddRemovals(steps, isReplaced[true]);
+            AddRemovals(steps, byIsReplaced[true]);
         }
 
         return steps;
@@ -72,6 +77,7 @@ internal static class FoldPlan
     {
         var size = rows.Size + DocumentRow.SizeOf(state) - covered.Sum(static row => (long)row.Size);
         var ranges = rows.Ranges + state.Outline.Ranges - covered.Sum(static row => (long)row.Outline.Ranges);
+        // DocumentLimits.Rows is in bytes. Ranges counts the runs of consecutive changes, which cost memory.
         return size > Math.Max(rows.Size, DocumentLimits.Rows) || ranges > DocumentLimits.Ranges;
     }
 

@@ -8,6 +8,7 @@ namespace RaftCluster.Node.Features.Documents;
 /// <param name="early">By how many updates it folds early, from 0 to <see cref="MaxEarly"/>.</param>
 internal sealed class FoldScheduler(StoredRows rows, int early)
 {
+    /// <summary>The number of updates after which a small document is folded.</summary>
     public const int MinUpdates = 500;
 
     /// <summary>
@@ -23,8 +24,8 @@ internal sealed class FoldScheduler(StoredRows rows, int early)
     private const int RowBytesForUpdate = 400;
 
     /// <summary>
-    /// A fold is also due after this many bytes. A few long updates would otherwise fill a document that could be
-    /// folded.
+    /// A fold is also due after this many bytes, a quarter of a document's limit. A few long updates would otherwise
+    /// fill the document before their count made a fold due.
     /// </summary>
     private const long MaxBytes = DocumentLimits.Rows / 4;
 
@@ -32,7 +33,8 @@ internal sealed class FoldScheduler(StoredRows rows, int early)
     private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(30);
 
     /// <summary>
-    /// The delay before a repair. A large document is removed in steps, and must not be restored between two of them.
+    /// The delay before a repair: a fold that restores lost rows. A large document is deleted in steps, and must not be
+    /// restored between two of them.
     /// </summary>
     private static readonly TimeSpan _beforeRepair = TimeSpan.FromSeconds(5);
 
@@ -59,6 +61,7 @@ internal sealed class FoldScheduler(StoredRows rows, int early)
     /// <summary>Records that rows were removed, by a fold of this site or of another one.</summary>
     public void OnRowsRemoved()
     {
+        // The counts can't exceed what is still stored beside the last fold.
         _updates = Math.Min(_updates, rows.Updates);
         _bytes = Math.Min(_bytes, rows.Size - rows.FoldedBytes);
     }
@@ -79,7 +82,8 @@ internal sealed class FoldScheduler(StoredRows rows, int early)
     }
 
     /// <summary>
-    /// Records an editor's complete state, and marks the editor as unfit if the state covers too few rows.
+    /// Records an editor's complete state. If the state covers too few rows, the editor is marked as unfit, and is not
+    /// chosen for routine folds.
     /// </summary>
     public void OnStateReceived(Editor editor, UpdateOutline state)
     {
@@ -138,6 +142,7 @@ internal sealed class FoldScheduler(StoredRows rows, int early)
     {
         if (editor.RowsToFold > 0)
         {
+            // As after a stored fold, end the timeout, so that the next editor is asked at once.
             OnFoldStored();
         }
     }

@@ -14,7 +14,8 @@ internal readonly record struct PresenceState(long Client, long Clock, byte[]? J
 internal sealed class Presence
 {
     /// <summary>
-    /// A client counts its changes one by one. A higher clock would only leave it no way to continue.
+    /// The highest clock that is accepted. A client counts its changes one by one, so it never gets there. A forged
+    /// higher clock could only keep that client from ever sending a newer state.
     /// </summary>
     private const long MaximumClock = uint.MaxValue;
 
@@ -31,7 +32,10 @@ internal sealed class Presence
     public List<PresenceState> States =>
         [.. _clients.Values.Select(static entry => entry.State).Where(static state => state.Json is not null)];
 
-    /// <summary>The maximum memory that an editor's message can add.</summary>
+    /// <summary>
+    /// The maximum memory that an editor's message can add. It is at most what the limits allow one editor: its bytes
+    /// of presence, plus the overhead for each of its clients.
+    /// </summary>
     public static long CostOf(List<PresenceState> states) =>
         Math.Min(
             states.Sum(static state => CostOf(state)),
@@ -78,7 +82,7 @@ internal sealed class Presence
         foreach (var entry in _clients.Values.Where(entry => entry.Owner == editor).ToList())
         {
             changes.Add(entry.State with { Json = null });
-            Set(new Entry(changes[^1], null, now));
+            Set(new Entry(changes[^1], Owner: null, now));
         }
 
         return changes;
@@ -95,15 +99,16 @@ internal sealed class Presence
         {
             if (entry.State.Json is null && now - entry.Since > _retention)
             {
-                Count(entry, -1);
+                Count(entry, sign: -1);
                 _ = _clients.Remove(client);
             }
         }
     }
 
     /// <summary>
-    /// Whether the other editors may ignore this state. After a reconnect a client repeats its clock, with which they
-    /// saw it leave.
+    /// Whether the other editors may ignore this state. After a reconnect, a client sends its state again with the same
+    /// clock. The others saw it leave with that clock, and accept only a higher one. That may also hold for a client
+    /// that this room does not know, unless its clock is 0 and so it is new.
     /// </summary>
     private static bool MayBeIgnored(Entry? known, PresenceState state) =>
         state is { Json: not null, Clock: > 0 }
@@ -154,9 +159,9 @@ internal sealed class Presence
 
     private void Set(Entry entry)
     {
-        Count(_clients.GetValueOrDefault(entry.State.Client), -1);
+        Count(_clients.GetValueOrDefault(entry.State.Client), sign: -1);
         _clients[entry.State.Client] = entry;
-        Count(entry, 1);
+        Count(entry, sign: 1);
     }
 
     private sealed record Entry(PresenceState State, Editor? Owner, TimeSpan Since);

@@ -24,8 +24,12 @@ internal sealed class Room
     private readonly DocumentMeters _meters;
     private readonly RoomMemory _memory;
     private readonly List<Editor> _editors = [];
+
+    // The document's committed rows. Their Union is the outline of all their updates together.
     private readonly StoredRows _rows = new();
     private readonly Presence _presence = new();
+
+    // Broadcasts messages to the editors.
     private readonly Audience _audience;
     private readonly WriteQueue _queue;
     private readonly FoldScheduler _foldScheduler;
@@ -35,12 +39,13 @@ internal sealed class Room
 
     /// <summary>What the rows held before the first removal since the last tick; null without one.</summary>
     private UpdateOutline? _beforeRemovals;
+
     private long _revision;
     private TimeSpan _now;
     private TimeSpan _lastHeartbeat;
 
     /// <param name="meters">The counters.</param>
-    /// <param name="foldsEarly">By how many updates it folds early.</param>
+    /// <param name="foldsEarly">By how many updates it folds early, so that rooms do not all fold together.</param>
     /// <param name="memory">Its budget; null for none.</param>
     public Room(DocumentMeters meters, int foldsEarly = 0, RoomMemory? memory = null)
     {
@@ -101,6 +106,7 @@ internal sealed class Room
                 // The editor may only read. An empty update is no attempt to write, and is ignored.
                 editor.Send(Messages.PermissionDenied);
                 break;
+            // The "Long" messages were too long to be read, so only their kind is known.
             case EditorMessage.LongResponse:
                 ReceiveTooLongResponse(editor);
                 break;
@@ -113,6 +119,7 @@ internal sealed class Room
             case EditorMessage.SaveCheck request when editor.MayWrite:
                 ReceiveSaveCheck(editor, request.Message);
                 break;
+            // Without memory for it, a presence update is dropped.
             case EditorMessage.PresenceUpdate present
                 when TryReserve(Presence.CostOf(present.States), Admission.OrAlone):
                 BroadcastPresence(_presence.Apply(editor, present.States, _now), except: editor);
@@ -162,6 +169,7 @@ internal sealed class Room
             _beforeRemovals = null;
         }
 
+        // The room ends if the new rows do not fit into the memory budget.
         if (!TryReserve(0, Admission.OrAlone))
         {
             EndReason ??= CloseReason.Busy;
@@ -173,6 +181,7 @@ internal sealed class Room
             _foldScheduler.OnRowsRemoved();
         }
 
+        // If a fold is due, this requests one editor's complete state.
         _foldScheduler.RequestState(_editors, _now);
     }
 
@@ -193,6 +202,7 @@ internal sealed class Room
         return write;
     }
 
+    /// <summary>Records the outcome of a write that <see cref="NextWrite"/> returned.</summary>
     /// <param name="write">The write.</param>
     /// <param name="rejection">Why it was not committed, or may not have been; null when it was.</param>
     public void Finish(RoomWrite write, CloseReason? rejection)
@@ -231,6 +241,7 @@ internal sealed class Room
         _foldScheduler.RequestState(_editors, now);
         foreach (var editor in _editors)
         {
+            // An update of this editor did not fit, and it has not sent its complete state in time.
             if (editor.OverflowReason is { } overflow && now - editor.StateRequestedAt > _stateTimeout)
             {
                 editor.Close(overflow);
@@ -262,6 +273,8 @@ internal sealed class Room
     private bool TryReserve(long more, Admission admission) =>
         _memory.TryResize(_rows.Memory + _queue.Memory + _presence.Memory + more, admission, _editors);
 
+    // Responds to a sync request with the rows that the editor lacks, and all removals: a request lists only the
+    // insertions that its sender has.
     private void Sync(Editor editor, ClockSet known)
     {
         var removals = _rows.Union.Removals;
@@ -269,12 +282,13 @@ internal sealed class Room
         removals = StateMachine.Mutant.Is(StateMachine.DocumentMutants.SendNoRemovals) ? new([]) : removals;
 #endif
         var response = new SyncResponse(_rows.LackedBy(known), _revision, known, UpdateBuilder.Encode(removals));
-        editor.Send(new Outgoing(null, response));
+        editor.Send(new Outgoing(Message: null, response));
     }
 
     /// <summary>Handles a response to one of the room's sync requests that was too long to be read.</summary>
     private void ReceiveTooLongResponse(Editor editor)
     {
+        // RowsToFold is above 0 while the room waits for this editor's complete state.
         if (editor is { HasResponded: true, RowsToFold: > 0, OverflowReason: null })
         {
             // It is the state for a routine fold. The document is too large to be folded, which is no fault of the
@@ -299,7 +313,7 @@ internal sealed class Room
     /// state, which includes the update and can be split into rows.
     /// </summary>
     private void EnqueueTooLong(Editor editor, bool isResponse) =>
-        Enqueue(new PendingMessage(editor, null), isResponse);
+        Enqueue(new PendingMessage(editor, Update: null), isResponse);
 
     private void ReceiveEdit(Editor editor, EditorMessage.Edit edit)
     {
@@ -325,7 +339,8 @@ internal sealed class Room
             return;
         }
 
-        // A stored document may have any size, but long updates must fit into its owner's share.
+        // A long update is accepted only within the memory share of the document's owner. A short one may exceed it, so
+        // that a large document can still be edited.
         var admission = waiting.Memory > MemoryBudget.MaxSmallSize ? Admission.Strict : Admission.OrAlone;
         if (!TryReserve(waiting.Memory, admission))
         {
@@ -340,12 +355,13 @@ internal sealed class Room
     {
         var editor = waiting.From;
         _queue.Add(waiting);
+        // The editor's offline edits are queued now, so the save checks that waited for them can follow.
         if (isResponse && !editor.HasResponded)
         {
             editor.HasResponded = true;
             editor
                 .TakeDeferredSaveChecks()
-                .ForEach(saveCheck => _queue.Add(new PendingMessage(editor, null, saveCheck)));
+                .ForEach(saveCheck => _queue.Add(new PendingMessage(editor, Update: null, saveCheck)));
         }
     }
 
@@ -377,7 +393,7 @@ internal sealed class Room
         // editor's first response.
         if (editor.HasResponded)
         {
-            _queue.Add(new PendingMessage(editor, null, saveCheck));
+            _queue.Add(new PendingMessage(editor, Update: null, saveCheck));
         }
         else
         {
@@ -395,12 +411,14 @@ internal sealed class Room
             return;
         }
 
+        // While this row exists, no fold drops the content that editors have deleted.
         if (id == DocumentRow.KeepVersionsId)
         {
             _rows.KeepsVersions = true;
             return;
         }
 
+        // A row that this room wrote need not be parsed again. Null means that the row is malformed.
         var updates = _awaitingCommit.Remove(id, out var localWrite) ? localWrite.Updates : DocumentRow.Read(value);
         if (updates is null)
         {
@@ -424,6 +442,7 @@ internal sealed class Room
         }
     }
 
+    // Forgets a row, and returns whether it was one with updates.
     private bool Remove(string id)
     {
         _rows.KeepsVersions &= id != DocumentRow.KeepVersionsId;

@@ -8,6 +8,9 @@ namespace RaftCluster.Node.Features.Documents;
 /// </summary>
 internal sealed class SharedMessage(Reservation reservation)
 {
+    /// <summary>
+    /// The reference count. The first reference is that of the creator, which releases it after queueing the message.
+    /// </summary>
     private int _users = 1;
 
     public void Retain() => Interlocked.Increment(ref _users);
@@ -33,13 +36,19 @@ internal sealed class RoomMemory(Reservation state, MemoryBudget messages)
 
     private Reservation _state = state;
 
+    /// <summary>
+    /// Creates the memory of a room that has no budget. The limit is low enough that sums do not overflow.
+    /// </summary>
     public static RoomMemory Unlimited()
     {
         var all = new MemoryBudget("unlimited", long.MaxValue / 4);
         return new RoomMemory(all.Open(), all);
     }
 
-    /// <summary>Resizes the reservation. If its owner's share is used up, the charge moves to a writer's.</summary>
+    /// <summary>
+    /// Resizes the reservation, and returns whether that fits. Each token (an owner) may use only a share of the
+    /// budget. If the current owner's is used up, the charge moves to that of an editor that may write.
+    /// </summary>
     public bool TryResize(long bytes, Admission admission, List<Editor> editors)
     {
         var amount = (bytes + Step - 1) / Step * Step;
@@ -66,6 +75,10 @@ internal sealed class RoomMemory(Reservation state, MemoryBudget messages)
     /// <summary>Releases the reservation.</summary>
     public void Release() => _state.Dispose();
 
+    /// <summary>
+    /// Charges a long message once for all its receivers. <c>OrAlone</c> lets it exceed the limits if it is the only
+    /// large reservation, because a message can't be split.
+    /// </summary>
     /// <returns>Null when there is no memory for the message.</returns>
     public SharedMessage? TryShare(byte[] message)
     {

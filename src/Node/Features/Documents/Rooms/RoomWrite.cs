@@ -1,9 +1,12 @@
 namespace RaftCluster.Node.Features.Documents;
 
-/// <summary>An editor's message that waits for a write: an update, a fold, or a save check (message 102).</summary>
+/// <summary>
+/// An editor's message that waits for a write: an update, a fold, or a save check. A save check (message 102) is echoed
+/// to the editor once its earlier updates are committed.
+/// </summary>
 /// <param name="From">The editor.</param>
 /// <param name="Update">The update or the fold; null for a save check, and for an update that was too long.</param>
-/// <param name="SaveCheck">The save check.</param>
+/// <param name="SaveCheck">The bytes of a save check; null for other messages.</param>
 /// <param name="IsFold">Whether the update is the editor's whole state.</param>
 internal sealed record PendingMessage(
     Editor From,
@@ -12,12 +15,18 @@ internal sealed record PendingMessage(
     bool IsFold = false
 )
 {
-    /// <summary>Whether the editor made the update before it connected, or has it from elsewhere.</summary>
+    /// <summary>
+    /// Whether the update comes from the editor's stored copy of the document, and is no new edit: the editor made it
+    /// before it connected, or has it from elsewhere.
+    /// </summary>
     public bool IsCopy { get; init; }
 
     /// <summary>Whether it represents an update that is too long for a row, and was discarded.</summary>
     public bool IsTooLong => Update is null && SaveCheck is null;
 
+    /// <summary>
+    /// Its bytes plus a fixed overhead. This counts against the size of a row, and the unstored bytes of its editor.
+    /// </summary>
     public int Cost => DocumentLimits.CostOfMessage + (Update?.Bytes ?? SaveCheck ?? []).Length;
 
     /// <summary>The bytes of memory that it takes, with its outline.</summary>
@@ -31,11 +40,15 @@ internal sealed record PendingMessage(
 /// <param name="isFold">Whether it is a step of a fold.</param>
 internal sealed class RoomWrite(bool isFold = false)
 {
+    /// <summary>
+    /// The id of the new row. Those of a fold have a prefix, so that other sites do not mistake them for new edits.
+    /// </summary>
     public string Id { get; } = isFold ? DocumentRow.FoldMark + DocumentRow.NewId() : DocumentRow.NewId();
 
     /// <summary>The new row's updates; none when there is no new row.</summary>
     public List<DocumentUpdate> Updates { get; } = [];
 
+    /// <summary>The ids of the rows that it removes.</summary>
     public List<string> Removed { get; } = [];
 
     /// <summary>
@@ -46,7 +59,7 @@ internal sealed class RoomWrite(bool isFold = false)
     /// <summary>Who sent each of the updates.</summary>
     public List<Editor> Authors { get; } = [];
 
-    /// <summary>The messages that this write resolves, in the order of their arrival.</summary>
+    /// <summary>The messages that are finished when this write ends, in the order of their arrival.</summary>
     public List<PendingMessage> Resolved { get; } = [];
 
     /// <summary>Whether it is a step of a fold that has nothing new, so that its failure loses nothing.</summary>
@@ -59,13 +72,17 @@ internal sealed class RoomWrite(bool isFold = false)
     public bool DropsContent { get; init; }
 
     /// <summary>
-    /// Whether it fills a document without rows from an editor's copy, which may be that of a deleted document.
+    /// Whether it fills a document without rows from an editor's stored copy. That may bring a deleted document back,
+    /// so the node logs a warning.
     /// </summary>
     public bool BeginsFromCopy =>
         Witness is null && Updates.Count > 0 && Resolved.Exists(static one => one.IsFold || one.IsCopy);
 
     public bool IsFold => isFold;
 
+    /// <summary>
+    /// Whether it is the first step of a fold. Only that step has the editor's message in <see cref="Resolved"/>.
+    /// </summary>
     public bool BeginsFold => isFold && Resolved.Count > 0;
 
     public bool IsEmpty => Updates.Count == 0 && Removed.Count == 0;

@@ -12,7 +12,11 @@ namespace RaftCluster.Node.Features.Documents;
 internal sealed class Rooms(ChangeHub hub, IRoomHost host, NodeBudgets budgets) : IAsyncDisposable
 {
     private readonly Lock _lock = new();
+
+    // The room that a new editor of each document joins.
     private readonly Dictionary<DocumentName, OpenRoom> _open = [];
+
+    // Every room that still runs, with its task. It includes those that a newer room has replaced in _open.
     private readonly Dictionary<OpenRoom, Task> _running = [];
     private int _editors;
     private bool _isStopped;
@@ -45,6 +49,7 @@ internal sealed class Rooms(ChangeHub hub, IRoomHost host, NodeBudgets budgets) 
         Task? joined;
         lock (_lock)
         {
+            // TryJoin returns null if the room has ended, or belongs to another term. A new room then replaces it.
             joined = _open.TryGetValue(name, out room) ? room.TryJoin(editor, term) : null;
             if (room is null || joined is null)
             {
@@ -55,6 +60,7 @@ internal sealed class Rooms(ChangeHub hub, IRoomHost host, NodeBudgets budgets) 
         }
 
         _ = Interlocked.Increment(ref _editors);
+        // TryJoin has only queued the editor. The room's own loop admits it, and completes the task.
         room.Wake();
         await joined;
         return room;
@@ -85,6 +91,7 @@ internal sealed class Rooms(ChangeHub hub, IRoomHost host, NodeBudgets budgets) 
     /// <inheritdoc/>
     public async ValueTask DisposeAsync() => await StopAsync();
 
+    /// <summary>Runs a new room, or ends it at once if the node is stopping. The caller holds the lock.</summary>
     private void Start(OpenRoom room)
     {
         if (_isStopped)
@@ -103,6 +110,7 @@ internal sealed class Rooms(ChangeHub hub, IRoomHost host, NodeBudgets budgets) 
         lock (_lock)
         {
             _ = _running.Remove(room);
+            // A newer room of the document may have replaced this one, and must stay.
             if (_open.GetValueOrDefault(room.Name) == room)
             {
                 _ = _open.Remove(room.Name);

@@ -17,13 +17,17 @@ internal sealed record StoredRow(string Id, long Revision, int Size, int Updates
             updates is [var only] ? only.Outline : OutlineOf(updates.ConvertAll(static one => one.Outline))
         );
 
+    /// <summary>Whether it is part of a fold: an editor's complete state, which has replaced older rows.</summary>
     public bool IsFold => Id.StartsWith(DocumentRow.FoldMark);
 
-    /// <summary>About how many bytes a room needs for it, with its share of the union.</summary>
+    /// <summary>About how many bytes a room needs for it, with its share of the combined outline of all rows.</summary>
     public long Memory =>
         DocumentLimits.CostOfRow
         + ((Outline.Ranges + (long)(Outline.Collected?.Ranges.Length ?? 0)) * DocumentLimits.CostOfRange);
 
+    /// <summary>
+    /// Combines outlines, including their <c>Collected</c> clocks: those whose deleted content Yjs has dropped.
+    /// </summary>
     private static UpdateOutline OutlineOf(List<UpdateOutline> outlines) =>
         UpdateOutline.Union(outlines) with
         {
@@ -40,14 +44,20 @@ internal sealed record StoredRow(string Id, long Revision, int Size, int Updates
 internal sealed class StoredRows
 {
     private readonly Dictionary<string, StoredRow> _rows = new(StringComparer.Ordinal);
+
+    // The combined outline, and the size of the largest row. Both are caches, and null until they are needed again.
     private UpdateOutline? _union;
     private int? _largest;
+
+    // The total size of the rows that are part of a fold.
     private long _inFolds;
 
     public int Count => _rows.Count;
 
+    /// <summary>The id of any row; null if there is none.</summary>
     public string? AnyId => _rows.Keys.FirstOrDefault();
 
+    /// <summary>The total bytes of all rows. The next three properties are totals too.</summary>
     public long Size { get; private set; }
 
     public int Updates { get; private set; }
@@ -56,7 +66,10 @@ internal sealed class StoredRows
 
     public long Memory { get; private set; }
 
-    /// <summary>Whether the document has a row <see cref="DocumentRow.KeepVersionsId"/>.</summary>
+    /// <summary>
+    /// Whether the app keeps old versions, so that deleted content must stay. It says so with the row
+    /// <see cref="DocumentRow.KeepVersionsId"/>.
+    /// </summary>
     public bool KeepsVersions { get; set; }
 
     /// <summary>
@@ -72,7 +85,8 @@ internal sealed class StoredRows
     public void Add(StoredRow row)
     {
         _rows.Add(row.Id, row);
-        Account(row, 1);
+        Account(row, sign: 1);
+        // Update the caches. One that is null stays null.
         _largest = row.Size > _largest ? row.Size : _largest;
         _union?.Items.Add(row.Outline.Items);
         _union?.Removals.Add(row.Outline.Removals);
@@ -85,7 +99,7 @@ internal sealed class StoredRows
     {
         var row = _rows[id];
         _ = _rows.Remove(id);
-        Account(row, -1);
+        Account(row, sign: -1);
         _union = null;
         _largest = row.Size == _largest ? null : _largest;
     }

@@ -1,20 +1,25 @@
 namespace RaftCluster.Node.Features.Documents;
 
 /// <summary>
-/// All that an editor lacks, which it must get as one update. Otherwise it would show states that never existed, and
-/// y-prosemirror deletes every node that breaks the schema in such a state.
+/// The response to an editor's sync step 1: all changes of a Yjs document that the editor lacks. It must get them as
+/// one update. Otherwise it would show states that never existed, and the editor binding y-prosemirror deletes every
+/// node that breaks the schema in such a state.
 /// </summary>
-/// <param name="Rows">The rows with items that it lacks. They are read only when the response is sent.</param>
-/// <param name="Revision">A revision at which the rows were there.</param>
-/// <param name="Known">The clocks that it has.</param>
-/// <param name="Removals">All removals, encoded: a state vector says nothing of them.</param>
+/// <param name="Rows">
+/// The rows with items (Yjs insertions) that the editor lacks. They are read only when the response is sent.
+/// </param>
+/// <param name="Revision">The revision at which to read the rows.</param>
+/// <param name="Known">The clocks of the items that the editor has, which are left out.</param>
+/// <param name="Removals">
+/// All of the document's removals, encoded. The editor's request does not say which of them it has.
+/// </param>
 internal sealed record SyncResponse(List<StoredRow> Rows, long Revision, ClockSet Known, byte[] Removals)
 {
-    /// <summary>The bytes that it takes while it waits.</summary>
+    /// <summary>The bytes of memory that this response uses while it waits to be sent.</summary>
     public long Cost =>
         Removals.Length + ((long)Rows.Count * IntPtr.Size) + ((long)Known.Ranges.Length * DocumentLimits.CostOfRange);
 
-    /// <summary>The bytes of its rows, which are more than those of their items.</summary>
+    /// <summary>The stored size of its rows. That is an upper bound for the items that are sent from them.</summary>
     public long RowBytes => Rows.Sum(static row => (long)row.Size);
 
     /// <summary>Builds sync step 2.</summary>

@@ -31,6 +31,8 @@ internal sealed class UpdateBuilder
     /// <summary>Encodes removals, which Yjs calls a delete set.</summary>
     public static byte[] Encode(ClockSet removals)
     {
+        // The format: the number of clients, and for each its id, its number of ranges, and the start and length of
+        // each range. The ranges are sorted by client.
         var ranges = removals.Ranges;
         var body = new WireWriter();
         var clients = 0;
@@ -78,7 +80,9 @@ internal sealed class UpdateBuilder
 
     /// <summary>Ends the update.</summary>
     /// <param name="removals">Its removals, from <see cref="Encode"/>.</param>
-    /// <param name="step">The sync step of a message around the update; null for the update alone.</param>
+    /// <param name="step">
+    /// Wraps the update in a sync message of Yjs's protocol with this type; null for the update alone.
+    /// </param>
     public byte[] Build(byte[] removals, byte? step = null)
     {
         EndClient();

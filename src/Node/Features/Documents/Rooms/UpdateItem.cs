@@ -48,11 +48,14 @@ internal static class UpdateItem
         XmlText = 6,
     }
 
+    /// <summary>Whether an item only skips clocks that the update does not contain.</summary>
     public static bool IsGap(byte info) => ContentOf(info) == Content.Gap;
 
+    /// <summary>Whether an item's content was deleted and then dropped, so that only its clocks remain.</summary>
     public static bool IsCollected(byte info) => ContentOf(info) is Content.Collected or Content.Deleted;
 
     /// <summary>Reads the rest of an item whose first byte was <paramref name="info"/>.</summary>
+    /// <remarks>The item's id is <paramref name="client"/> with its first <paramref name="clock"/>.</remarks>
     /// <returns>How many clocks the item takes.</returns>
     public static long Read(ref WireReader reader, byte info, long client, long clock)
     {
@@ -68,7 +71,7 @@ internal static class UpdateItem
     /// <summary>Cuts some clocks out of a valid item, as Yjs splits one.</summary>
     /// <param name="item">The item.</param>
     /// <param name="clock">Its first clock.</param>
-    /// <param name="part">The clocks to keep, which are not all.</param>
+    /// <param name="part">The clocks to keep: some of the item's, but not all of them.</param>
     public static byte[] Slice(ReadOnlySpan<byte> item, long clock, ClockRange part)
     {
         var reader = new WireReader(item);
@@ -107,6 +110,7 @@ internal static class UpdateItem
         }
 
         _ = ReadPosition(ref reader, info, clocks.Client, clocks.Start);
+        // A clock is one UTF-16 unit. Step back if the cut would split a surrogate pair.
         var isInPair = char.IsLowSurrogate(Encoding.UTF8.GetString(reader.Bytes())[(int)half]);
         return clocks.Start + half - (isInPair ? 1 : 0);
     }
@@ -173,7 +177,10 @@ internal static class UpdateItem
         }
     }
 
-    /// <summary>Yjs throws at an item that refers to itself, or to a later one of its client.</summary>
+    /// <summary>
+    /// Reads the id of another item. It must not be this item or a later one of the same client, because Yjs would
+    /// throw when it applies the update.
+    /// </summary>
     private static void ReadReference(ref WireReader reader, long client, long clock)
     {
         var otherClient = reader.Number();
@@ -199,6 +206,7 @@ internal static class UpdateItem
                 _ = reader.Bytes();
                 return 1;
             case Content.Embed or Content.Format:
+                // Both have a JSON value. A format has the name of its attribute before it.
                 if (content == Content.Format)
                 {
                     _ = reader.Text();
@@ -207,6 +215,7 @@ internal static class UpdateItem
                 _ = reader.Json();
                 return 1;
             case Content.Type:
+                // A nested shared type. XmlText is the last one that Yjs knows, and two of them have a name.
                 var type = reader.Number();
                 reader.Require(type <= (long)SharedType.XmlText);
                 if ((SharedType)type is SharedType.XmlElement or SharedType.XmlHook)
@@ -216,6 +225,7 @@ internal static class UpdateItem
 
                 return 1;
             case Content.Subdocument:
+                // The subdocument's id, and then its options.
                 _ = reader.Text();
                 var hasOptions = reader.SkipValue();
                 reader.Require(hasOptions);

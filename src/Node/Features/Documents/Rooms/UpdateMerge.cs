@@ -32,16 +32,18 @@ internal static class UpdateMerge
     /// <returns>Null if a part is still too long.</returns>
     public static List<DocumentUpdate>? Split(DocumentUpdate state, ClockSet stored)
     {
+        // DocumentLimits.Update is the most bytes that one row may hold.
         if (state.Bytes.Length <= DocumentLimits.Update)
         {
             return [state];
         }
 
-        var unstored = Outlined(Join([state.Bytes], stored).Build(UpdateBuilder.Encode(state.Outline.Removals)));
+        var unstoredItems = Join([state.Bytes], known: stored);
+        var unstored = Outlined(unstoredItems.Build(UpdateBuilder.Encode(state.Outline.Removals)));
         List<DocumentUpdate> parts =
             unstored.Bytes.Length <= DocumentLimits.Update ? [unstored] : SplitUnstored(unstored);
         // The remaining items are stored already. They are written again, so that the parts can replace the old rows.
-        parts.AddRange(Pack(ItemsOf([state.Bytes], unstored.Outline.Items)));
+        parts.AddRange(Pack(ItemsOf([state.Bytes], known: unstored.Outline.Items)));
         _ = parts.RemoveAll(static part => part.Outline.IsEmpty);
         return parts.TrueForAll(static part => part.Bytes.Length <= DocumentLimits.Update) ? parts : null;
     }
@@ -57,7 +59,7 @@ internal static class UpdateMerge
         var heads = new UpdateBuilder();
         var rest = new List<EncodedItem>();
         var previousClient = -1L;
-        foreach (var item in ItemsOf([unstored.Bytes], new ClockSet([])))
+        foreach (var item in ItemsOf([unstored.Bytes], known: new ClockSet([])))
         {
             var restStart = item.Clocks.Start;
             if (item.Clocks.Client != previousClient)
@@ -115,6 +117,7 @@ internal static class UpdateMerge
         yield return Outlined(part.Build(noRemovals));
     }
 
+    /// <summary>Pairs an update with its outline: the clocks that it inserts and removes.</summary>
     private static DocumentUpdate Outlined(byte[] update) =>
         new(update, UpdateOutline.Read(update) ?? throw new InvalidDataException("a part of a state is damaged"));
 
@@ -129,6 +132,7 @@ internal static class UpdateMerge
         }
 
         var middle = UpdateItem.Middle(item.Bytes, item.Clocks);
+        // The item can't be cut.
         if (middle == item.Clocks.Start)
         {
             return [item];
@@ -150,11 +154,15 @@ internal static class UpdateMerge
 
         // Runs of different updates may overlap, so this tracks how far the current client's clocks are done. After a
         // run with the clocks 0 to 9, a run with 5 to 14 yields only 10 to 14.
-        var yielded = new ClockRange(-1, 0, 0);
+        var yielded = new ClockRange(Client: -1, Start: 0, End: 0);
         // Yjs applies an update fastest when the highest client comes first.
         foreach (var run in runs.OrderBy(static run => (-run.Clocks.Client, run.Clocks.Start)))
         {
-            yielded = yielded.Client == run.Clocks.Client ? yielded : new ClockRange(run.Clocks.Client, 0, 0);
+            if (yielded.Client != run.Clocks.Client)
+            {
+                yielded = new ClockRange(run.Clocks.Client, Start: 0, End: 0);
+            }
+
             for (var rest = run; rest.Bytes.Count > 0 && yielded.End < run.Clocks.End; )
             {
                 var item = TakeFirst(ref rest);
@@ -183,10 +191,12 @@ internal static class UpdateMerge
             for (var isInRun = false; items > 0; items--)
             {
                 var offset = update.Length - reader.Rest.Length;
+                // An item's first byte tells its kind. Read skips the rest, and returns how many clocks it takes.
                 var info = reader.Byte();
                 var clocks = new ClockRange(client, clock, clock + UpdateItem.Read(ref reader, info, client, clock));
                 var end = update.Length - reader.Rest.Length;
                 clock = clocks.End;
+                // A gap is a placeholder for clocks that this update does not have.
                 if (UpdateItem.IsGap(info))
                 {
                     isInRun = false;

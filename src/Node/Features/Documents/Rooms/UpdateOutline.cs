@@ -1,8 +1,9 @@
 namespace RaftCluster.Node.Features.Documents;
 
 /// <summary>
-/// The ranges of clocks that a Yjs update (encoding 1) inserts and removes, without its content. Outlines let a room
-/// tell whether an update is new, without running Yjs.
+/// The ranges of clocks that a Yjs update (encoding 1) inserts and removes, without its content. Each Yjs client
+/// numbers the characters and elements that it inserts, and such a number is a clock. Outlines let a room tell whether
+/// an update is new, without running Yjs.
 /// </summary>
 /// <param name="Items">The clocks of what it inserts.</param>
 /// <param name="Removals">The clocks of what it removes.</param>
@@ -42,13 +43,19 @@ internal sealed record UpdateOutline(ClockSet Items, ClockSet Removals)
         };
     }
 
+    /// <summary>Whether it inserts and removes everything that the other does, so that the other is not new.</summary>
     public bool Covers(UpdateOutline other) => Items.Covers(other.Items) && Removals.Covers(other.Removals);
 
+    /// <summary>
+    /// Reads the insertions. The format is the number of clients, and for each its number of items, its id, its first
+    /// clock, and its items. An item starts with a byte (info) that has its kind, and takes one or more clocks.
+    /// </summary>
     private static List<ClockRange> ReadItems(ref WireReader reader, out List<ClockRange>? collected)
     {
         collected = null;
         var ranges = new List<ClockRange>(1);
         var count = reader.Number();
+        // Detects a client that is listed twice. The usual update has one client, and needs no set.
         var clients = count > 1 ? new HashSet<long>() : null;
         for (; count > 0 && !reader.IsDamaged; count--)
         {
@@ -63,6 +70,7 @@ internal sealed record UpdateOutline(ClockSet Items, ClockSet Removals)
                 var info = reader.Byte();
                 var end = clock + UpdateItem.Read(ref reader, info, client, clock);
                 reader.Require(end > clock && end <= WireReader.MaxSafeInteger);
+                // A gap only skips clocks that the update does not contain.
                 if (!UpdateItem.IsGap(info))
                 {
                     Append(ranges, new ClockRange(client, clock, end));
@@ -80,6 +88,7 @@ internal sealed record UpdateOutline(ClockSet Items, ClockSet Removals)
         return ranges;
     }
 
+    /// <summary>Reads the removals: for each client its id, and the start and length of each range.</summary>
     private static List<ClockRange> ReadRemovals(ref WireReader reader)
     {
         var ranges = new List<ClockRange>();
@@ -98,6 +107,7 @@ internal sealed record UpdateOutline(ClockSet Items, ClockSet Removals)
         return ranges;
     }
 
+    /// <summary>Adds a range, or extends the last one if the two are adjacent.</summary>
     private static void Append(List<ClockRange> ranges, ClockRange range)
     {
         if (ranges is [.., var last] && last.Client == range.Client && last.End == range.Start)

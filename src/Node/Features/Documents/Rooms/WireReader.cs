@@ -36,7 +36,10 @@ internal ref struct WireReader(ReadOnlySpan<byte> bytes)
 
     public byte Byte() => Take(1) is [var one] ? one : (byte)0;
 
-    /// <summary>Reads a number of up to 56 bits.</summary>
+    /// <summary>
+    /// Reads an unsigned number of up to 56 bits. Each byte has seven bits of it, the lowest first, and its high bit
+    /// says that another byte follows.
+    /// </summary>
     /// <param name="maximum">A larger number is damage.</param>
     public long Number(long maximum = MaxSafeInteger)
     {
@@ -87,7 +90,8 @@ internal ref struct WireReader(ReadOnlySpan<byte> bytes)
             case ValueKind.Undefined or ValueKind.Null or ValueKind.False or ValueKind.True:
                 break;
             case ValueKind.Integer:
-                // The first byte has the sign and six bits.
+                // The first byte has the sign and six bits. If its high bit is set, the remaining bits follow as a
+                // Number.
                 Require(Byte() < 0x80 || Number() <= MaxSafeInteger >> 6);
                 break;
             case ValueKind.Float32:
@@ -122,6 +126,7 @@ internal ref struct WireReader(ReadOnlySpan<byte> bytes)
         return kind == ValueKind.Object;
     }
 
+    /// <summary>Whether a text is exactly one JSON value.</summary>
     private static bool IsJson(ReadOnlySpan<byte> text)
     {
         try
@@ -148,6 +153,7 @@ internal ref struct WireReader(ReadOnlySpan<byte> bytes)
         return taken;
     }
 
+    /// <summary>lib0's type tags, which precede each value. They run from 116 to 127.</summary>
     private enum ValueKind : byte
     {
         Bytes = 116,

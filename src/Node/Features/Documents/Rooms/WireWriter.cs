@@ -12,6 +12,10 @@ internal sealed class WireWriter
 
     public ReadOnlySpan<byte> Written => _bytes.WrittenSpan;
 
+    /// <summary>
+    /// Writes 7 bits per byte, the lowest first, with the top bit set in all bytes but the last. Yjs's numbers have at
+    /// most 53 bits, so 8 bytes are enough.
+    /// </summary>
     public WireWriter Number(long number)
     {
         var span = _bytes.GetSpan(8);

@@ -34,7 +34,7 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> requestState)
 
     public void Add(PendingMessage pending)
     {
-        Account(pending, 1);
+        Account(pending, sign: 1);
         _waiting.Enqueue(pending);
     }
 
@@ -62,7 +62,8 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> requestState)
         var size = 0;
         while (_waiting.TryPeek(out var next))
         {
-            // The first message is always taken, however long it is. A fold gets writes of its own.
+            // The first message is always taken, however long it is. A fold gets writes of its own. Resolved lists the
+            // messages that this write finishes, whether or not it stores them.
             if (write.Resolved.Count > 0 && (next.IsFold || size + next.Cost > SharedRowBytes))
             {
                 break;
@@ -101,7 +102,7 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> requestState)
 
         foreach (var pending in write.Resolved)
         {
-            Account(pending, -1);
+            Account(pending, sign: -1);
             if (pending.SaveCheck is not { } saveCheck)
             {
                 continue;
@@ -125,10 +126,11 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> requestState)
         _steps.Clear();
         while (_waiting.TryDequeue(out var pending))
         {
-            Account(pending, -1);
+            Account(pending, sign: -1);
         }
     }
 
+    /// <summary>Adds a message to the counts of unstored bytes with the sign 1, and removes it with -1.</summary>
     private void Account(PendingMessage pending, int sign)
     {
         pending.From.CountUnstored(sign * pending.Cost);
@@ -137,13 +139,15 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> requestState)
 
     private void AddUpdate(RoomWrite write, Editor author, DocumentUpdate update)
     {
-        // The rows already have all that it inserts and removes.
+        // Skip an update if the rows already have all that it inserts and removes. Union is the outline of all rows:
+        // the ranges of Yjs clocks that they insert (Items) and remove.
         if (rows.Union.Covers(update.Outline))
         {
             return;
         }
 
-        // An update that inserts nothing new only removes content, and has a higher limit.
+        // An update that inserts nothing new only removes content. It has a higher limit, so that a full document can
+        // still be shortened.
         var maxSize = rows.Union.Items.Covers(update.Outline.Items)
             ? DocumentLimits.RowsWithRemovals
             : DocumentLimits.Rows;
@@ -182,6 +186,8 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> requestState)
     private void Fail(RoomWrite write, CloseReason rejection)
     {
         _steps.Clear();
+
+        // An optional step of a fold has nothing new, so its failure loses nothing.
         if (write.IsOptional)
         {
             return;

@@ -43,6 +43,7 @@ internal sealed class AccessRows(NodeServices api, EtcdProposals proposals, Etcd
             return Right.Admin;
         }
 
+        // The right "site" is for links between clusters, and is no role in etcd's API.
         if (Rights.Read(role) is not Right.Site and var right)
         {
             return right;
@@ -100,16 +101,21 @@ internal sealed class AccessRows(NodeServices api, EtcdProposals proposals, Etcd
                 return rejection;
             }
 
+            // The revision 0 means that the row must still be absent.
+            var expectedRevision = current?.Revision ?? 0;
             var transaction = new Transaction(
-                [],
-                [Condition.OnNumber(table, key, ConditionSubject.Revision, Comparison.Equal, current?.Revision ?? 0)],
+                Requires: [],
+                If: [Condition.OnNumber(table, key, ConditionSubject.Revision, Comparison.Equal, expectedRevision)],
+                Then:
                 [
                     next.Value is { } value
                         ? new Operation.Put(table, key, value, SystemTables.ContentType)
                         : new Operation.Delete(table, key),
                 ],
-                []
+                Else: []
             );
+
+            // Some characters in a token's name need a newer entry format too.
             var format = table == SystemTables.Tokens ? Math.Max(next.Format, TokenName.FormatOf(name)) : next.Format;
             var (outcome, failed) = await proposals.ProposeAsync(
                 EntryCodec.EncodeTransactionWithFormat(format, transaction),
@@ -117,6 +123,7 @@ internal sealed class AccessRows(NodeServices api, EtcdProposals proposals, Etcd
             );
             if (outcome is null)
             {
+                // NotCapable means that some member is too old for the format. If roles are the cause, say so.
                 return failed == EtcdStatus.NotCapable && format == EntryFormats.OfRoles ? _tooNew : failed!;
             }
 

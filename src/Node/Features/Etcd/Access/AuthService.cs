@@ -6,7 +6,7 @@ namespace RaftCluster.Node.Features.Etcd.Access;
 
 /// <summary>
 /// The login methods of etcd's <c>Auth</c> service. An etcd user is the name of a token, and the password is either the
-/// token's secret or a password from which that secret is derived.
+/// token's secret or a password from which that secret is derived. The responses show no rows, so their revision is 0.
 /// </summary>
 /// <param name="api">The node's services.</param>
 /// <param name="headers">Creates response headers.</param>
@@ -15,7 +15,11 @@ internal sealed class AuthService(NodeServices api, EtcdHeaders headers, EtcdRea
 {
     /// <summary>Reports whether clients need to log in.</summary>
     public ValueTask<Reply> StatusAsync(EtcdCall call, AuthStatusRequest request) =>
-        new(Reply.Of(new AuthStatusResponse { Header = headers.At(0), Enabled = api.Authenticator is not null }));
+        new(
+            Reply.Of(
+                new AuthStatusResponse { Header = headers.At(revision: 0), Enabled = api.Authenticator is not null }
+            )
+        );
 
     /// <summary>Logs a client in.</summary>
     public async ValueTask<Reply> AuthenticateAsync(EtcdCall call, AuthenticateRequest request)
@@ -36,18 +40,22 @@ internal sealed class AuthService(NodeServices api, EtcdHeaders headers, EtcdRea
         var qualifiedToken = request.Password.StartsWith($"{request.Name}.", StringComparison.Ordinal)
             ? request.Password
             : $"{request.Name}.{request.Password}";
-        foreach (var token in IsRoot(request.Name) ? [request.Password, qualifiedToken] : (string[])[qualifiedToken])
+        // A token from the admin token file has no name before it, so for root the bare password is tried too.
+        string[] candidates = IsRoot(request.Name) ? [request.Password, qualifiedToken] : [qualifiedToken];
+        foreach (var token in candidates)
         {
             var (caller, problem) = await FindAsync(authenticator, new Credentials($"Bearer {token}"));
+            // The token is unknown here, and this node could not catch up to see whether it is new.
             if (problem is { Retryable: true })
             {
                 return EtcdStatus.NoLeader;
             }
 
-            // A token from the admin token file has no name, so it logs in as etcd's user root.
+            // The bare password counts only if it is from the admin token file. Otherwise any complete token would log
+            // in as root.
             if (caller is not null && (token == qualifiedToken || caller.Name == Authenticator.FileTokenName))
             {
-                return Reply.Of(new AuthenticateResponse { Header = headers.At(0), Token = token });
+                return Reply.Of(new AuthenticateResponse { Header = headers.At(revision: 0), Token = token });
             }
         }
 
@@ -63,14 +71,15 @@ internal sealed class AuthService(NodeServices api, EtcdHeaders headers, EtcdRea
         return retried ?? EtcdStatus.AuthenticationFailed;
     }
 
-    /// <summary>Finds a user whose secret is derived from a password.</summary>
+    /// <summary>Finds a user whose secret is derived from a password; null if there is none of that name.</summary>
     private TokenRow? FindPasswordUser(string name)
     {
         using var rows = reads.Read();
         return TokenRow.Find(rows, name) is { Password: not null } token ? token : null;
     }
 
-    /// <returns>The response; null without such a user, or for a wrong password.</returns>
+    /// <summary>Derives the user's secret from the password, and responds with the complete token.</summary>
+    /// <returns>The response; null without such a user, for a wrong password, or for an expired token.</returns>
     private async ValueTask<Reply?> TryPasswordLoginAsync(EtcdCall call, AuthenticateRequest request, TokenRow? user)
     {
         if (user is null)
@@ -86,21 +95,28 @@ internal sealed class AuthService(NodeServices api, EtcdHeaders headers, EtcdRea
             address,
             call.Deadline.Token
         );
+        // Too many logins are waiting, so the password was not checked.
         if (isBusy)
         {
             return (Reply)EtcdStatus.TooManyRequests;
         }
 
         return secret is not null && !api.Authenticator!.HasExpired(user)
-            ? Reply.Of(new AuthenticateResponse { Header = headers.At(0), Token = $"{request.Name}.{secret}" })
+            ? Reply.Of(
+                new AuthenticateResponse { Header = headers.At(revision: 0), Token = $"{request.Name}.{secret}" }
+            )
             : default(Reply?);
     }
 
+    /// <summary>
+    /// Looks a token up on this node. If it is unknown, it catches up with the leader and looks again.
+    /// </summary>
     private static async ValueTask<(Caller? Caller, Problem? Problem)> FindAsync(
         Authenticator authenticator,
         Credentials credentials
     ) =>
         authenticator.Find(credentials) is { } known ? (known, null) : await authenticator.FindNewestAsync(credentials);
 
+    /// <summary>Whether a user name is one under which a token from the admin token file may log in.</summary>
     private static bool IsRoot(string name) => name is "root" or Authenticator.FileTokenName;
 }

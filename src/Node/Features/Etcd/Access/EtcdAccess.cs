@@ -34,6 +34,8 @@ internal sealed class EtcdAccess(NodeServices api)
             return (null, null);
         }
 
+        // There is no token, and no certificate that maps to one (Name). CertificateError is set if the client has sent
+        // a certificate.
         if (credentials is { Authorization.Length: 0, Name: null })
         {
             return (null, credentials.CertificateError is null ? EtcdStatus.UserEmpty : EtcdStatus.PermissionDenied);
@@ -44,6 +46,7 @@ internal sealed class EtcdAccess(NodeServices api)
             return (known, null);
         }
 
+        // This node's rows don't know the credentials. Catch up with the leader, and check again.
         var (caller, problem) = await authenticator.FindNewestAsync(credentials);
         if (caller is not null)
         {
@@ -56,6 +59,7 @@ internal sealed class EtcdAccess(NodeServices api)
             return (null, EtcdStatus.NoLeader);
         }
 
+        // The rejection depends on what the client has presented: a token, or a certificate.
         return (null, credentials.Name is null ? EtcdStatus.InvalidToken : EtcdStatus.PermissionDenied);
     }
 }

@@ -57,6 +57,7 @@ internal sealed partial class EtcdAudit(Call http)
         }
         catch (Exception failed) when (AuditLog.IsFailure(failed))
         {
+            // The action has run, so the client still gets its reply. The outcome goes to the node's log instead.
             LogLost(http.Api.Log, outcome, entry.Action.Name, entry.Id, audit.Path, OneLine.Of(failed));
         }
 
@@ -66,11 +67,14 @@ internal sealed partial class EtcdAudit(Call http)
     /// <summary>Records that a request for an action was rejected.</summary>
     public async ValueTask RecordRejectionAsync(EtcdMethod method, EtcdStatus rejection)
     {
+        // Only administrative methods have an action, and only some nodes have an audit log.
         if (method.Action is null || http.Api.Audit is not { } audit)
         {
             return;
         }
 
+        // Rejections are rate-limited, so that no caller can flood the log. TryAcquire returns null to skip this one,
+        // and otherwise how many were skipped since the last line.
         var limiter = http.Caller is null ? audit.UnauthenticatedLimiter : audit.RejectionLimiter;
         if (limiter.TryAcquire() is not { } suppressed)
         {
@@ -96,7 +100,7 @@ internal sealed partial class EtcdAudit(Call http)
         }
         catch (Exception failed) when (AuditLog.IsFailure(failed))
         {
-            LogLost(http.Api.Log, AuditLog.NotApplied, method.Action, "", audit.Path, OneLine.Of(failed));
+            LogLost(http.Api.Log, AuditLog.NotApplied, method.Action, id: "", audit.Path, OneLine.Of(failed));
         }
     }
 

@@ -2,7 +2,9 @@ using RaftCluster.Node.Api;
 
 namespace RaftCluster.Node.Features.Etcd.Access;
 
-/// <summary>Maps each of etcd's methods to what it requires of its caller: rights, and room in its limits.</summary>
+/// <summary>
+/// Maps each of etcd's methods to the rights that its caller needs, and to the rate limits that apply.
+/// </summary>
 internal static class EtcdPermissions
 {
     /// <summary>The right that a method requires. Methods that are not listed are for administrators.</summary>
@@ -16,6 +18,8 @@ internal static class EtcdPermissions
 
             // The stream itself reveals no rows. Clients expect each watch on it to be rejected individually.
             "Watch/Watch" => Permissions.SeeCluster,
+
+            // A transaction need not write, so the right to write is checked later, with its keys.
             "KV/Range" or "KV/RangeStream" or "KV/Txn" or "Election/Leader" or "Election/Observe" => Permissions.Read,
             "Lease/LeaseTimeToLive" or "Lease/LeaseLeases" => Permissions.Read,
             "KV/Put" or "KV/DeleteRange" or "Lock/Lock" or "Lock/Unlock" => Permissions.Write,
@@ -24,7 +28,10 @@ internal static class EtcdPermissions
             _ => Permissions.Administer,
         };
 
-    /// <summary>The part of the API that a method belongs to, if <c>without</c> can take that away.</summary>
+    /// <summary>
+    /// The part of the API that a method belongs to, if a token's list <c>without</c> can exclude that part; otherwise
+    /// <c>None</c>.
+    /// </summary>
     public static Capability CapabilityOf(string method) =>
         method switch
         {
@@ -42,6 +49,7 @@ internal static class EtcdPermissions
             "KV/Put" or "KV/DeleteRange" => RequestKind.Write,
             "Lock/Lock" or "Election/Campaign" or "Election/Proclaim" => RequestKind.Write,
             "KV/Txn" => RequestKind.Transaction,
+            // Renewals and releases have a limit of their own, so that a busy caller does not lose its locks.
             "Lease/LeaseKeepAlive" or "Lease/LeaseRevoke" or "Lock/Unlock" or "Election/Resign" => RequestKind.Exempt,
             _ => RequestKind.Plain,
         };

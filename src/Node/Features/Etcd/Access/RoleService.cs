@@ -19,7 +19,11 @@ namespace RaftCluster.Node.Features.Etcd.Access;
 /// <param name="rows">Reads and edits the roles.</param>
 internal sealed class RoleService(EtcdHeaders headers, AccessRows rows)
 {
-    private static readonly ByteString _zero = ByteString.CopyFrom(0);
+    /// <summary>The revision in a response's header. These responses report none.</summary>
+    private const long NoRevision = 0;
+
+    /// <summary>etcd's range end for "no upper bound": a single zero byte.</summary>
+    private static readonly ByteString _openEnd = ByteString.CopyFrom(0);
 
     private static readonly EtcdStatus _builtIn = new(
         StatusCode.FailedPrecondition,
@@ -41,7 +45,7 @@ internal sealed class RoleService(EtcdHeaders headers, AccessRows rows)
         }
 
         // Scripts for etcd add the role root before they grant it. Here it always exists.
-        var response = new AuthRoleAddResponse { Header = headers.At(0) };
+        var response = new AuthRoleAddResponse { Header = headers.At(NoRevision) };
         return request.Name == AccessRows.Root
             ? new(Reply.Of(response))
             : rows.EditAsync(
@@ -58,8 +62,8 @@ internal sealed class RoleService(EtcdHeaders headers, AccessRows rows)
         EditAsync(
             call,
             request.Role,
-            static _ => new RowEdit(null),
-            new AuthRoleDeleteResponse { Header = headers.At(0) }
+            static _ => new RowEdit(Value: null),
+            new AuthRoleDeleteResponse { Header = headers.At(NoRevision) }
         );
 
     /// <summary>Lets a role read or write a key or a range.</summary>
@@ -71,6 +75,7 @@ internal sealed class RoleService(EtcdHeaders headers, AccessRows rows)
         }
 
         var granted = Read(requested.Key, requested.RangeEnd, requested.PermType);
+        // A permission must cover some key. End is null for a single key, and empty for a range without an upper bound.
         var isEmpty = granted.End is { } end
             ? end.Length > 0 && requested.Key.Span.SequenceCompareTo(end) >= 0
             : requested.Key.IsEmpty;
@@ -80,13 +85,14 @@ internal sealed class RoleService(EtcdHeaders headers, AccessRows rows)
                 call,
                 request.Name,
                 role => Store(role.With(granted)),
-                new AuthRoleGrantPermissionResponse { Header = headers.At(0) }
+                new AuthRoleGrantPermissionResponse { Header = headers.At(NoRevision) }
             );
     }
 
     /// <summary>Revokes the role's permission for exactly these keys.</summary>
     public ValueTask<Reply> RevokeAsync(EtcdCall call, AuthRoleRevokePermissionRequest request)
     {
+        // Only the keys are compared, so the kind does not matter.
         var revoked = Read(request.Key, request.RangeEnd, Kind.Readwrite);
         return EditAsync(
             call,
@@ -95,7 +101,7 @@ internal sealed class RoleService(EtcdHeaders headers, AccessRows rows)
                 role.Permissions.Any(revoked.HasKeysOf)
                     ? Store(new RoleRow(role.Permissions.RemoveAll(revoked.HasKeysOf)))
                     : EtcdStatus.PermissionNotGranted,
-            new AuthRoleRevokePermissionResponse { Header = headers.At(0) }
+            new AuthRoleRevokePermissionResponse { Header = headers.At(NoRevision) }
         );
     }
 
@@ -109,7 +115,7 @@ internal sealed class RoleService(EtcdHeaders headers, AccessRows rows)
                     .Select(static row => Encoding.UTF8.GetString(row.Key.Span))
                     .Where(name => MaySee(call, view, name));
                 var all = Rights.Names.Where(static role => AccessRows.BuiltInRightOf(role) is not null).Union(defined);
-                return Reply.Of(new AuthRoleListResponse { Header = headers.At(0), Roles = { all } });
+                return Reply.Of(new AuthRoleListResponse { Header = headers.At(NoRevision), Roles = { all } });
             }
         );
 
@@ -119,14 +125,15 @@ internal sealed class RoleService(EtcdHeaders headers, AccessRows rows)
             call,
             view =>
             {
-                var response = new AuthRoleGetResponse { Header = headers.At(0) };
+                var response = new AuthRoleGetResponse { Header = headers.At(NoRevision) };
                 var row = RoleRow.Find(view, request.Role);
                 if (row is null && AccessRows.BuiltInRightOf(request.Role) is { } right)
                 {
+                    // A built-in role that may read has one permission, for all keys: from the zero byte on.
                     response.Perm.AddRange(
                         right < Right.Read
                             ? []
-                            : [ToMessage(new KeyPermission([0], [], Reads: true, Writes: right > Right.Read))]
+                            : [ToMessage(new KeyPermission([0], End: [], Reads: true, Writes: right > Right.Read))]
                     );
                     return Reply.Of(response);
                 }
@@ -141,7 +148,7 @@ internal sealed class RoleService(EtcdHeaders headers, AccessRows rows)
             }
         );
 
-    /// <summary>Administrators see all roles, and users their own.</summary>
+    /// <summary>Administrators, for whom the check returns no error, see all roles. Users see their own.</summary>
     private static bool MaySee(EtcdCall call, IRowReader view, string role) =>
         call.CheckRight(Right.Admin) is null
         || TokenRow.Find(view, call.Caller!.Name)?.RolesIn(view).Any(grant => grant.Name == role) == true;
@@ -167,9 +174,10 @@ internal sealed class RoleService(EtcdHeaders headers, AccessRows rows)
                 _ => Kind.Readwrite,
             },
             Key = ByteString.CopyFrom(permission.Key),
-            RangeEnd = permission.End is [] ? _zero : ByteString.CopyFrom(permission.End ?? []),
+            RangeEnd = permission.End is [] ? _openEnd : ByteString.CopyFrom(permission.End ?? []),
         };
 
+    /// <summary>Changes or deletes a defined role. A built-in role has no row, and can't be changed.</summary>
     private ValueTask<Reply> EditAsync(EtcdCall call, string name, Func<RoleRow, RowEdit> edit, IMessage response)
     {
         var absent = AccessRows.BuiltInRightOf(name) is null ? EtcdStatus.RoleNotFound : _builtIn;

@@ -10,7 +10,7 @@ namespace RaftCluster.Node.Features.Etcd.Access;
 
 /// <summary>
 /// The user methods of etcd's <c>Auth</c> service. A user is a token, which has one built-in role and may be granted
-/// defined roles.
+/// defined roles. The built-in role is the token's <c>Right</c>. A defined role is a row that an administrator created.
 /// </summary>
 /// <param name="api">The node's services.</param>
 /// <param name="headers">Creates response headers.</param>
@@ -30,16 +30,14 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
 
     /// <summary>
     /// Succeeds only if authentication is already in the requested state, because a startup option of the nodes
-    /// controls it.
+    /// controls it. The authenticator is null when authentication is off.
     /// </summary>
     public ValueTask<Reply> EnableAsync(EtcdCall call, AuthEnableRequest request) =>
-        new(api.Authenticator is null ? _setByOption : Reply.Of(new AuthEnableResponse { Header = headers.At(0) }));
+        new(api.Authenticator is null ? _setByOption : Reply.Of(new AuthEnableResponse { Header = NewHeader() }));
 
     /// <inheritdoc cref="EnableAsync"/>
     public ValueTask<Reply> DisableAsync(EtcdCall call, AuthDisableRequest request) =>
-        new(
-            api.Authenticator is not null ? _setByOption : Reply.Of(new AuthDisableResponse { Header = headers.At(0) })
-        );
+        new(api.Authenticator is not null ? _setByOption : Reply.Of(new AuthDisableResponse { Header = NewHeader() }));
 
     /// <summary>Creates a token, which at first may only monitor the cluster.</summary>
     public async ValueTask<Reply> AddAsync(EtcdCall call, AuthUserAddRequest request)
@@ -49,6 +47,7 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
             return EtcdStatus.UserEmpty;
         }
 
+        // FileTokenName is reserved for the tokens in the administrators' file.
         if (!TokenName.IsValid(request.Name) || request.Name == Authenticator.FileTokenName)
         {
             return new EtcdStatus(
@@ -63,6 +62,7 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
             return request.HashedPassword.Length > 0 ? _hashed : _empty;
         }
 
+        // A user who signs in by certificate gets a random password that is never revealed.
         var (hash, salt) = await api.Passwords.HashAsync(
             isByCertificate ? TokenRow.NewSecret() : request.Password,
             call.Deadline.Token
@@ -73,20 +73,20 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
             request.Name,
             (_, existing) =>
                 existing is null
-                    ? Store(call, new TokenRow(Right.Monitor, [], [.. hash]) { Password = salt })
+                    ? Store(call, new TokenRow(Right.Monitor, On: [], [.. hash]) { Password = salt })
                     : EtcdStatus.UserExists,
-            new AuthUserAddResponse { Header = headers.At(0) }
+            new AuthUserAddResponse { Header = NewHeader() }
         );
     }
 
-    /// <summary>Returns a user's roles.</summary>
+    /// <summary>Returns a user's roles. Only an administrator may ask about another user.</summary>
     public async ValueTask<Reply> GetAsync(EtcdCall call, AuthUserGetRequest request) =>
         (call.Caller?.Name == request.Name ? null : call.CheckRight(Right.Admin))
         ?? await rows.ReadAsync(
             call,
             view =>
                 TokenRow.Find(view, request.Name) is { } user
-                    ? Reply.Of(new AuthUserGetResponse { Header = headers.At(0), Roles = { RolesOf(user, view) } })
+                    ? Reply.Of(new AuthUserGetResponse { Header = NewHeader(), Roles = { RolesOf(user, view) } })
                     : EtcdStatus.UserNotFound
         );
 
@@ -98,7 +98,7 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
             {
                 var names = view.Range(SystemTables.Tokens, KeyRange.All, view.Position.Revision)
                     .Select(static row => Encoding.UTF8.GetString(row.Key.Span));
-                return Reply.Of(new AuthUserListResponse { Header = headers.At(0), Users = { names } });
+                return Reply.Of(new AuthUserListResponse { Header = NewHeader(), Users = { names } });
             }
         );
 
@@ -107,8 +107,9 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
         EditAsync(
             call,
             request.Name,
-            static (_, _) => new RowEdit(null, EntryFormats.OfTransactions),
-            new AuthUserDeleteResponse { Header = headers.At(0) }
+            // An edit without a value deletes the row, which every node can apply, so it has the oldest format.
+            static (_, _) => new RowEdit(Value: null, EntryFormats.OfTransactions),
+            new AuthUserDeleteResponse { Header = NewHeader() }
         );
 
     /// <summary>Gives a token another secret.</summary>
@@ -124,7 +125,7 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
             call,
             request.Name,
             (_, user) => Store(call, user with { Hash = [.. hash], Password = salt }),
-            new AuthUserChangePasswordResponse { Header = headers.At(0) }
+            new AuthUserChangePasswordResponse { Header = NewHeader() }
         );
     }
 
@@ -134,7 +135,7 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
             call,
             request.User,
             (view, user) => CheckLifetime(call, user) ?? Grant(user, request.Role, view),
-            new AuthUserGrantRoleResponse { Header = headers.At(0) }
+            new AuthUserGrantRoleResponse { Header = NewHeader() }
         );
 
     /// <summary>Revokes a role from a token.</summary>
@@ -143,8 +144,11 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
             call,
             request.Name,
             (_, user) => Revoke(user, request.Role),
-            new AuthUserRevokeRoleResponse { Header = headers.At(0) }
+            new AuthUserRevokeRoleResponse { Header = NewHeader() }
         );
+
+    // These responses report no revision.
+    private ResponseHeader NewHeader() => headers.At(revision: 0);
 
     // A caller may not create or extend a token that expires later than its own.
     private static EtcdStatus? CheckLifetime(EtcdCall call, TokenRow user) =>
@@ -194,7 +198,8 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
             return new EtcdStatus(StatusCode.FailedPrecondition, "raftcluster: the token of a site has no other role");
         }
 
-        // Each built-in role includes the rights of the lesser ones, so keep the greater of the two.
+        // Each built-in role includes the rights of the lesser ones, so keep the greater of the two. A user that is
+        // limited to some keys (On) can't become an administrator.
         return user.On.IsEmpty || right is not Right.Admin
             ? RowEdit.Of(user with { Right = right > user.Right ? right : user.Right })
             : new EtcdStatus(

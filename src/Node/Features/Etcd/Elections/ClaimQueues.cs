@@ -12,7 +12,7 @@ namespace RaftCluster.Node.Features.Etcd.Elections;
 /// disappear, so a waiter waits for any older claim that is cached, and reads the range only if there is none.
 /// </summary>
 /// <param name="read">Opens a view of the rows, which is never older than the one before.</param>
-/// <param name="reads">Paces the reads of a range.</param>
+/// <param name="reads">The threads on which a long scan continues, in time slices.</param>
 internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
 {
     /// <summary>One read caches this many claims per waiter, so the waiters' budget bounds that memory too.</summary>
@@ -75,6 +75,7 @@ internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
             bool isComplete;
             lock (_gate)
             {
+                // The empty key sorts first, so this has only the claims that were created before the waiter's.
                 var older = queue.Cached.GetViewBetween(
                     new Entry(long.MinValue, ByteString.Empty),
                     new Entry(ownClaim.Created, ByteString.Empty)
@@ -88,16 +89,18 @@ internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
             if (!ExistsIn(view, ownClaim))
             {
                 Forget(queue, ownClaim);
-                return new QueuePosition(null, Exists: false, view.Position.Revision);
+                return new QueuePosition(Predecessor: null, Exists: false, view.Position.Revision);
             }
 
-            // Without a cached predecessor, the waiter is first only if the cache has all older claims.
+            // A cached predecessor counts if it still exists. Without one, the waiter is first only if the cache has
+            // all older claims.
             var isCertain = predecessor is null ? isComplete : ExistsIn(view, predecessor);
             if (isCertain)
             {
                 return new QueuePosition(predecessor?.Key, Exists: true, view.Position.Revision);
             }
 
+            // Fill the cache, or remove the claim that is gone, and try again.
             if (predecessor is null)
             {
                 await ReadAsync(view, queue, ownClaim, aborted);
@@ -118,11 +121,12 @@ internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
     }
 
     /// <summary>
-    /// Reads the range, and caches the claim directly before the waiter's. If there is none, it caches the next claims
-    /// in order.
+    /// Reads the range, and caches the claim directly before the waiter's. If there is none, the waiter is first, and
+    /// this caches the claims after it, so that the next waiters need no read.
     /// </summary>
     private async ValueTask ReadAsync(IRowReader view, WaitQueue queue, Entry ownClaim, CancellationToken aborted)
     {
+        // The revision up to which the cache will have all claims, if no predecessor is found.
         var upTo = view.Position.Revision;
         var max = CachedPerWaiter * queue.Waiters;
         var newestFirst = new PriorityQueue<Entry, long>();
@@ -156,6 +160,7 @@ internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
             }
         }
 
+        // If the scan has moved to a thread for long reads, return to the thread pool.
         await pace.EndAsync();
         lock (_gate)
         {

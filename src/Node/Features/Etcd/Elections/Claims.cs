@@ -65,6 +65,8 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
         var isImplicitLease = lease == 0;
         if (isImplicitLease)
         {
+            // A step is an internal request on the client's behalf. ForwardAs says how it is sent if another node
+            // leads.
             var grant = new LeaseGrantRequest { TTL = ImplicitLeaseTtl };
             var reply = await call.StepAsync(
                 step => leases.GrantAsync(step.ForwardAs(EtcdLeaseService.Grant, grant), grant),
@@ -92,18 +94,20 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
         {
             if (!holds)
             {
-                await RemoveClaimAsync(call, claim, isImplicitLease ? lease : 0);
+                await RemoveClaimAsync(call, claim, implicitLease: isImplicitLease ? lease : 0);
             }
         }
     }
 
     /// <summary>
-    /// Admits the release of a claim. As in etcd, it deletes whatever key it names. So only the release of a real
-    /// claim is exempt from its caller's limits.
+    /// Checks the release of a claim against its caller's rate limits. Releases are exempt from them. But as in etcd, a
+    /// release deletes whatever key it names, so one that names no real claim is admitted as an ordinary write.
     /// </summary>
+    /// <returns>The rejection; null if the release may run.</returns>
     public EtcdStatus? AdmitRelease(EtcdCall call, ByteString key)
     {
-        // A key that the caller may not delete is not looked up. Its delete is rejected later.
+        // A caller without an account has no limits. A key that the caller may not delete is not looked up, and its
+        // delete is rejected later.
         if (call.Account is not { } account || KeyAccess.Check(call, new DeleteRangeRequest { Key = key }) is not null)
         {
             return null;
@@ -192,7 +196,7 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
     {
         var key = ByteString.CopyFrom([.. name.Span, .. SuffixOf(lease)]);
         // A creation revision of 0 means that the row does not exist. If it does, read it instead.
-        var request = IfHeld(key, 0, Put(key, lease, value));
+        var request = IfHeld(key, created: 0, Put(key, lease, value));
         request.Failure.Add(new RequestOp { RequestRange = new RangeRequest { Key = key } });
         var (response, rejection) = await TransactAsync(call, request);
         if (response is null)
@@ -223,12 +227,14 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
     /// Waits until no older claim exists, by watching for the deletion of one predecessor after another. It renews an
     /// implicit lease meanwhile, because the client does not know of it.
     /// </summary>
+    /// <returns>Null once the claim holds the name; otherwise why it never will.</returns>
     private async ValueTask<EtcdStatus?> WaitAsync(EtcdCall call, Claim claim, bool renews)
     {
-        var length = claim.Key.Span.LastIndexOf((byte)'/') + 1;
+        var prefixLength = claim.Key.Span.LastIndexOf((byte)'/') + 1;
+        // The queue is read from this node's rows, so wait until they have the claim.
         _ = await api.Session.WaitForAsync(claim.Header.Revision, call.Aborted);
         call.Aborted.ThrowIfCancellationRequested();
-        using var waiter = _queues.Join(ByteString.CopyFrom(claim.Key.Span[..length]), claim.Key, claim.Created);
+        using var waiter = _queues.Join(ByteString.CopyFrom(claim.Key.Span[..prefixLength]), claim.Key, claim.Created);
         while (true)
         {
             var (predecessor, exists, revision) = await waiter.GetPositionAsync(call.Aborted);
@@ -262,6 +268,10 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
         }
     }
 
+    /// <summary>
+    /// Undoes a failed acquisition: deletes the claim if it was written, and revokes the implicit lease unless that is
+    /// 0.
+    /// </summary>
     private async ValueTask RemoveClaimAsync(EtcdCall call, Claim? claim, long implicitLease)
     {
         if (claim is not null)

@@ -13,7 +13,9 @@ namespace RaftCluster.Node.Features.Etcd.Elections;
 /// </summary>
 /// <param name="api">The node's services.</param>
 /// <param name="headers">Creates response headers.</param>
-/// <param name="claims">The claims to an election's name: the oldest leads.</param>
+/// <param name="claims">
+/// The claims to an election's name. Each is a row on a candidate's lease, and the oldest one leads.
+/// </param>
 /// <param name="rows">Reads the leader's row.</param>
 internal sealed class ElectionService(NodeServices api, EtcdHeaders headers, Claims claims, RangeService rows)
 {
@@ -38,7 +40,9 @@ internal sealed class ElectionService(NodeServices api, EtcdHeaders headers, Cla
             );
     }
 
-    /// <summary>Sets a new value for the leader.</summary>
+    /// <summary>
+    /// Sets a new value for the leader, if its claim still exists. <c>Rev</c> is the revision that created the claim.
+    /// </summary>
     public async ValueTask<Reply> ProclaimAsync(EtcdCall call, ProclaimRequest request)
     {
         if (request.Leader is not { } leader)
@@ -71,6 +75,8 @@ internal sealed class ElectionService(NodeServices api, EtcdHeaders headers, Cla
             return EtcdStatus.LeaderMissing;
         }
 
+        // A resignation deletes whatever key it names. So it is exempt from the caller's rate limits only if that key
+        // is a real claim.
         if (claims.AdmitRelease(call, leader.Key) is { } limited)
         {
             return limited;
@@ -113,10 +119,12 @@ internal sealed class ElectionService(NodeServices api, EtcdHeaders headers, Cla
             return error ?? EtcdStatus.NoMessage;
         }
 
+        // The budget reserves memory for the rows that are being sent.
         var budget = call.NewBudget();
         await using var stallTimer = stream.AbortWhenStalled(api.Time);
         try
         {
+            // Each round sends the current leader, and follows it until its claim is deleted.
             while (!api.Feeds.IsStopping)
             {
                 var (key, revision, rejection) = await SendCurrentLeaderAsync(call, stream, request, budget);
@@ -171,6 +179,8 @@ internal sealed class ElectionService(NodeServices api, EtcdHeaders headers, Cla
             row = events.Find(static one => one.Type == Event.Types.EventType.Put)?.Kv;
         }
 
+        // The wait ends without events if their history was compacted or the node stops. The default result has no
+        // key and no rejection, so the caller starts over.
         return row is null
             ? default
             : (ByteString.CopyFrom(row.Key.Span), row.ModRevision, await SendAsync(call, stream, row, row.ModRevision));
@@ -237,6 +247,7 @@ internal sealed class ElectionService(NodeServices api, EtcdHeaders headers, Cla
     )
     {
         var keys = Claims.KeysOf(request.Name);
+        // A step is an internal request with its own timeout, whose response is not sent to the client.
         var reply = await call.StepAsync(step =>
             rows.RangeAsync(
                 step,

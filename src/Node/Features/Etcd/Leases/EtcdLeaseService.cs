@@ -57,10 +57,12 @@ internal sealed class EtcdLeaseService(NodeServices api, EtcdHeaders headers, Et
             return EtcdRejections.Of(full);
         }
 
-        var ttl = Math.Max(request.TTL, EtcdLimits.MinLease);
-        var grant = new Operation.GrantLease(ttl * 1000, Owner: null)
+        var ttlSeconds = Math.Max(request.TTL, EtcdLimits.MinLease);
+        var grant = new Operation.GrantLease(TtlMs: ttlSeconds * 1000, Owner: null)
         {
             Id = request.ID > 0 ? request.ID : NewId(),
+
+            // The lease may have more rows than one of the HTTP API, and records its creator for later access checks.
             IsLarge = true,
             On = LeaseScopes.DescribeCreator(call),
         };
@@ -70,8 +72,8 @@ internal sealed class EtcdLeaseService(NodeServices api, EtcdHeaders headers, Et
         );
         if (rejection == EtcdStatus.NotCapable)
         {
-            // Members of an earlier version support only leases with an assigned id, no access restrictions and few
-            // rows.
+            // Some member runs an earlier version, which knows neither Id, IsLarge nor On. Retry without them, unless
+            // the client has chosen the id.
             if (request.ID > 0)
             {
                 return EtcdStatus.Unsupported(
@@ -93,7 +95,7 @@ internal sealed class EtcdLeaseService(NodeServices api, EtcdHeaders headers, Et
                 {
                     Header = headers.At(outcome.Revision),
                     ID = granted.Id,
-                    TTL = ttl,
+                    TTL = ttlSeconds,
                 }
             )
             : rejection!;
@@ -107,12 +109,14 @@ internal sealed class EtcdLeaseService(NodeServices api, EtcdHeaders headers, Et
             return denied;
         }
 
+        // Term 0 marks a revocation, which applies in any term. Only an expiry names the term in which it was noticed.
         var end = EntryCodec.EncodeTransaction(Transaction.Of(new Operation.EndLeases([request.ID], Term: 0)));
         var isLarge = api.WriteMemoryLimits.IsLarge(api.Store, end);
         var (outcome, rejection) = await proposals.ProposeAsync(end, call, removesMany: isLarge);
         if (isLarge && rejection == EtcdStatus.NotCapable)
         {
-            // A leader of version 0.1.0 accepts proposals, but no forwarded etcd calls.
+            // With removesMany a follower forwards the complete etcd call, which a leader of version 0.1.0 rejects.
+            // Without it only the transaction is forwarded, which that leader accepts.
             (outcome, rejection) = await proposals.ProposeAsync(end, call);
         }
 
@@ -167,6 +171,7 @@ internal sealed class EtcdLeaseService(NodeServices api, EtcdHeaders headers, Et
                 return error ?? EtcdStatus.Ok;
             }
 
+            // A caller that exceeds its rate limit is slowed down rather than rejected.
             await (call.Account?.PaceRenewalAsync(end) ?? Task.CompletedTask);
             var reply = await RenewAsync(call, request);
             if (reply.Message is not { } response)
@@ -181,23 +186,26 @@ internal sealed class EtcdLeaseService(NodeServices api, EtcdHeaders headers, Et
     /// <summary>Keeps one lease alive.</summary>
     public ValueTask<Reply> RenewAsync(EtcdCall call, LeaseKeepAliveRequest request)
     {
-        if (!call.TryRefreshCaller(out var now))
+        // A stream lasts long, so each renewal checks the token again. The caller is null if no token was needed.
+        if (!call.TryRefreshCaller(out var caller))
         {
             return new(EtcdStatus.InvalidToken);
         }
 
-        call.Caller = now;
-        if (now?.Require(Capability.Leases) is not null)
+        call.Caller = caller;
+        if (caller?.Require(Capability.Leases) is not null)
         {
             return new(EtcdStatus.PermissionDenied);
         }
 
+        // Each renewal is a request (step) with its own timeout. ForwardAs sets what a follower sends to the leader.
         return call.StepAsync(step => RenewOnLeaderAsync(step.ForwardAs(_keepAlive, request), request.ID));
     }
 
     /// <summary>Lists all leases, in the order in which they were made.</summary>
     public async ValueTask<Reply> ListAsync(EtcdCall call, LeaseLeasesRequest request)
     {
+        // ConfirmAsync waits until this node has all acknowledged writes, so that the list is linearizable.
         if ((call.CheckRight(Right.Read) ?? await reads.ConfirmAsync(call)) is { } error)
         {
             return error;
@@ -218,6 +226,7 @@ internal sealed class EtcdLeaseService(NodeServices api, EtcdHeaders headers, Et
 
         response.Leases.AddRange(found.Order().Select(static lease => new LeaseStatus { ID = lease.Id }));
         await pace.EndAsync();
+        // Charge returns a rejection if the response does not fit into the memory budget.
         return call.Budget.Charge(response.CalculateSize()) ?? Reply.Of(response);
     }
 
@@ -230,7 +239,9 @@ internal sealed class EtcdLeaseService(NodeServices api, EtcdHeaders headers, Et
             return denied;
         }
 
+        // This queries the leader, and leaves the lease's time or the rejection in call.Result.
         await api.Session.ReportLeaseTimeAsync(call.ForwardAs(_timeToLive, request), request.ID, renews: false);
+
         // A TTL of -1 tells the client that the lease does not exist.
         var response = new LeaseTimeToLiveResponse
         {
@@ -251,8 +262,8 @@ internal sealed class EtcdLeaseService(NodeServices api, EtcdHeaders headers, Et
 
     /// <summary>
     /// Generates a random lease id. etcd's clients know no epochs, and renew their ids in whichever cluster is at the
-    /// old address, so ids must not repeat. They are above every revision, and below 2^53 because the HTTP API returns
-    /// them as JSON numbers.
+    /// old address, so ids must not repeat. They are above every revision, from which other leases get their ids, and
+    /// below 2^53 because the HTTP API returns them as JSON numbers.
     /// </summary>
     private static long NewId() => Random.Shared.NextInt64(1L << 52, 1L << 53);
 
@@ -283,6 +294,8 @@ internal sealed class EtcdLeaseService(NodeServices api, EtcdHeaders headers, Et
         );
     }
 
+    /// <summary>Adds the lease's keys in kv that the caller may see.</summary>
+    /// <returns>The rejection if they exceed the memory budget; otherwise null.</returns>
     private EtcdStatus? AddKeys(EtcdCall call, LeaseTimeToLiveResponse response)
     {
         using var view = reads.Read();
@@ -307,8 +320,8 @@ internal sealed class EtcdLeaseService(NodeServices api, EtcdHeaders headers, Et
     private static long Seconds(TimeSpan ttl) => (long)Math.Ceiling(ttl.TotalSeconds);
 
     /// <summary>
-    /// Why the caller may not use a lease; null if it may. If the lease has other callers' rows, it would keep alive or
-    /// remove rows that are not its own.
+    /// Why the caller may not use a lease; null if it may. A caller that is limited to some rows must not keep alive or
+    /// remove other rows through their lease.
     /// </summary>
     private async ValueTask<EtcdStatus?> CheckAccessAsync(EtcdCall call, LeaseUse use, long id)
     {

@@ -13,7 +13,8 @@ internal static class EtcdCallSeries
     public static readonly SeriesDefinition Requests = _all.Counter(
         "raftcluster_etcd_requests_total",
         "Completed etcd calls, by method and gRPC status code; Canceled if the client disconnected first.",
-        4 * Methods,
+        // This allows for four status codes per method, on average.
+        maxLabelSets: 4 * Methods,
         "method",
         "code"
     );
@@ -22,14 +23,14 @@ internal static class EtcdCallSeries
         "raftcluster_etcd_request_duration_seconds",
         "Duration of etcd calls, excluding streams.",
         Series.RequestBuckets,
-        Methods,
+        maxLabelSets: Methods,
         "method"
     );
 
     public static readonly SeriesDefinition Streams = _all.Gauge(
         "raftcluster_etcd_streams",
         "Open streams of etcd clients, by method.",
-        Methods,
+        maxLabelSets: Methods,
         "method"
     );
 

@@ -20,7 +20,7 @@ internal sealed class EtcdMeters(MetricsWriter writer) : ICollector
     /// <summary>How many watches there are.</summary>
     public int Watches => Volatile.Read(ref _watches);
 
-    /// <summary>Records that a stream has opened.</summary>
+    /// <summary>Records that a call has started. Only streams are counted while they are open.</summary>
     public void Begin(RpcMethod method)
     {
         if (method.IsStream)
@@ -48,14 +48,15 @@ internal sealed class EtcdMeters(MetricsWriter writer) : ICollector
         EtcdNamed?.End(method, code, took);
     }
 
-    /// <summary>Changes the number of watches. The count may be negative.</summary>
+    /// <summary>Adds to the number of watches; a negative count removes some.</summary>
     public void AddWatches(int count) => Interlocked.Add(ref _watches, count);
 
     /// <inheritdoc/>
     public ValueTask CollectAsync(MetricsWriter writer, CancellationToken cancellation)
     {
         writer.Set(EtcdCallSeries.Watches, Watches);
-        // Index 0 is the placeholder for unknown methods. Only streams have no duration.
+        // Report the open streams of each streaming method, which are the meters without a duration. Index 0 is the
+        // placeholder for unknown methods.
         foreach (var meter in _meters.Skip(1))
         {
             if (meter is { Duration: null })
@@ -77,6 +78,7 @@ internal sealed class EtcdMeters(MetricsWriter writer) : ICollector
 
     private sealed class Meter(MetricsWriter writer, RpcMethod method)
     {
+        // One counter for each of gRPC's status codes, 0 to 16, created at its first use.
         private readonly ICounter?[] _codes = new ICounter?[17];
 
         /// <summary>How many streams are open.</summary>

@@ -8,12 +8,20 @@ namespace RaftCluster.Node.Features.Etcd;
 internal static class EtcdSeries
 {
     private static readonly List<SeriesDefinition> _all = [];
-    private static readonly string[] _call = ["grpc_type", "grpc_service", "grpc_method"];
+    private static readonly string[] _callLabels = ["grpc_type", "grpc_service", "grpc_method"];
 
-    // etcd's own bucket bounds, so that its alerts compute the same quantiles.
-    private static readonly double[] _disk = Prometheus.Histogram.ExponentialBuckets(0.001, 2, 14);
-    private static readonly double[] _trips = Prometheus.Histogram.ExponentialBuckets(0.0001, 2, 16);
-    private static readonly double[] _calls = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
+    // etcd's own bucket bounds, in seconds, so that its alerts compute the same quantiles.
+    private static readonly double[] _disk = Prometheus.Histogram.ExponentialBuckets(
+        start: 0.001,
+        factor: 2,
+        count: 14
+    );
+    private static readonly double[] _trips = Prometheus.Histogram.ExponentialBuckets(
+        start: 0.0001,
+        factor: 2,
+        count: 16
+    );
+    private static readonly double[] _callBuckets = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
 
     public static readonly SeriesDefinition Id = Gauge(
         "etcd_server_id",
@@ -114,18 +122,18 @@ internal static class EtcdSeries
     public static readonly SeriesDefinition Started = Counter(
         "grpc_server_started_total",
         "Number of gRPC calls started.",
-        _call
+        _callLabels
     );
     public static readonly SeriesDefinition Handled = Counter(
         "grpc_server_handled_total",
         "Number of gRPC calls completed.",
-        [.. _call, "grpc_code"]
+        [.. _callLabels, "grpc_code"]
     );
     public static readonly SeriesDefinition Handling = Histogram(
         "grpc_server_handling_seconds",
         "Duration of gRPC calls with a single response.",
-        _calls,
-        _call
+        _callBuckets,
+        _callLabels
     );
 
     public static readonly SeriesDefinition Memory = Gauge(
@@ -137,18 +145,19 @@ internal static class EtcdSeries
     public static IReadOnlyList<SeriesDefinition> All => _all;
 
     private static SeriesDefinition Gauge(string name, string help, params string[] labels) =>
-        Add(SeriesKind.Gauge, name, help, [], labels);
+        Add(SeriesKind.Gauge, name, help, buckets: [], labels);
 
     private static SeriesDefinition Counter(string name, string help, params string[] labels) =>
-        Add(SeriesKind.Counter, name, help, [], labels);
+        Add(SeriesKind.Counter, name, help, buckets: [], labels);
 
     private static SeriesDefinition Histogram(string name, string help, double[] buckets, params string[] labels) =>
         Add(SeriesKind.Histogram, name, help, buckets, labels);
 
     private static SeriesDefinition Add(SeriesKind kind, string name, string help, double[] buckets, string[] labels)
     {
-        var max = labels.Length == 0 ? 1 : EtcdCallSeries.Methods;
-        _all.Add(new SeriesDefinition(kind, name, help, labels, max, buckets));
+        // Every series with labels may have as many label combinations as there are gRPC methods.
+        var maxLabelSets = labels.Length == 0 ? 1 : EtcdCallSeries.Methods;
+        _all.Add(new SeriesDefinition(kind, name, help, labels, maxLabelSets, buckets));
         return _all[^1];
     }
 }

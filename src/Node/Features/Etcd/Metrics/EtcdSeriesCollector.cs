@@ -30,6 +30,8 @@ internal sealed class EtcdSeriesCollector(
     {
         var status = consensus.Status;
         var measures = metrics.Consensus;
+
+        // These two are always 1. Their information is in the label.
         writer.Set(EtcdSeries.Id, 1, IdOf(options.Node));
         writer.Set(EtcdSeries.Version, 1, options.EtcdVersion.ToString());
         writer.Set(EtcdSeries.HasLeader, status.Leader is not null);
@@ -55,6 +57,8 @@ internal sealed class EtcdSeriesCollector(
         var size = store.Statistics.Families.Sum(static family => family.FileBytes + family.MemoryBytes);
         writer.Set(EtcdSeries.Size, size);
         writer.Set(EtcdSeries.SizeInUse, size);
+
+        // There is no fixed quota. Report the size that the store can reach before the disk is low; null if unknown.
         writer.Set(
             EtcdSeries.Quota,
             space?.Current is { } disk ? size + Math.Max(0, disk.Free - disk.Reserve - disk.Working) : null
@@ -70,19 +74,19 @@ internal sealed class EtcdSeriesCollector(
         writer.Count(EtcdSeries.ClientSent, GrpcTraffic.Sent.Count);
         writer.Count(EtcdSeries.ClientReceived, GrpcTraffic.Received.Count);
 
-        var since = time.GetElapsedTime(_scrapedAt);
+        var sinceLastScrape = time.GetElapsedTime(_scrapedAt);
         _scrapedAt = time.GetTimestamp();
         foreach (var other in status.Members.Where(member => member.Member.Id != options.Node))
         {
             var failures = writer.Counter(EtcdSeries.PeerFailures, IdOf(other.Member.Id));
-            // Count one failure for each heartbeat interval of silence since the last scrape.
-            if (
-                status.Role == Role.Leader
-                && (other.LastContact ?? since) is var silence
-                && silence > options.ElectionTimeout
-            )
+
+            // Failed sends are not counted as they happen. Instead, once a member has been silent for an election
+            // timeout, the leader counts one failure for each heartbeat interval of silence since the last scrape.
+            var silence = other.LastContact ?? sinceLastScrape;
+            if (status.Role == Role.Leader && silence > options.ElectionTimeout)
             {
-                failures.Inc(Math.Floor((silence < since ? silence : since) / options.HeartbeatInterval));
+                var uncountedSilence = silence < sinceLastScrape ? silence : sinceLastScrape;
+                failures.Inc(Math.Floor(uncountedSilence / options.HeartbeatInterval));
             }
         }
     }

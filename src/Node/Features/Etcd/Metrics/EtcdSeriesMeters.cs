@@ -40,6 +40,7 @@ internal sealed class EtcdSeriesMeters(MetricsWriter writer, Func<string, string
 
         var meter = MeterOf(method);
         meter.Handled(code).Inc();
+        // Only a unary method has this histogram. A stream was counted as started by Begin.
         if (meter.Handling is { } handling)
         {
             meter.Started.Inc();
@@ -47,6 +48,9 @@ internal sealed class EtcdSeriesMeters(MetricsWriter writer, Func<string, string
         }
     }
 
+    /// <summary>
+    /// The labels of etcd's gRPC metrics: type, service and method. A name has the form <c>KV/Range</c>.
+    /// </summary>
     private static string[] LabelsOf(RpcMethod method)
     {
         var parts = method.Name.Split('/');
@@ -75,6 +79,7 @@ internal sealed class EtcdSeriesMeters(MetricsWriter writer, Func<string, string
 
     private sealed class Meter(MetricsWriter writer, string[] labels, bool isStream)
     {
+        /// <summary>A counter for each of gRPC's status codes, 0 to 16, created when the code first occurs.</summary>
         private readonly ICounter?[] _codes = new ICounter?[17];
 
         public ICounter Started { get; } = writer.Counter(EtcdSeries.Started, labels);

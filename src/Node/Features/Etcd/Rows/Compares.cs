@@ -17,14 +17,16 @@ internal static class Compares
     /// <summary>The conditions that together are equivalent to a comparison.</summary>
     public static IEnumerable<Condition> Conditions(Compare compare)
     {
-        // The cast is needed: a bare null would convert to an empty end, which means no bound.
+        // The end is null for a comparison of one key. The cast is needed: a bare null would convert to an empty end,
+        // which means no bound.
         var end = compare.RangeEnd.IsEmpty ? (ReadOnlyMemory<byte>?)null : KeyRanges.EndOf(compare.RangeEnd);
         var comparison = ComparisonOf(compare.Result);
         if (end is { IsEmpty: false } bound && compare.Key.Span.SequenceCompareTo(bound.Span) >= 0)
         {
-            // The range is empty, and excludes even its first key. If the comparison fails for a missing row, emit two
-            // contradictory conditions.
-            if (!Holds(compare, null))
+            // The range ends at or before its start, so it has no rows, and the result is that for a missing row. If
+            // that is true, no condition is needed. If it is false, emit two that contradict each other: the key must
+            // be missing (0), and must exist (1).
+            if (!Holds(compare, row: null))
             {
                 yield return Condition.OnNumber(
                     TableNames.KeyValue,
@@ -66,7 +68,7 @@ internal static class Compares
         };
         if (compare.Result == Result.NotEqual)
         {
-            // In etcd, "value is not equal" is false for a missing row.
+            // In etcd, "value is not equal" is false for a missing row, so the row must also exist.
             yield return Condition.OnNumber(
                 TableNames.KeyValue,
                 compare.Key.Memory,
@@ -80,7 +82,10 @@ internal static class Compares
         }
     }
 
-    /// <summary>Whether a comparison holds in a read view. It yields to other long reads.</summary>
+    /// <summary>
+    /// Whether a comparison holds in a read view. It yields its thread to other long reads when its time slice
+    /// (<paramref name="pace"/>) is used up, and charges the rows that it reads to <paramref name="meter"/>.
+    /// </summary>
     public static async ValueTask<bool> HoldsAsync(
         IRowReader rows,
         Compare compare,
@@ -118,13 +123,18 @@ internal static class Compares
 
             if (pace.ShouldYield)
             {
-                await pace.YieldAsync(row.Key.Length + row.Value.Length, aborted);
+                await pace.YieldAsync(heldBytes: row.Key.Length + row.Value.Length, aborted);
             }
         }
 
-        return isAny || Holds(compare, null);
+        // A range without rows is compared like a missing row.
+        return isAny || Holds(compare, row: null);
     }
 
+    /// <summary>
+    /// Evaluates a comparison for one row. For a missing row (null), every comparison of the value is false, and all
+    /// numbers are 0.
+    /// </summary>
     private static bool Holds(Compare compare, Row? row) =>
         compare.Target == Target.Value
             ? row is not null

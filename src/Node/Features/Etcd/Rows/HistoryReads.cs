@@ -9,8 +9,13 @@ namespace RaftCluster.Node.Features.Etcd.Rows;
 /// writes, and the responding node serves each read from history: at the revision before the transaction, or at the
 /// transaction's own.
 /// </summary>
+/// <remarks>
+/// For example, in "get a, put a, get a" the first get reads before the transaction, and the second after it. In
+/// "put a, get a, delete a" neither revision has what the get must see.
+/// </remarks>
 internal sealed class HistoryReads
 {
+    /// <summary>The operations that read at the transaction's own revision.</summary>
     private readonly HashSet<RequestOp> _after = new(ReferenceEqualityComparer.Instance);
 
     /// <summary>Chooses the revision for each read.</summary>
@@ -20,10 +25,13 @@ internal sealed class HistoryReads
     public static HistoryReads? Of(TxnRequest request)
     {
         var reads = new HistoryReads();
-        return reads.Add(request, [], []) ? reads : null;
+        return reads.TryPlan(request, earlier: [], later: []) ? reads : null;
     }
 
-    /// <summary>The rows that an operation returns, as a range; null if it returns none.</summary>
+    /// <summary>
+    /// The rows that an operation returns, as a range; null if it returns none. With <c>PrevKv</c>, a write returns the
+    /// rows that it replaces.
+    /// </summary>
     public static RangeRequest? RangeOf(RequestOp operation) =>
         operation switch
         {
@@ -48,22 +56,24 @@ internal sealed class HistoryReads
             _ => [],
         };
 
-    private bool Add(TxnRequest request, KeyRange[] earlier, KeyRange[] later) =>
-        Add([.. request.Success], earlier, later) && Add([.. request.Failure], earlier, later);
+    private bool TryPlan(TxnRequest request, KeyRange[] earlier, KeyRange[] later) =>
+        TryPlan([.. request.Success], earlier, later) && TryPlan([.. request.Failure], earlier, later);
 
-    // Plans one branch. The two arrays are the keys that enclosing transactions write before and after it.
-    private bool Add(RequestOp[] branch, KeyRange[] earlier, KeyRange[] later)
+    // Plans one branch, and returns false if no revision fits one of its reads. The two arrays are the keys that
+    // enclosing transactions write before and after it.
+    private bool TryPlan(RequestOp[] branch, KeyRange[] earlier, KeyRange[] later)
     {
         var writes = Array.ConvertAll(branch, static operation => WritesOf(operation).ToArray());
         for (var at = 0; at < branch.Length; at++)
         {
             var before = earlier.Concat(writes.Take(at).SelectMany(static keys => keys));
             var after = later.Concat(writes.Skip(at + 1).SelectMany(static keys => keys));
-            if (branch[at].RequestTxn is { } inner && !Add(inner, [.. before], [.. after]))
+            if (branch[at].RequestTxn is { } inner && !TryPlan(inner, [.. before], [.. after]))
             {
                 return false;
             }
 
+            // Skip an operation that returns no rows, and a read that names its own revision (one above 0).
             if (RangeOf(branch[at]) is not { Revision: <= 0 } range)
             {
                 continue;

@@ -39,12 +39,14 @@ internal static class KeyAccess
                             ),
                             RequestOp.RequestOneofCase.RequestPut => Of(call, operation.RequestPut),
                             RequestOp.RequestOneofCase.RequestDeleteRange => Of(call, operation.RequestDeleteRange),
+                            // The remaining kind is a nested transaction.
                             _ => Of(call, operation.RequestTxn),
                         }
                     )
             )
             .FirstOrDefault(static problem => problem is not null);
 
+    /// <summary>Checks the write and its lease. Returning the previous value needs the right to read as well.</summary>
     private static Problem? Of(EtcdCall call, PutRequest put) =>
         RequestAccess.CheckOverwrite(call, Keys(put.Key, ByteString.Empty, writes: true), put.Lease)
         ?? (put.PrevKv ? OfRead(call, put.Key, ByteString.Empty) : null);
@@ -56,6 +58,7 @@ internal static class KeyAccess
     private static Problem? OfRead(EtcdCall call, ByteString key, ByteString end) =>
         RequestAccess.CheckKeys(call, Keys(key, end, writes: false));
 
+    /// <summary>In etcd's requests, an empty range end means the single key.</summary>
     private static TouchedKeys Keys(ByteString key, ByteString end, bool writes) =>
         end.IsEmpty
             ? TouchedKeys.Row(TableNames.KeyValue, key.Memory, writes)

@@ -29,7 +29,8 @@ internal sealed class KeyValueService(
     /// <summary>Writes a key.</summary>
     public async ValueTask<Reply> PutAsync(EtcdCall call, PutRequest request)
     {
-        // A lagging node can't tell whose lease it is, so catch up before the access check.
+        // A caller that is limited to some rows may not use every lease. A lagging node can't tell whose lease it is,
+        // so it catches up (ConfirmAsync) before the access check.
         var needsCatchUp = request.Lease != 0 && call.Caller is { HasLimits: true };
         var error = TransactionCheck.Check(request, api.Options);
         if (error is null && needsCatchUp)
@@ -102,7 +103,8 @@ internal sealed class KeyValueService(
             return await RemoveAsync(call, request);
         }
 
-        // The state machine stops at 4 MiB of previous values, so this never removes much.
+        // This deletes one key, or returns the previous values. The state machine rejects more than 4 MiB of those, so
+        // this entry never removes much.
         var operation = new RequestOp { RequestDeleteRange = request };
         var (outcome, rejection) = await proposals.ProposeToAnyLeaderAsync(
             EntryCodec.EncodeTransaction(PlanOf(operation)),
@@ -121,6 +123,7 @@ internal sealed class KeyValueService(
             return rejection;
         }
 
+        // The previous values are too large for a log entry, so they are read separately.
         return isRange ? await RemoveLargeAsync(call, operation) : await WriteLargeAsync(call, operation, rejection);
     }
 
@@ -132,6 +135,7 @@ internal sealed class KeyValueService(
             return error;
         }
 
+        // Subscriptions and sites hold history. Save how far they have read, so that they hold no more than they need.
         await HistoryCompaction.SavePositionsAsync(api, call.Aborted);
         long floor;
         using (var rows = reads.Read())
@@ -146,10 +150,12 @@ internal sealed class KeyValueService(
                 return EtcdStatus.FutureRevision;
             }
 
-            // Kubernetes compacts every five minutes, and must get a success even while a subscription holds history.
+            // Compact only as far as the holds allow, but report a success: Kubernetes compacts every five minutes, and
+            // must get one even while a subscription holds history.
             floor = HistoryCompaction.LimitByHolds(api, rows, request.Revision).Floor;
         }
 
+        // etcd accepts the revision 0, but the operation requires at least 1, which drops nothing.
         var (outcome, rejection) = await proposals.ProposeAsync(
             EntryCodec.EncodeTransaction(Transaction.Of(new Operation.Compact(Math.Max(1, floor)))),
             call
@@ -162,29 +168,34 @@ internal sealed class KeyValueService(
     /// <summary>
     /// Replaces the rejection of a put with a clearer one, if its key is too long for members of an earlier version.
     /// </summary>
-    private static EtcdStatus Explain(EtcdStatus rejection, int key) =>
-        rejection == EtcdStatus.NotCapable && key > FieldLimits.MaximumKeyLength
+    private static EtcdStatus Explain(EtcdStatus rejection, int keyLength) =>
+        rejection == EtcdStatus.NotCapable && keyLength > FieldLimits.MaximumKeyLength
             ? EtcdStatus.Unsupported(
                 $"raftcluster: a key has at most {FieldLimits.MaximumKeyLength} bytes until all members "
                     + $"run this version: 'raftctl status' shows them"
             )
             : rejection;
 
-    /// <summary>A write that returns the previous values is a read too.</summary>
+    /// <summary>
+    /// A write that returns the previous values also counts against the caller's limits for reads. Returns the
+    /// rejection, or null.
+    /// </summary>
     private static EtcdStatus? AdmitRead(EtcdCall call, bool returnsRows) =>
         returnsRows ? call.AdmitTransaction(operations: 1, writeBytes: 0, reads: true) : null;
 
     private static Transaction PlanOf(RequestOp operation) =>
-        new Transaction([], [], new TransactionPlan([operation], withReads: true).Operations, []);
+        new(Requires: [], If: [], Then: new TransactionPlan([operation], withReads: true).Operations, Else: []);
 
     /// <summary>Removes a range as the HTTP API does.</summary>
     private async ValueTask<Reply> RemoveAsync(EtcdCall call, DeleteRangeRequest request)
     {
         var keys = KeyRanges.Of(request.Key, request.RangeEnd);
+        // This delete reveals nothing about the rows, so the caller's rights to write are enough.
         call.Caller = call.Caller?.AsWriter();
         await WritePath.RunAsync(call, new RangeWrite(TableNames.KeyValue, keys), body: default);
         if (call.Result is Result.RangeDeleted done)
         {
+            // Record the revision, so that later reads on this node include the delete.
             api.Session.Acknowledge(done.Revision);
             return Reply.Of(new DeleteRangeResponse { Header = headers.At(done.Revision), Deleted = done.Count });
         }
@@ -195,7 +206,7 @@ internal sealed class KeyValueService(
             return status;
         }
 
-        // A leader of version 0.1.0 accepts proposals, but no forwarded etcd calls.
+        // The leader runs version 0.1.0, which accepts no forwarded etcd calls. So send it the delete as a proposal.
         var (outcome, rejection) = await proposals.ProposeAsync(
             EntryCodec.EncodeTransaction(new Command.DeleteRange(TableNames.KeyValue, keys.Start, keys.End)),
             call
@@ -208,9 +219,11 @@ internal sealed class KeyValueService(
     /// <summary>Removes a range, and then reads its previous values from the history.</summary>
     private async ValueTask<Reply> RemoveLargeAsync(EtcdCall call, RequestOp operation)
     {
+        // Reserve the memory for the values first, because the request can't be rejected after the delete.
         var reply =
             await transactions.ReserveAsync(call, new TxnRequest { Success = { operation } }, all: true)
             ?? await RemoveAsync(call, operation.RequestDeleteRange);
+        // There is nothing to read if the delete failed or removed no rows, or the reply has the values already.
         if (reply.Message is not DeleteRangeResponse { Deleted: > 0, PrevKvs.Count: 0 } response)
         {
             return reply;
@@ -225,6 +238,10 @@ internal sealed class KeyValueService(
         return isComplete ? reply : EtcdStatus.ResponseLost;
     }
 
+    /// <summary>
+    /// Runs a write whose previous value is too large for a log entry as a transaction with one operation, and unwraps
+    /// that operation's response.
+    /// </summary>
     private async ValueTask<Reply> WriteLargeAsync(EtcdCall call, RequestOp operation, EtcdStatus rejection)
     {
         var reply = await transactions.WriteLargeAsync(call, new TxnRequest { Success = { operation } }, rejection);

@@ -24,6 +24,8 @@ internal sealed class RangeChunkReader : IDisposable
     private readonly KeyRange _keys;
     private readonly long _revision;
     private IEnumerator<Row> _iterator;
+
+    // How many rows were read, and how many of them were returned. etcd's count ignores the filters and the limit.
     private long _seen;
     private long _returned;
 
@@ -51,6 +53,7 @@ internal sealed class RangeChunkReader : IDisposable
     public async ValueTask<EtcdStatus?> ReadAsync(RangeResponse chunk, long maxBytes, EtcdCall call, Pace pace)
     {
         var bytes = 0L;
+        // Charges the bytes that are read to the caller's rate limit.
         using var meter = new ReadMeter(call);
         while (!_request.CountOnly && _iterator.MoveNext())
         {
@@ -84,10 +87,12 @@ internal sealed class RangeChunkReader : IDisposable
 
             if (pace.ShouldYield)
             {
+                // The argument is the memory that the read holds while it waits: the current row.
                 await pace.YieldAsync(_iterator.Current.Key.Length + _iterator.Current.Value.Length, call.Aborted);
             }
         }
 
+        // If the scan has reached the end of the range, it has counted all rows. Otherwise count them separately.
         chunk.Count = chunk.More || _request.CountOnly ? await CountAsync(pace, meter, call.Aborted) : _seen;
         IsDone = true;
         return null;
@@ -96,6 +101,7 @@ internal sealed class RangeChunkReader : IDisposable
     /// <inheritdoc/>
     public void Dispose() => _iterator.Dispose();
 
+    /// <summary>Counts all rows of the range: from the count index if it is usable, and otherwise in batches.</summary>
     private async ValueTask<long> CountAsync(Pace pace, ReadMeter meter, CancellationToken aborted)
     {
         if (_rows.CountFromIndex(TableNames.KeyValue, _keys, _revision) is { } all)
@@ -103,9 +109,10 @@ internal sealed class RangeChunkReader : IDisposable
             return all;
         }
 
+        // Each batch narrows these keys to those that are not counted yet. A short batch is the last.
         var keys = _keys;
-        long step,
-            count = 0;
+        long step;
+        long count = 0;
         do
         {
             if (pace.IsLate)

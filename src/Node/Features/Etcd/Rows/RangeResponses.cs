@@ -31,7 +31,7 @@ internal static class RangeResponses
         return EtcdStatus.InvalidSort;
     }
 
-    /// <summary>Why rows can't be read at a revision; null when they can.</summary>
+    /// <summary>Why rows can't be read at a revision; null when they can. 0 or less means the newest.</summary>
     public static EtcdStatus? CheckRevision(IRowReader rows, long revision)
     {
         if (revision > rows.Position.Revision)
@@ -96,7 +96,7 @@ internal static class RangeResponses
         }
 
         using var reader = new RangeChunkReader(rows, request);
-        return await reader.ReadAsync(response, long.MaxValue, call, pace);
+        return await reader.ReadAsync(response, maxBytes: long.MaxValue, call, pace);
     }
 
     /// <summary>
@@ -129,6 +129,7 @@ internal static class RangeResponses
                     return rejection;
                 }
 
+                // The key shares its buffer with the value, so copy it, or the value's memory would stay in use.
                 found.Add(isByValue ? row : row with { Key = row.Key.ToArray(), Value = default });
             }
 
@@ -143,6 +144,7 @@ internal static class RangeResponses
         {
             var withValue =
                 isByValue || request.KeysOnly ? row : rows.Get(TableNames.KeyValue, row.Key.Span, revision)!;
+            // Charge only a value that was read just now. The rest of the row was charged above.
             if (call.Budget.Charge(withValue.Value.Length - row.Value.Length) is { } rejection)
             {
                 return rejection;
@@ -162,7 +164,9 @@ internal static class RangeResponses
     /// Builds a response from rows that were already read in key order: the whole range, or as many as the limit needs.
     /// </summary>
     /// <param name="request">The request.</param>
-    /// <param name="rows">The rows, in descending order if the request asks for that.</param>
+    /// <param name="rows">
+    /// The rows. They are in the requested order if <see cref="IsByKey"/> holds, and otherwise in ascending key order.
+    /// </param>
     /// <param name="count">The number of rows in the range; null if <paramref name="rows"/> has all of them.</param>
     public static RangeResponse Of(RangeRequest request, IReadOnlyList<Row> rows, long? count)
     {
@@ -216,7 +220,7 @@ internal static class RangeResponses
             Lease = row.Lease,
         };
 
-    /// <summary>Whether a row passes the request's revision filters.</summary>
+    /// <summary>Whether a row passes the request's revision filters. A bound of 0 means none.</summary>
     public static bool MatchesFilters(RangeRequest request, Row row) =>
         row.Revision >= request.MinModRevision
         && (request.MaxModRevision == 0 || row.Revision <= request.MaxModRevision)
@@ -230,6 +234,7 @@ internal static class RangeResponses
             RangeRequest.Types.SortTarget.Create => Sort(request, rows, static row => row.Created),
             RangeRequest.Types.SortTarget.Mod => Sort(request, rows, static row => row.Revision),
             RangeRequest.Types.SortTarget.Value => Sort(request, rows, static row => row.Value, _bytes),
+            // The target is the key, and the rows are in ascending key order already.
             _ => IsDescending(request) ? rows.Reverse() : rows,
         };
 

@@ -36,6 +36,8 @@ internal sealed class RangeService(EtcdHeaders headers, EtcdReads reads)
         }
 
         var response = new RangeResponse { Header = headers.At(rows.Position.Revision) };
+
+        // Without an end it is a single key. Only a large row is charged to the memory budget for responses.
         if (request.RangeEnd.IsEmpty)
         {
             RangeResponses.ReadOne(response, rows, request, call);
@@ -101,8 +103,11 @@ internal sealed class RangeService(EtcdHeaders headers, EtcdReads reads)
         RangeResponse response
     )
     {
+        // Long reads take turns on the threads, by caller. The pace is this read's place in that queue.
         var pace = call.BeginRead();
-        // An internal request needs its response in memory, and sorting needs all rows.
+
+        // A step (a request that the node makes itself, as part of another call) needs its response in memory, and
+        // sorting needs all rows.
         if (call.IsStep || !RangeResponses.IsInKeyOrder(request))
         {
             var rejection = await RangeResponses.ReadAsync(response, rows, request, call, pace);
@@ -156,7 +161,10 @@ internal sealed class RangeService(EtcdHeaders headers, EtcdReads reads)
         return await ForEachChunkAsync(call, rows, request, header, output.WriteAsync);
     }
 
-    /// <summary>Reads a range in chunks, for as long as <paramref name="consume"/> returns true.</summary>
+    /// <summary>
+    /// Reads a range in chunks, for as long as <paramref name="consume"/> returns true. False is reported as an
+    /// exceeded deadline, because a writer returns it for a client that is too slow or gone.
+    /// </summary>
     private static async ValueTask<EtcdStatus> ForEachChunkAsync(
         EtcdCall call,
         IRowReader rows,
@@ -170,6 +178,8 @@ internal sealed class RangeService(EtcdHeaders headers, EtcdReads reads)
         {
             var chunk = new RangeResponse();
             var pace = call.BeginRead();
+
+            // Each chunk reuses the memory that was reserved for the previous one.
             call.Budget.Restart();
             var rejection = await reader.ReadAsync(chunk, RangeChunkReader.ChunkBytes, call, pace);
 

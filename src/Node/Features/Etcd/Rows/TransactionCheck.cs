@@ -61,8 +61,8 @@ internal static class TransactionCheck
     private static bool IsTooLong(ByteString key) => key.Length > FieldLimits.MaximumLongKeyLength;
 
     /// <summary>
-    /// Whether a value is too long. The default limit is below etcd's, which programs rely on, so only a limit other
-    /// than the default applies.
+    /// Whether a value is too long. The node's default limit is lower than etcd's, and etcd's clients rely on the
+    /// higher one. So the limit applies here only if the operator has changed it.
     /// </summary>
     private static bool IsTooLong(ByteString value, NodeOptions options) =>
         value.Length > options.MaxValue && options.MaxValue != NodeOptions.DefaultMaxValue;
@@ -70,6 +70,7 @@ internal static class TransactionCheck
     private static EtcdStatus? CheckLength(ByteString key, ByteString end) =>
         IsTooLong(key) || IsTooLong(end) ? EtcdStatus.RequestTooLarge : null;
 
+    /// <summary>Counts the comparisons and operations of both branches, including the nested ones.</summary>
     private static int CountOf(TxnRequest request) =>
         request.Compare.Count
         + request
@@ -109,6 +110,7 @@ internal static class TransactionCheck
             RequestOp.RequestOneofCase.RequestPut => Check(operation.RequestPut, options),
             RequestOp.RequestOneofCase.RequestDeleteRange => Check(operation.RequestDeleteRange),
             RequestOp.RequestOneofCase.RequestTxn => Check(operation.RequestTxn, max, options),
+            // An empty operation. etcd responds to it with this error too.
             _ => EtcdStatus.KeyNotFound,
         };
 
@@ -125,6 +127,8 @@ internal static class TransactionCheck
         /// <summary>The keys of a branch; null if it writes one of them twice in a forbidden way.</summary>
         public static WriteSet? Of(RepeatedField<RequestOp> operations)
         {
+            // The order matters, because only puts are checked, against what has been collected so far: first this
+            // level's deletes, then the nested transactions, and last this level's puts.
             var all = new WriteSet();
             all._deletes.AddRange(
                 operations

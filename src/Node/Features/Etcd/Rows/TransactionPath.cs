@@ -22,7 +22,10 @@ internal sealed class TransactionPath
     /// <summary>The operations that would run, with nested transactions flattened.</summary>
     public IReadOnlyList<RequestOp> Operations => _operations;
 
-    /// <summary>Evaluates each comparison on the path once, yielding to other long reads.</summary>
+    /// <summary>
+    /// Evaluates each comparison on the path once. One may scan a long range, so it yields to other long reads by
+    /// <paramref name="pace"/>, and <paramref name="meter"/> charges the bytes to the caller.
+    /// </summary>
     public static async ValueTask<TransactionPath> FindAsync(
         IRowReader rows,
         TxnRequest request,
@@ -52,7 +55,7 @@ internal sealed class TransactionPath
 
     /// <summary>
     /// In a standalone range request a negative revision means the newest. In a transaction it counts as older than all
-    /// retained history.
+    /// retained history, as in etcd, so it fails once anything was compacted.
     /// </summary>
     private static EtcdStatus? Check(IRowReader rows, RangeRequest range) =>
         range.Revision < 0 && rows.OldestRevision > 0
@@ -61,6 +64,7 @@ internal sealed class TransactionPath
 
     private static EtcdStatus? Check(IRowReader rows, PutRequest put)
     {
+        // A put that keeps the row's value or lease needs an existing row.
         if (
             (put.IgnoreValue || put.IgnoreLease)
             && rows.Get(TableNames.KeyValue, put.Key.Span, rows.Position.Revision) is null

@@ -32,7 +32,8 @@ internal sealed class TransactionPlan
     /// <summary>Plans a branch.</summary>
     /// <param name="branch">The branch.</param>
     /// <param name="withReads">
-    /// Whether the entry reads the rows for the response; otherwise <see cref="HistoryReads"/> does.
+    /// Whether the entry reads the rows for the response; otherwise the responding node reads them from the history
+    /// afterwards (<see cref="HistoryReads"/>).
     /// </param>
     public TransactionPlan(RepeatedField<RequestOp> branch, bool withReads)
     {
@@ -54,6 +55,7 @@ internal sealed class TransactionPlan
                     AddDelete(request.RequestDeleteRange);
                     break;
                 default:
+                    // A nested transaction.
                     then = new TransactionPlan(request.RequestTxn.Success, withReads);
                     otherwise = new TransactionPlan(request.RequestTxn.Failure, withReads);
                     var conditions = Conditions(request.RequestTxn);
@@ -91,6 +93,7 @@ internal sealed class TransactionPlan
             return;
         }
 
+        // In etcd, a range without an end is a single key.
         if (range.RangeEnd.IsEmpty)
         {
             _operations.Add(new Operation.Get(TableNames.KeyValue, range.Key.Memory));
@@ -99,6 +102,7 @@ internal sealed class TransactionPlan
 
         var keys = KeyRanges.Of(range.Key, range.RangeEnd);
         // Read one row beyond the limit, to learn whether there are more. The total count then needs a read of its own.
+        // A request with a filter, or another order than by key, needs all rows, and is limited afterwards.
         var isLimited = RangeResponses.IsByKey(range) && range.Limit > 0;
         _operations.Add(
             new Operation.Range(
@@ -106,6 +110,7 @@ internal sealed class TransactionPlan
                 keys.Start,
                 keys.End,
                 isLimited ? (int)Math.Min(range.Limit + 1, int.MaxValue) : int.MaxValue,
+                // Sorting by value needs the values, even if only keys are returned.
                 KeysOnly: range.KeysOnly && range.SortTarget != RangeRequest.Types.SortTarget.Value,
                 CountOnly: range.CountOnly,
                 Descending: RangeResponses.IsByKey(range) && RangeResponses.IsDescending(range)
@@ -113,7 +118,7 @@ internal sealed class TransactionPlan
         );
         if (isLimited && !range.CountOnly)
         {
-            _operations.Add(new Operation.Range(TableNames.KeyValue, keys.Start, keys.End, 1, CountOnly: true));
+            _operations.Add(new Operation.Range(TableNames.KeyValue, keys.Start, keys.End, Limit: 1, CountOnly: true));
         }
     }
 
@@ -124,6 +129,7 @@ internal sealed class TransactionPlan
             _operations.Add(new Operation.Get(TableNames.KeyValue, put.Key.Memory));
         }
 
+        // "Ignore" means to keep the row's current value or lease, which a null tells the Rewrite.
         _operations.Add(
             put.IgnoreValue || put.IgnoreLease
                 ? new Operation.Rewrite(
@@ -137,7 +143,7 @@ internal sealed class TransactionPlan
                     put.Key.Memory,
                     put.Value.Memory,
                     ContentType: null,
-                    new LeaseChoice(put.Lease, 0)
+                    new LeaseChoice(put.Lease, TtlMs: 0)
                 )
         );
     }
@@ -158,7 +164,7 @@ internal sealed class TransactionPlan
         var keys = KeyRanges.Of(delete.Key, delete.RangeEnd);
         if (delete.PrevKv && _withReads)
         {
-            _operations.Add(new Operation.Range(TableNames.KeyValue, keys.Start, keys.End, int.MaxValue));
+            _operations.Add(new Operation.Range(TableNames.KeyValue, keys.Start, keys.End, Limit: int.MaxValue));
         }
 
         _operations.Add(new Operation.DeleteRange(TableNames.KeyValue, keys.Start, keys.End));

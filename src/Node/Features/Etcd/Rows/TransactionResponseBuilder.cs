@@ -16,6 +16,8 @@ internal readonly record struct PendingRead(RangeRequest Range, Action<RangeResp
 internal sealed class TransactionResponseBuilder
 {
     private readonly HistoryReads? _historyReads;
+
+    // The revisions before and after the transaction, and the one that the next operation's header gets.
     private readonly long _before;
     private readonly long _after;
     private long _revision;
@@ -41,7 +43,10 @@ internal sealed class TransactionResponseBuilder
         var at = 0;
         foreach (var step in plan.Steps)
         {
+            // One request of etcd becomes several operations in the log, or none. step.Results is their number.
             var response = Build(step, results.AsSpan().Slice(at, step.Results));
+
+            // A read at a past revision is never in the log entry, and with a plan for history reads, no read is.
             if (_historyReads is not null || step.Request.RequestRange is { Revision: > 0 })
             {
                 DeferRead(step.Request, response);
@@ -54,7 +59,9 @@ internal sealed class TransactionResponseBuilder
         return responses;
     }
 
-    /// <summary>The response to a single put.</summary>
+    /// <summary>
+    /// The response to a single put. If the previous row was requested, the first result is its read.
+    /// </summary>
     public static PutResponse Build(PutRequest request, ReadOnlySpan<OperationResult> results, ResponseHeader header) =>
         new()
         {
@@ -65,7 +72,10 @@ internal sealed class TransactionResponseBuilder
                     : null,
         };
 
-    /// <summary>The response to a single delete.</summary>
+    /// <summary>
+    /// The response to a single delete. The last result is the delete. If the previous rows were requested, the first
+    /// is their read.
+    /// </summary>
     public static DeleteRangeResponse Build(
         DeleteRangeRequest request,
         ReadOnlySpan<OperationResult> results,
@@ -92,6 +102,7 @@ internal sealed class TransactionResponseBuilder
 
     private ResponseOp Build(TransactionStep step, ReadOnlySpan<OperationResult> results)
     {
+        // A request's write is its last result. A nested transaction (Chosen) raises the revision in its own steps.
         if (results.Length > 0 && results[^1] is not OperationResult.Chosen && HasChanged(results[^1]))
         {
             _revision = _after;
@@ -117,6 +128,7 @@ internal sealed class TransactionResponseBuilder
         }
     }
 
+    /// <summary>If an operation returns rows, adds the read that will put them into its response.</summary>
     private void DeferRead(RequestOp operation, ResponseOp response)
     {
         if (HistoryReads.RangeOf(operation)?.Clone() is not { } range)
@@ -124,6 +136,7 @@ internal sealed class TransactionResponseBuilder
             return;
         }
 
+        // The read names no revision, so the plan says whether it must see the transaction's writes.
         if (range.Revision <= 0)
         {
             range.Revision = _historyReads!.IsAfter(operation) ? _after : _before;
@@ -154,11 +167,14 @@ internal sealed class TransactionResponseBuilder
 
     private static RangeResponse Build(RangeRequest range, ReadOnlySpan<OperationResult> results)
     {
+        // The read was deferred, so this response is a placeholder.
         if (results.IsEmpty)
         {
             return new RangeResponse();
         }
 
+        // A count without rows comes from a count-only read. A read with a limit has a second result, with the number
+        // of all rows in the range.
         return results[0] is OperationResult.Ranged { Rows.IsEmpty: true, Count: > 0 } counted
             ? new RangeResponse { Count = counted.Count }
             : RangeResponses.Of(

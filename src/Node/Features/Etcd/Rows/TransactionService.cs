@@ -25,9 +25,10 @@ internal sealed class TransactionService(
     /// <summary>The method for forwarding a transaction to the leader.</summary>
     public static readonly LeaderMethod Method = new("KV/Txn", TxnResponse.Parser);
 
-    /// <summary>Runs a client's own transaction, if its limits allow that.</summary>
+    /// <summary>Runs a transaction that a client has sent as such, if the caller's rate limits allow that.</summary>
     public ValueTask<Reply> AdmitAndTransactAsync(EtcdCall call, TxnRequest request)
     {
+        // There is no account without a token, or if another node has already charged the request.
         if (call.Account is null)
         {
             return TransactAsync(call, request);
@@ -36,10 +37,9 @@ internal sealed class TransactionService(
         var returnsRows = TransactionPath.All(request).Any(ReturnsRows);
         var hasReads = returnsRows || HasCompares(request);
         var writes = TransactionPath.All(request).Any(static operation => operation.RequestRange is null);
-        if (
-            call.AdmitTransaction(CountOperations(request), writes ? request.CalculateSize() : 0, hasReads) is
-            { } limited
-        )
+        var operations = CountOperations(request);
+        var writeBytes = writes ? request.CalculateSize() : 0;
+        if (call.AdmitTransaction(operations, writeBytes, hasReads) is { } limited)
         {
             return new(limited);
         }
@@ -54,6 +54,7 @@ internal sealed class TransactionService(
             return reply;
         }
 
+        // Only one branch runs, so the longest of the three lists counts.
         static int CountOperations(TxnRequest request) =>
             Math.Max(request.Compare.Count, Math.Max(request.Success.Sum(CountOf), request.Failure.Sum(CountOf)));
 
@@ -83,16 +84,18 @@ internal sealed class TransactionService(
         var writes = false;
         var readsOldRevisions = false;
         var usesLeases = false;
-        var isLocal = true;
+        var acceptsStaleRows = true;
         foreach (var operation in TransactionPath.All(request))
         {
             writes |= operation.RequestRange is null;
             readsOldRevisions |= operation.RequestRange is { Revision: not 0 };
             usesLeases |= operation.RequestPut is { Lease: not 0 };
-            isLocal &= operation.RequestRange is not { Serializable: false };
+            // In etcd's API, a serializable read is one that accepts this node's rows as they are.
+            acceptsStaleRows &= operation.RequestRange is not { Serializable: false };
         }
 
-        // A lagging node can't tell whose lease it is, so catch up before the access check.
+        // A caller that is limited to some rows may use only some leases. A lagging node can't tell whose lease it is,
+        // so catch up before the access check.
         var syncError = usesLeases && call.Caller is { HasLimits: true } ? await reads.ConfirmAsync(call) : null;
         if ((syncError ?? KeyAccess.Check(call, request)) is { } denied)
         {
@@ -101,9 +104,10 @@ internal sealed class TransactionService(
 
         if (!writes)
         {
-            return await reads.PrepareAsync(call, isLocal) ?? await RunReadOnlyAsync(call, request);
+            return await reads.PrepareAsync(call, acceptsStaleRows) ?? await RunReadOnlyAsync(call, request);
         }
 
+        // Reads of old revisions are served from history after the write, so their memory is reserved before it.
         if (readsOldRevisions && await ReserveAsync(call, request, all: false) is { } missing)
         {
             return missing;
@@ -144,8 +148,12 @@ internal sealed class TransactionService(
         }
 
         using var rows = reads.Read();
+
+        // The pace gives a long read time slices, and the meter charges the bytes that it reads to the caller.
         var pace = call.BeginRead();
         using var meter = new ReadMeter(call);
+
+        // The path is the operations that would run, given how the comparisons evaluate on these rows.
         var path = await TransactionPath.FindAsync(rows, request, pace, meter, call.Aborted);
         var rejection = path.Check(rows);
         foreach (var range in path.Operations.Select(HistoryReads.RangeOf))
@@ -157,6 +165,7 @@ internal sealed class TransactionService(
         }
 
         await pace.EndAsync();
+        // Keep the reserved memory, and count from zero again, so that the real reads reuse it.
         call.Budget.Restart();
         return rejection;
     }
@@ -187,11 +196,20 @@ internal sealed class TransactionService(
         return isComplete;
     }
 
+    /// <summary>
+    /// Proposes the transaction. With <paramref name="historyReads"/>, the entry has no reads, and they are served from
+    /// history afterwards.
+    /// </summary>
     private async ValueTask<Reply> WriteAsync(EtcdCall call, TxnRequest request, HistoryReads? historyReads)
     {
         var then = new TransactionPlan(request.Success, withReads: historyReads is null);
         var otherwise = new TransactionPlan(request.Failure, withReads: historyReads is null);
-        var planned = new Transaction([], TransactionPlan.Conditions(request), then.Operations, otherwise.Operations);
+        var planned = new Transaction(
+            Requires: [],
+            TransactionPlan.Conditions(request),
+            then.Operations,
+            otherwise.Operations
+        );
         if (!TransactionPlan.Fits(planned.If, then, otherwise))
         {
             return EtcdStatus.TooManyOperations;
@@ -199,14 +217,14 @@ internal sealed class TransactionService(
 
         if (await WriteWorkLimits.CheckAsync(call, [planned], call.Deadline) is { } workProblem)
         {
-            // The reads can be moved out of the entry, but the comparisons can't. So a retry helps only if there are
-            // reads.
+            // ExceedsEntryLimit makes the caller retry without the reads. That helps only if there are any, because the
+            // comparisons can't be moved out of the entry. Otherwise return the status without that flag.
             var hasReads = TransactionPath.All(request).Any(static operation => operation.RequestRange is not null);
             var status = EtcdRejections.Of(workProblem);
             return status.ExceedsEntryLimit && !hasReads ? new EtcdStatus(status.Code, status.Text) : status;
         }
 
-        // The leader checks the amount of work again, because this node may lack the rows.
+        // With removesMany the leader checks the amount of work again, because this node may lack the rows.
         var removesMany = TransactionWork.ScansRanges(planned);
         var transaction = EntryCodec.EncodeTransaction(planned);
         var (outcome, rejection) = await proposals.ProposeToAnyLeaderAsync(transaction, call, removesMany);
@@ -225,6 +243,9 @@ internal sealed class TransactionService(
             : EtcdStatus.ResponseLost;
     }
 
+    /// <summary>
+    /// Validates the transaction against the current rows in etcd's order; null if it finds no error.
+    /// </summary>
     private async ValueTask<EtcdStatus?> FindErrorAsync(EtcdCall call, TxnRequest request)
     {
         using var rows = reads.Read();
@@ -252,6 +273,7 @@ internal sealed class TransactionService(
         return rejection ?? Reply.Of(response);
     }
 
+    /// <summary>Fills in the response of a read-only transaction, recursively. Returns the error or null.</summary>
     private static async ValueTask<EtcdStatus?> ReadAsync(
         TxnResponse target,
         IRowReader rows,

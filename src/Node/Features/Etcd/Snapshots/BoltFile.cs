@@ -4,7 +4,7 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Features.Etcd.Snapshots;
 
-/// <summary>A row of a bucket.</summary>
+/// <summary>A row of a bucket, which is what bbolt calls a table.</summary>
 internal readonly record struct BoltRow(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value);
 
 /// <summary>A bucket of a <see cref="BoltFile"/>.</summary>
@@ -27,9 +27,13 @@ internal sealed class BoltFile
 
     private const uint Magic = 0xED0CDAED;
     private const uint Version = 2;
+
+    /// <summary>The page with the list of free pages, which is empty. It follows the two meta pages.</summary>
     private const ulong FreePage = 2;
 
     private readonly IReadOnlyList<BoltBucket> _buckets;
+
+    // The root's page and the number of pages. Both are 0 during the first pass.
     private ulong _root;
     private ulong _count;
 
@@ -54,8 +58,10 @@ internal sealed class BoltFile
         var pages = new BoltPages();
         WriteMeta(pages);
         WriteMeta(pages);
-        pages.Begin(BoltPageKind.Free, 0, 0);
+        pages.Begin(BoltPageKind.Free, elements: 0, bytes: 0);
         pages.End();
+
+        // Each bucket is a tree. The root tree has a row for each, and the flag 1 marks such a row as a bucket.
         var root = new BoltTree(pages, flags: 1);
         foreach (var bucket in _buckets)
         {
@@ -81,6 +87,7 @@ internal sealed class BoltFile
         yield return pages.Written;
     }
 
+    /// <summary>The value of a bucket's row: its root page, and a sequence counter that stays 0.</summary>
     private static byte[] BucketAt(ulong page)
     {
         var bucket = new byte[2 * sizeof(ulong)];
@@ -94,7 +101,9 @@ internal sealed class BoltFile
     /// </summary>
     private void WriteMeta(BoltPages pages)
     {
-        var number = pages.Begin(BoltPageKind.Meta, 0, 0);
+        var number = pages.Begin(BoltPageKind.Meta, elements: 0, bytes: 0);
+        // Magic, version, page size, flags (none), the root's page and its sequence counter (0), the free list's page,
+        // the number of pages, and a transaction id, for which the page's number serves.
         Span<byte> meta = stackalloc byte[56];
         BinaryPrimitives.WriteUInt32LittleEndian(meta, Magic);
         BinaryPrimitives.WriteUInt32LittleEndian(meta[4..], Version);

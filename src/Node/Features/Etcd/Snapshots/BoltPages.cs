@@ -12,7 +12,10 @@ internal enum BoltPageKind : ushort
     Free = 16,
 }
 
-/// <summary>Writes the consecutive pages of a <see cref="BoltFile"/> into a buffer.</summary>
+/// <summary>
+/// Writes the consecutive pages of a <see cref="BoltFile"/> into a buffer. That is a B+ tree in the format of bbolt,
+/// etcd's storage engine.
+/// </summary>
 internal sealed class BoltPages
 {
     /// <summary>The length of a page. Longer content overflows into the following pages.</summary>
@@ -25,6 +28,8 @@ internal sealed class BoltPages
     public const int ElementLength = 16;
 
     private readonly ArrayBufferWriter<byte> _output = new(128 << 10);
+
+    /// <summary>The offset in the buffer at which the current page ends, with its overflow pages.</summary>
     private int _end;
 
     /// <summary>How many pages have been started.</summary>
@@ -50,6 +55,8 @@ internal sealed class BoltPages
         var pages = Math.Max(1, (OverheadOf(elements) + bytes + Length - 1) / Length);
         _end = _output.WrittenCount + (pages * Length);
         Count += (ulong)pages;
+
+        // The header: the page number, the kind, the number of elements, and the number of overflow pages.
         U64(number);
         BinaryPrimitives.WriteUInt16LittleEndian(_output.GetSpan(sizeof(ushort)), (ushort)kind);
         _output.Advance(sizeof(ushort));

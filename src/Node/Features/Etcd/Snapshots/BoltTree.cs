@@ -4,24 +4,26 @@ namespace RaftCluster.Node.Features.Etcd.Snapshots;
 
 /// <summary>
 /// Writes one B+ tree of a <see cref="BoltFile"/> bottom-up, from sorted rows: each page is written when it is full,
-/// and the root last.
+/// and the root last. That is the format of bbolt, in which etcd stores its snapshots.
 /// </summary>
 /// <param name="pages">Receives the pages.</param>
-/// <param name="flags">The flags of each row: 0, or 1 if the row is a bucket.</param>
+/// <param name="flags">The flags of each row: 0, or 1 if its value is a nested tree (a bucket).</param>
 internal sealed class BoltTree(BoltPages pages, uint flags)
 {
+    // The leaf that is being filled: its keys and values, their lengths, and its first key.
     private readonly ArrayBufferWriter<byte> _data = new(BoltPages.Length);
-    private readonly List<(int Key, int Value)> _rows = [];
-    private readonly List<Level> _levels = [];
+    private readonly List<(int KeyLength, int ValueLength)> _rows = [];
     private byte[] _first = [];
+
+    // Level 0 has the leaves, level 1 their parents, and so on.
+    private readonly List<Level> _levels = [];
 
     /// <summary>Adds a row, whose key must be greater than the previous one.</summary>
     public void Add(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
-        if (
-            _rows.Count > 0
-            && BoltPages.OverheadOf(_rows.Count + 1) + _data.WrittenCount + key.Length + value.Length > BoltPages.Length
-        )
+        // A leaf has at least one row, however long that is.
+        var lengthWithRow = BoltPages.OverheadOf(_rows.Count + 1) + _data.WrittenCount + key.Length + value.Length;
+        if (_rows.Count > 0 && lengthWithRow > BoltPages.Length)
         {
             EndLeaf();
         }
@@ -40,66 +42,72 @@ internal sealed class BoltTree(BoltPages pages, uint flags)
     /// <returns>The root's page.</returns>
     public ulong End()
     {
+        // An empty tree has one empty leaf.
         if (_rows.Count > 0 || _levels.Count == 0)
         {
             EndLeaf();
         }
 
-        for (var at = 0; ; at++)
+        // Give the pages of each level a parent, until the top level has a single page.
+        for (var height = 0; ; height++)
         {
-            var level = _levels[at];
-            if (at == _levels.Count - 1 && level.Children.Count == 1)
+            var level = _levels[height];
+            if (height == _levels.Count - 1 && level.Children.Count == 1)
             {
                 return level.Children[0].Page;
             }
 
-            EndBranch(at, level.Children.Count);
+            EndBranch(height, level.Children.Count);
         }
     }
 
     private void EndLeaf()
     {
         var page = pages.Begin(BoltPageKind.Leaf, _rows.Count, _data.WrittenCount);
-        var at = BoltPages.OverheadOf(_rows.Count) - BoltPages.HeaderLength;
-        foreach (var (key, value) in _rows)
+        var offset = BoltPages.OverheadOf(_rows.Count) - BoltPages.HeaderLength;
+        foreach (var (keyLength, valueLength) in _rows)
         {
-            // The offset of a row's bytes is relative to its own descriptor.
+            // The page has a descriptor of ElementLength bytes for each row, and then the rows' bytes. The offset of a
+            // row's bytes is relative to its own descriptor.
             pages.U32(flags);
-            pages.U32((uint)at);
-            pages.U32((uint)key);
-            pages.U32((uint)value);
-            at += key + value - BoltPages.ElementLength;
+            pages.U32((uint)offset);
+            pages.U32((uint)keyLength);
+            pages.U32((uint)valueLength);
+            offset += keyLength + valueLength - BoltPages.ElementLength;
         }
 
         pages.Bytes(_data.WrittenSpan);
         pages.End();
         _data.ResetWrittenCount();
         _rows.Clear();
-        AddChild(0, _first, page);
+        AddChild(height: 0, _first, page);
     }
 
-    private void AddChild(int at, byte[] key, ulong page)
+    private void AddChild(int height, byte[] key, ulong page)
     {
-        if (at == _levels.Count)
+        if (height == _levels.Count)
         {
             _levels.Add(new Level());
         }
 
-        var level = _levels[at];
+        var level = _levels[height];
         if (BoltPages.OverheadOf(level.Children.Count + 1) + level.KeyBytes + key.Length > BoltPages.Length)
         {
             // Keep one child back, so that the next page has two. bbolt crashes when it rebalances a branch with a
             // single child.
-            EndBranch(at, level.Children.Count - 1);
+            EndBranch(height, level.Children.Count - 1);
         }
 
         level.Children.Add((key, page));
         level.KeyBytes += key.Length;
     }
 
-    private void EndBranch(int at, int count)
+    /// <summary>
+    /// Writes a branch page for the first <paramref name="count"/> pages of a level, and adds it to the level above.
+    /// </summary>
+    private void EndBranch(int height, int count)
     {
-        var level = _levels[at];
+        var level = _levels[height];
         var children = level.Children[..count];
         var page = pages.Begin(BoltPageKind.Branch, count, children.Sum(static child => child.Key.Length));
         var offset = BoltPages.OverheadOf(count) - BoltPages.HeaderLength;
@@ -119,7 +127,7 @@ internal sealed class BoltTree(BoltPages pages, uint flags)
         pages.End();
         level.Children.RemoveRange(0, count);
         level.KeyBytes = level.Children.Sum(static child => child.Key.Length);
-        AddChild(at + 1, children[0].Key, page);
+        AddChild(height + 1, children[0].Key, page);
     }
 
     /// <summary>The pages of one level that have no parent yet, each with its first key.</summary>

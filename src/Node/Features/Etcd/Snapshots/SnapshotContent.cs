@@ -32,8 +32,8 @@ internal static class SnapshotContent
     }
 
     /// <summary>
-    /// The buckets, in the order of their names. Those for members, users and alarms are empty, because the new cluster
-    /// has its own.
+    /// The buckets (the tables of etcd's bbolt file), in the order of their names. Those for members, users and alarms
+    /// are empty, because the new cluster has its own.
     /// </summary>
     /// <param name="position">The view's position in the log.</param>
     /// <param name="rows">The view's rows.</param>
@@ -45,7 +45,7 @@ internal static class SnapshotContent
     )
     {
         var revision = new byte[SubRevisionOffset + sizeof(long)];
-        WriteRevision(revision, position.Revision, 0);
+        WriteRevision(revision, position.Revision, sub: 0);
         return
         [
             new("alarm", []),
@@ -76,6 +76,10 @@ internal static class SnapshotContent
         ];
     }
 
+    /// <summary>
+    /// Keys the rows as etcd does, by revision and sub-revision. The key's buffer is reused, so each row is valid only
+    /// until the next is read.
+    /// </summary>
     private static IEnumerable<BoltRow> Rows(SortedRecords rows)
     {
         var key = new byte[SubRevisionOffset + sizeof(long)];
@@ -90,6 +94,7 @@ internal static class SnapshotContent
         }
     }
 
+    /// <summary>Encodes a lease. etcd stores its TTL in whole seconds, so that is rounded up.</summary>
     private static byte[] Lease((long Id, TimeSpan Term) lease) =>
         new StoredLease { ID = lease.Id, TTL = Math.Max(1, (long)Math.Ceiling(lease.Term.TotalSeconds)) }.ToByteArray();
 

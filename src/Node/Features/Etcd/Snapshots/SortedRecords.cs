@@ -18,9 +18,15 @@ internal sealed class NoDiskSpaceException()
 /// <param name="hasDiskSpace">Whether the disk has space for this many more bytes.</param>
 internal sealed class SortedRecords(string folder, int maxMemory, Func<long, bool> hasDiskSpace) : IDisposable
 {
+    /// <summary>In the file, each record is preceded by its number and its length.</summary>
     private const int HeaderLength = sizeof(long) + sizeof(int);
 
+    private const int MinMemoryBytes = 64 << 10;
+
+    // Where each record is in _memory. Sorting moves only these items.
     private readonly List<(long Number, int At, int Length)> _index = [];
+
+    // The offsets of each sorted run in the file.
     private readonly List<(long Start, long End)> _runs = [];
     private byte[] _memory = [];
     private int _used;
@@ -40,10 +46,9 @@ internal sealed class SortedRecords(string folder, int maxMemory, Func<long, boo
 
         if (_memory.Length - _used < length)
         {
-            Array.Resize(
-                ref _memory,
-                Math.Max(_used + length, Math.Min(maxMemory, Math.Max(2 * _memory.Length, 64 << 10)))
-            );
+            // Double the buffer up to the limit. Only a single record that is longer than the limit exceeds it.
+            var doubled = Math.Min(maxMemory, Math.Max(2 * _memory.Length, MinMemoryBytes));
+            Array.Resize(ref _memory, Math.Max(_used + length, doubled));
         }
 
         _index.Add((number, _used, length));
@@ -56,6 +61,7 @@ internal sealed class SortedRecords(string folder, int maxMemory, Func<long, boo
     {
         if (_runs.Count == 0)
         {
+            // All records fit in memory, so no file is needed.
             Sort();
             return;
         }
@@ -110,6 +116,7 @@ internal sealed class SortedRecords(string folder, int maxMemory, Func<long, boo
             .AsSpan(_index)
             .Sort(static (one, other) => (one.Number, one.At).CompareTo((other.Number, other.At)));
 
+    /// <summary>Appends the records in memory to the file as one sorted run, and empties the memory.</summary>
     private void Spill()
     {
         if (!hasDiskSpace(_used + ((long)_index.Count * HeaderLength)))
@@ -141,6 +148,7 @@ internal sealed class SortedRecords(string folder, int maxMemory, Func<long, boo
             filled += HeaderLength;
             if (length > buffer.Length - filled)
             {
+                // The record is longer than the whole buffer, so it is written directly.
                 Write(buffer.AsSpan(0, filled));
                 Write(_memory.AsSpan(at, length));
                 filled = 0;
@@ -180,6 +188,7 @@ internal sealed class SortedRecords(string folder, int maxMemory, Func<long, boo
         /// </summary>
         public (long, int) SortKey => (Number, order);
 
+        /// <summary>Moves to the run's next record; false at its end.</summary>
         public bool Next()
         {
             if (_at == _filled && _next == end)

@@ -32,6 +32,7 @@ internal sealed class Alarms(Http.HttpServices api)
     /// </summary>
     public async ValueTask<IReadOnlyList<ulong>> FindAsync()
     {
+        // This node is the leader, or knows none to query.
         if (api.Consensus.Leadership is not { Role: not Role.Leader, Leader: { } leader })
         {
             return KnownAlarms();
@@ -64,6 +65,8 @@ internal sealed class Alarms(Http.HttpServices api)
     {
         var members = LocalDiskAlarm()
             .Concat(api.Consensus.VotersLowOnSpace.Select(static voter => EtcdHeaders.IdOf(voter.Member.Id)));
+
+        // The quota belongs to no member, so this node reports that alarm as its own.
         using var rows = api.Session.Read();
         return [.. Notes.IsOverQuota(rows) ? members.Union([EtcdHeaders.IdOf(api.Options.Node)]) : members];
     }

@@ -26,7 +26,7 @@ internal sealed class ClusterService(NodeServices api, EtcdHeaders headers, Etcd
     public async ValueTask<Reply> ListAsync(EtcdCall call, MemberListRequest request) =>
         request.Linearizable && await rows.ConfirmAsync(call) is { } error
             ? error
-            : Reply.Of(new MemberListResponse { Header = headers.At(0), Members = { Members() } });
+            : Reply.Of(new MemberListResponse { Header = Header(), Members = { Members() } });
 
     /// <summary>
     /// Adds a placeholder for the node that will join with a peer address. A voter gets its vote when it has caught up.
@@ -34,6 +34,7 @@ internal sealed class ClusterService(NodeServices api, EtcdHeaders headers, Etcd
     public ValueTask<Reply> AddAsync(EtcdCall call, MemberAddRequest request)
     {
         // Every member needs a distinct HTTP address. Until the node reports its own, the peer address is used.
+        // ReadUrl returns an error, or null.
         if (
             ReadPeer(request.PeerURLs) is not { } peer
             || Addresses.ReadUrl($"{Scheme}://{peer}", out var url) is not null
@@ -64,7 +65,7 @@ internal sealed class ClusterService(NodeServices api, EtcdHeaders headers, Etcd
             () =>
                 new MemberAddResponse
                 {
-                    Header = headers.At(0),
+                    Header = Header(),
                     Member = ToMessage(added),
                     Members = { Members() },
                 }
@@ -78,7 +79,7 @@ internal sealed class ClusterService(NodeServices api, EtcdHeaders headers, Etcd
             : ChangeAsync(
                 call,
                 new MemberChange.Remove(member.Member.Id),
-                () => new MemberRemoveResponse { Header = headers.At(0), Members = { Members() } }
+                () => new MemberRemoveResponse { Header = Header(), Members = { Members() } }
             );
 
     /// <summary>Gives a learner its vote.</summary>
@@ -97,7 +98,7 @@ internal sealed class ClusterService(NodeServices api, EtcdHeaders headers, Etcd
         return ChangeAsync(
             call,
             new MemberChange.Alter(member.Member.Id) { Role = MemberRole.Voter },
-            () => new MemberPromoteResponse { Header = headers.At(0), Members = { Members() } }
+            () => new MemberPromoteResponse { Header = Header(), Members = { Members() } }
         );
     }
 
@@ -117,10 +118,14 @@ internal sealed class ClusterService(NodeServices api, EtcdHeaders headers, Etcd
         return ChangeAsync(
             call,
             new MemberChange.Alter(member.Member.Id) { Peer = peer },
-            () => new MemberUpdateResponse { Header = headers.At(0), Members = { Members() } }
+            () => new MemberUpdateResponse { Header = Header(), Members = { Members() } }
         );
     }
 
+    /// <summary>The header of a response. Members are not rows, so it names no revision.</summary>
+    private ResponseHeader Header() => headers.At(revision: 0);
+
+    /// <summary>Parses a list with exactly one URL; null for any other list, or an invalid URL.</summary>
     private static PeerAddress? ReadPeer(RepeatedField<string> urls) =>
         urls is [var url]
         && url.Split("://") is ["http" or "https", var address]
@@ -129,6 +134,10 @@ internal sealed class ClusterService(NodeServices api, EtcdHeaders headers, Etcd
             : null;
 
     /// <summary>Finds a member on the leader, because a follower's list may be stale.</summary>
+    /// <returns>
+    /// The member, or null. With null, <paramref name="rejection"/> is "not found" on the leader. On a follower it is
+    /// the marker that makes the node forward the call.
+    /// </returns>
     private MemberStatus? Find(ulong id, out EtcdStatus rejection)
     {
         var status = api.Consensus.Status;
@@ -167,7 +176,8 @@ internal sealed class ClusterService(NodeServices api, EtcdHeaders headers, Etcd
         };
         if (UnstartedMember.Is(known))
         {
-            // etcd's tools recognize a member that has not started by its empty name.
+            // etcd's tools recognize a member that has not started by its empty name. One that was added as a voter is
+            // reported as such, although it stays a learner here until it has caught up.
             message.IsLearner = known.Promotion != Promotion.Auto;
             return message;
         }

@@ -10,8 +10,10 @@ namespace RaftCluster.Node.Features.Etcd.Upkeep;
 /// <param name="api">The node's services.</param>
 internal sealed class EtcdUsageMarker(NodeServices api)
 {
+    private const long NoTerm = -1;
+
     /// <summary>The term in which this node has proposed the marker, or is proposing it.</summary>
-    private long _term = -1;
+    private long _term = NoTerm;
 
     /// <summary>
     /// Whether a method indicates a client that relies on revisions or leases. The methods that monitoring calls do
@@ -27,13 +29,15 @@ internal sealed class EtcdUsageMarker(NodeServices api)
     public void Record()
     {
         var leadership = api.Consensus.Leadership;
+
+        // The plain read keeps the usual case cheap. The exchange lets only one of several concurrent calls propose.
         if (
             Volatile.Read(ref _term) != leadership.Term
             && leadership.Leader is not null
             && Interlocked.Exchange(ref _term, leadership.Term) != leadership.Term
         )
         {
-            BackgroundTasks.StartJob("note of etcd clients", ProposeAsync, AllowRetry);
+            BackgroundTasks.StartJob("note of etcd clients", ProposeAsync, failed: AllowRetry);
         }
     }
 
@@ -41,19 +45,18 @@ internal sealed class EtcdUsageMarker(NodeServices api)
     {
         using var deadline = Deadline.Start(EtcdLimits.MaxWait, api.Time);
         var marker = EntryCodec.EncodeTransaction(Notes.RecordEtcdClients);
-        if (
-            !await ProposalPath.RunAsync(
-                new InternalRequest(api),
-                marker,
-                removesMany: false,
-                deadline,
-                static (_, proposal, _) => proposal is Consensus.Proposal.Done
-            )
-        )
+        var isRecorded = await ProposalPath.RunAsync(
+            new InternalRequest(api),
+            marker,
+            removesMany: false,
+            deadline,
+            static (_, proposal, _) => proposal is Consensus.Proposal.Done
+        );
+        if (!isRecorded)
         {
             AllowRetry();
         }
     }
 
-    private void AllowRetry() => Volatile.Write(ref _term, -1);
+    private void AllowRetry() => Volatile.Write(ref _term, NoTerm);
 }

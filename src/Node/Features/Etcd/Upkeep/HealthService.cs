@@ -58,8 +58,8 @@ internal sealed class HealthService(NodeServices api)
     }
 
     /// <summary>
-    /// Discards further messages. Kestrel would otherwise buffer them up to the stream's window, and this method needs
-    /// no token.
+    /// Discards further messages. Kestrel would otherwise buffer them up to the stream's window, and because
+    /// <c>Watch</c> needs no token, anybody could use up memory that way.
     /// </summary>
     private static async Task DiscardAsync(IEtcdStream stream, CancellationToken end)
     {

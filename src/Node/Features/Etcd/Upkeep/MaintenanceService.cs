@@ -38,6 +38,7 @@ internal sealed class MaintenanceService(Http.HttpServices api, EtcdHeaders head
             Version = api.Options.EtcdVersion.ToString(),
             DbSize = bytes,
             DbSizeInUse = bytes,
+            // Report the size that the store can reach before the disk is low; 0 if the disk is not monitored.
             DbSizeQuota = api.Space?.Current is { } space
                 ? bytes + Math.Max(0, space.Free - space.Reserve - space.Working)
                 : 0,
@@ -47,7 +48,7 @@ internal sealed class MaintenanceService(Http.HttpServices api, EtcdHeaders head
             RaftTerm = (ulong)status.Term,
             RaftAppliedIndex = (ulong)status.AppliedIndex,
             IsLearner = status.Role == Role.Learner,
-            StorageVersion = api.Options.EtcdVersion.ToString(2),
+            StorageVersion = api.Options.EtcdVersion.ToString(fieldCount: 2),
         };
         if (status.Leader is null)
         {
@@ -70,6 +71,7 @@ internal sealed class MaintenanceService(Http.HttpServices api, EtcdHeaders head
             return _noActivation;
         }
 
+        // The only alarm that a member can have here is NOSPACE, so none has CORRUPT.
         IEnumerable<ulong> members = request.Alarm == AlarmType.Corrupt ? [] : await _alarms.FindAsync();
         if (request.Action == AlarmRequest.Types.AlarmAction.Deactivate)
         {
@@ -134,8 +136,9 @@ internal sealed class MaintenanceService(Http.HttpServices api, EtcdHeaders head
         await LeadershipRequests.TransferAsync(
             call.ForwardAs(new("Maintenance/MoveLeader", MoveLeaderResponse.Parser), request),
             to.Member.Id,
-            []
+            body: []
         );
+        // The transfer has left its result in the call.
         return call.Result switch
         {
             Result.LeaderReported => Reply.Of(new MoveLeaderResponse { Header = Header() }),
@@ -144,6 +147,9 @@ internal sealed class MaintenanceService(Http.HttpServices api, EtcdHeaders head
         };
     }
 
+    /// <summary>
+    /// Ends the quota's alarm, by forgetting the last write that the quota has rejected. Returns the error, or null.
+    /// </summary>
     private async ValueTask<EtcdStatus?> DisarmAsync(EtcdCall call, AlarmRequest request) =>
         request.Alarm == AlarmType.Nospace
             ? (await proposals.ProposeAsync(EntryCodec.EncodeTransaction(Notes.ForgetRejection), call)).Rejection
@@ -167,12 +173,14 @@ internal sealed class MaintenanceService(Http.HttpServices api, EtcdHeaders head
             hash.Append(row.Key.Span);
             hash.Append(row.Value.Span);
             hash.Append(numbers);
+            // Share the thread: a long scan continues in time slices, outside the thread pool.
             if (pace.IsLate)
             {
                 await pace.YieldAsync(aborted);
             }
         }
 
+        // Return to the thread pool.
         await pace.EndAsync();
         return hash.GetCurrentHashAsUInt32();
     }

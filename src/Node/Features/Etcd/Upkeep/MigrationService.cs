@@ -8,7 +8,7 @@ namespace RaftCluster.Node.Features.Etcd.Upkeep;
 
 /// <summary>
 /// Accepts the changes that <c>raftctl import --from-etcd</c> sends. It exists because etcd's own methods can set
-/// neither versions nor an order.
+/// neither a row's version nor which changes share a revision.
 /// </summary>
 /// <param name="proposals">Proposes the changes.</param>
 internal sealed class MigrationService(EtcdProposals proposals)
@@ -42,9 +42,11 @@ internal sealed class MigrationService(EtcdProposals proposals)
         var (outcome, rejection) = await proposals.ProposeAsync(EntryCodec.EncodeTransaction(transaction), call);
         if (outcome is Outcome.Transacted done)
         {
+            // There is one result for each change that was written, so the client learns where to continue.
             return Reply.Of(new ImportResponse { Written = done.Results.Length });
         }
 
+        // NotCapable means that some member can't apply imports.
         return rejection == EtcdStatus.NotCapable ? _tooOld : rejection!;
     }
 

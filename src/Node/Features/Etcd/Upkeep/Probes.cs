@@ -52,6 +52,7 @@ internal sealed class Probes(Http.HttpServices api)
                 );
                 break;
             case Alarms.Path:
+                // Not one of etcd's endpoints: a follower queries its leader here for the members that have an alarm.
                 await WriteAsync(http, isHealthy: true, "text/plain", _alarms.Format());
                 break;
             default:
@@ -91,11 +92,13 @@ internal sealed class Probes(Http.HttpServices api)
     /// <returns>The reason that <c>/health</c> gives; null when the node is healthy.</returns>
     private async ValueTask<string?> CheckHealthAsync(IQueryCollection query)
     {
+        // NOSPACE, for a low disk or a full quota, is the only one of etcd's alarms that a node raises.
         if (!query["exclude"].Contains("NOSPACE") && await _alarms.FindAsync() is [_, ..])
         {
             return "ALARM NOSPACE";
         }
 
+        // In etcd's terms a serializable read is a local one, which needs no leader.
         return query["serializable"] is ["true", ..] ? null : await TryReadAsync();
     }
 

@@ -21,7 +21,7 @@ internal sealed class SnapshotService(NodeServices api, EtcdHeaders headers)
     /// <summary>How many bytes of rows are sorted in memory.</summary>
     private const int MaxInMemory = 32 << 20;
 
-    private static readonly TimeSpan _period = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan _stallCheckPeriod = TimeSpan.FromSeconds(1);
 
     /// <summary>Sends the file, followed by its SHA-256, which etcd's tools expect.</summary>
     public async ValueTask<EtcdStatus> SaveAsync(EtcdCall call, IEtcdStream stream)
@@ -41,9 +41,10 @@ internal sealed class SnapshotService(NodeServices api, EtcdHeaders headers)
         await using var stallTimer = api.Time.CreateTimer(
             static stream => ((IEtcdStream)stream!).AbortIfStalled(EtcdLimits.MaxStall),
             stream,
-            _period,
-            _period
+            _stallCheckPeriod,
+            _stallCheckPeriod
         );
+        // A snapshot counts as a backup, of which only a few may run at once.
         if (!api.Backups.TryEnter())
         {
             return EtcdStatus.TooManyRequests;
@@ -66,6 +67,10 @@ internal sealed class SnapshotService(NodeServices api, EtcdHeaders headers)
         }
     }
 
+    /// <summary>
+    /// Copies the rows of one revision into <paramref name="rows"/>, which sorts them and may spill to disk. Then it
+    /// computes the layout of the file, which has the format of bbolt, etcd's storage engine.
+    /// </summary>
     private (BoltFile File, long Revision) LayOut(SortedRecords rows, CancellationToken stop)
     {
         AppliedPosition position;
@@ -112,7 +117,10 @@ internal sealed class SnapshotService(NodeServices api, EtcdHeaders headers)
         );
     }
 
-    /// <summary>Whether the disk has space for this many more bytes, beyond its reserve.</summary>
+    /// <summary>
+    /// Whether the disk has space for this many more bytes, beyond its reserve and the stores' working space. Always
+    /// true if no reserve is configured.
+    /// </summary>
     private bool HasDiskSpace(long bytes) =>
         api.Space?.GetRecent() is not { Reserve: > 0 } space || space.Free - bytes >= space.Reserve + space.Working;
 }

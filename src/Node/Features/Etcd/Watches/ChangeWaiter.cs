@@ -12,6 +12,8 @@ internal sealed class ChangeWaiter : IDisposable
     private readonly ResponseMeter? _budget;
     private readonly WatchEvents _events;
     private readonly Watch _watch;
+
+    // Holds at most one wake-up, so that a change between a read and the next wait is not missed.
     private readonly Channel<bool> _signal = Channel.CreateBounded<bool>(
         new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite }
     );
@@ -27,7 +29,7 @@ internal sealed class ChangeWaiter : IDisposable
         _hub = hub;
         _budget = budget;
         _events = new WatchEvents(budget);
-        _watch = new Watch(hub, 0, keys, next, _ => _signal.Writer.TryWrite(true));
+        _watch = new Watch(hub, id: 0, keys, next, wake: _ => _signal.Writer.TryWrite(true));
     }
 
     /// <summary>Waits for changes.</summary>
@@ -39,6 +41,7 @@ internal sealed class ChangeWaiter : IDisposable
         while (!_hub.IsStopping)
         {
             var step = await _events.ReadAsync(_watch, stop);
+            // Compacted is 0 unless the history that the watch needs is gone.
             if (step.Compacted > 0 || step.Events.Count > 0)
             {
                 return step.Events;
@@ -46,6 +49,7 @@ internal sealed class ChangeWaiter : IDisposable
 
             if (step.Rejection is not null)
             {
+                // The next events got no memory, which happens only with a budget. Wait for some, and read again.
                 await _budget!.WaitAsync(stop);
             }
             else if (!step.HasMore)

@@ -30,11 +30,15 @@ internal sealed class WatchEvents(ResponseMeter? budget) : IChangeReceiver
     private Watch _watch = null!;
     private List<Event> _events = [];
     private long _bytes;
+
+    // Whether this read continues a revision whose first fragments were sent already.
     private bool _isContinuation;
+
+    // The revision whose events could not be built, for lack of memory or of a previous row; 0 for none.
     private long _failedRevision;
     private EtcdStatus? _rejection;
 
-    /// <inheritdoc/>
+    /// <summary>Whether this read should end. The cursor checks this between two revisions.</summary>
     public bool IsFull => _bytes >= SliceBytes || _failedRevision > 0;
 
     /// <summary>Reads complete revisions. Only a watch that allows fragments may get a part of one.</summary>
@@ -80,7 +84,8 @@ internal sealed class WatchEvents(ResponseMeter? budget) : IChangeReceiver
         return new WatchStep([], HasMore: isBusy, Compacted: isBusy ? 0 : _failedRevision + 1, _rejection);
     }
 
-    /// <inheritdoc/>
+    /// <summary>Converts a change into an event, if the watch wants it.</summary>
+    /// <returns>False to end this read inside the revision: after a failure, or when a fragment is full.</returns>
     public bool Receive(IChangeIterator change)
     {
         if (_failedRevision > 0 || !_watch.Wants(change))
@@ -91,7 +96,7 @@ internal sealed class WatchEvents(ResponseMeter? budget) : IChangeReceiver
         var before = _watch.WantsPrevious ? change.ReadBefore() : null;
         if (_watch.WantsPrevious && before is null && change.Kind != ChangeOperation.Insert)
         {
-            // Without the previous row, the client would mistake an update for an insert.
+            // Compaction has dropped the previous row. Without it, the client would mistake an update for an insert.
             _failedRevision = change.Revision;
             return false;
         }

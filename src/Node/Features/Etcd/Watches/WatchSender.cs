@@ -33,9 +33,11 @@ internal sealed class WatchSender(EtcdHeaders headers, IEtcdStream stream, Respo
                 step = await _events.ReadAsync(watch, stop);
                 foreach (var watchEvent in step.Events)
                 {
+                    // The extra byte is the field's tag. Without fragments, no length counts, so nothing is split.
                     var length = watch.AllowsFragments ? CodedOutputStream.ComputeMessageSize(watchEvent) + 1 : 0;
                     if (response is not null && size + length > EtcdLimits.MaxFragmentLength)
                     {
+                        // The message is full. It is a fragment if its last revision continues in the next one.
                         response.Fragment = watchEvent.Kv.ModRevision == response.Events[^1].Kv.ModRevision;
                         response.Header = headers.At(response.Events[^1].Kv.ModRevision);
                         await WriteAsync(response);
@@ -47,10 +49,11 @@ internal sealed class WatchSender(EtcdHeaders headers, IEtcdStream stream, Respo
                     response.Events.Add(watchEvent);
                     size += length;
                 }
-            } while (watch.Cursor.IsInsideTransaction && step.Compacted == 0);
+            } while (watch.Cursor.IsInsideTransaction && !MustEnd(step));
 
-            if (response is not null && step.Compacted == 0)
+            if (response is not null && !MustEnd(step))
             {
+                // The header names the last revision that was read completely.
                 response.Header = headers.At(watch.Cursor.Next - 1);
                 await WriteAsync(response);
             }
@@ -62,6 +65,9 @@ internal sealed class WatchSender(EtcdHeaders headers, IEtcdStream stream, Respo
             budget.Release();
         }
     }
+
+    /// <summary>Whether the watch can't continue. The caller then cancels it as compacted.</summary>
+    private static bool MustEnd(WatchStep step) => step.Compacted != 0;
 
     private ValueTask WriteAsync(WatchResponse response)
     {

@@ -3,19 +3,25 @@ using RaftCluster.Node.Features.Etcd.Wire;
 
 namespace RaftCluster.Node.Features.Etcd.Watches;
 
-/// <content>Counts the watches against their caller's limits. The stream's own slot covers the first.</content>
+/// <content>
+/// Counts the watches against their caller's limits. Each open watch takes a slot of the caller's limit on open
+/// requests. The stream itself has taken one, which covers one watch: three watches need two further slots.
+/// </content>
 internal sealed partial class WatchStream
 {
     /// <summary>How many slots of <see cref="Limit.Open"/> the further watches hold.</summary>
     private int _slots;
 
-    /// <summary>Whether the watch that the stream's admission has paid for was created.</summary>
+    /// <summary>
+    /// Whether the first watch was created. That one is free, because opening the stream already counted as a request.
+    /// </summary>
     private bool _hasHadWatch;
 
     /// <summary>Admits a new watch.</summary>
     /// <returns>The reason to cancel it with; null if it may be created.</returns>
     private string? AdmitWatch()
     {
+        // A caller without an account has no limits.
         if (call.Account is not { } account)
         {
             return null;
@@ -29,17 +35,19 @@ internal sealed partial class WatchStream
 
         // The stream looks its caller up each second, and the limits may have changed since the last request.
         account.Apply(call.Caller!.Limits);
-        var isCovered = _watches.Count == 0;
-        if ((isCovered ? account.AdmitRequest() : account.Enter(RequestKind.Plain)) is not null)
+        // AdmitRequest counts only against the caller's rate. Enter also takes a slot, until Leave.
+        var usesStreamSlot = _watches.Count == 0;
+        var rejection = usesStreamSlot ? account.AdmitRequest() : account.Enter(RequestKind.Plain);
+        if (rejection is not null)
         {
             return EtcdStatus.TooManyRequests.Text;
         }
 
-        _slots += isCovered ? 0 : 1;
+        _slots += usesStreamSlot ? 0 : 1;
         return null;
     }
 
-    /// <summary>Releases the slots that so many watches do not need.</summary>
+    /// <summary>Releases the slots that are spare when only this many watches remain.</summary>
     private void ReleaseSlots(int watches)
     {
         for (; _slots > Math.Max(0, watches - 1); _slots--)

@@ -10,6 +10,7 @@ internal sealed partial class WatchStream
     /// <summary>Drops unknown fields, because requests wait in a queue and no budget counts those fields.</summary>
     private static readonly MessageParser<WatchRequest> _parser = WatchRequest.Parser.WithDiscardUnknownFields(true);
 
+    /// <summary>Queues the client's requests for the serving task, and wakes that task after each.</summary>
     private async Task ReceiveAsync(CancellationToken end)
     {
         try
@@ -21,7 +22,8 @@ internal sealed partial class WatchStream
                 var (request, error) = await stream.ReadAsync(_parser, end);
                 if (request is null)
                 {
-                    // A client that has finished sending may still receive.
+                    // Without an error, the client has only finished sending, and its watches continue. An error makes
+                    // the serving task end the stream.
                     _error = error;
                     Wake();
                     return;
@@ -43,13 +45,14 @@ internal sealed partial class WatchStream
     }
 
     /// <summary>
-    /// Reserves a new watch's memory as its request arrives. If there is none, the request's keys are dropped at once.
+    /// Reserves a new watch's memory as its request arrives. If there is none, an empty request is queued instead, so
+    /// that its keys hold no memory. The serving task rejects a create request that has no reservation.
     /// </summary>
     private Received Reserve(WatchRequest request)
     {
         if (request.CreateRequest is not { } create)
         {
-            return new Received(request, null);
+            return new Received(request, Memory: null);
         }
 
         var memory = api.Budgets.Watches.TryReserve(

@@ -5,11 +5,16 @@ using RaftCluster.Node.Features.Etcd.Messages;
 
 namespace RaftCluster.Node.Features.Etcd.Wire;
 
-/// <summary>Sends one <see cref="RangeResponse"/> in chunks, so that it is never in memory as a whole.</summary>
+/// <summary>
+/// Sends one <see cref="RangeResponse"/> in chunks, so that it is never in memory as a whole. It writes protobuf to a
+/// gRPC client, and JSON to a client of etcd's HTTP gateway.
+/// </summary>
 internal sealed class ChunkedRangeWriter : IDisposable
 {
     private readonly HttpContext _http;
     private readonly bool _isJson;
+
+    /// <summary>Cancelled when the client disconnects, or the time for the whole response is up.</summary>
     private readonly CancellationTokenSource _limit;
     private bool _hasRows;
 
@@ -81,6 +86,9 @@ internal sealed class ChunkedRangeWriter : IDisposable
                     Count = chunk.Count,
                 }
             );
+
+            // This is the last chunk. Close the array, and continue the open object with the other members, by skipping
+            // their opening brace.
             output.Write("],"u8);
             Encoding.UTF8.GetBytes(rest.AsSpan(1), output);
         }

@@ -22,7 +22,9 @@ internal abstract class EtcdMethod : RpcMethod
     /// <summary>The minimum right that a client needs for it.</summary>
     public Right RequiredRight { get; set; } = Permissions.Administer;
 
-    /// <summary>The part of the API that it belongs to, if <c>without</c> can take that away.</summary>
+    /// <summary>
+    /// The part of the API that it belongs to. A token can be denied such parts, by its setting <c>without</c>.
+    /// </summary>
     public Capability Capability { get; set; }
 
     /// <summary>Which of its caller's limits can reject a call.</summary>
@@ -34,10 +36,15 @@ internal abstract class EtcdMethod : RpcMethod
     /// <summary>Whether a call may wait indefinitely for another client.</summary>
     public bool Waits { get; init; }
 
-    /// <summary>Whether its calls may stay open for long. Such a method needs a case in <c>chaos flood</c>.</summary>
+    /// <summary>
+    /// Whether its calls may stay open for long. Such a method needs a case in the load test <c>chaos flood</c>.
+    /// </summary>
     public bool StaysOpen => IsStream || Waits;
 
-    /// <summary>Whether it indicates a client that relies on revisions or leases.</summary>
+    /// <summary>
+    /// Whether a call shows that clients rely on etcd's revisions or leases. The cluster records that, so that a
+    /// restore raises the revision, and those clients never see it go back.
+    /// </summary>
     public bool IndicatesUsage { get; set; }
 
     /// <summary>Handles a call.</summary>
@@ -53,6 +60,7 @@ internal sealed class UnaryMethod<T>(MessageParser<T> parser, Func<EtcdCall, T, 
 {
     /// <inheritdoc/>
     public override ValueTask<Reply> RespondAsync(EtcdCall call, IEtcdStream stream) =>
+        // If the complete request has arrived already, handle it without waiting. Otherwise the result is null.
         stream.TryReadSingle(parser) switch
         {
             ({ } request, _) => RespondAsync(call, request),
@@ -62,6 +70,7 @@ internal sealed class UnaryMethod<T>(MessageParser<T> parser, Func<EtcdCall, T, 
 
     private ValueTask<Reply> RespondAsync(EtcdCall call, T request)
     {
+        // An exempt call, which renews or releases something, is not rejected for its bytes, but they still count.
         if (Kind is RequestKind.Write or RequestKind.Exempt)
         {
             call.Account?.Charge(Limit.WriteBytes, request.CalculateSize());

@@ -147,8 +147,8 @@ internal sealed record EtcdStatus(StatusCode Code, string Text)
     );
 
     /// <summary>
-    /// The leader's response, if the call was forwarded and succeeded. Such a status ends local handling, as a
-    /// rejection does.
+    /// The leader's response, if the call was forwarded and succeeded; otherwise null. A handler returns a status that
+    /// carries it in order to end early, just as it returns a rejection.
     /// </summary>
     public Google.Protobuf.IMessage? Response { get; init; }
 

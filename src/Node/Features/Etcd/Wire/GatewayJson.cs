@@ -27,11 +27,12 @@ internal static class GatewayJson
         catch (InvalidProtocolBufferException malformed) when (malformed.InnerException is FormatException)
         {
             // The library knows only the standard alphabet, with padding.
-            return _parser.Parse(ToStandard(text, descriptor), descriptor);
+            return _parser.Parse(WithStandardBase64(text, descriptor), descriptor);
         }
     }
 
-    private static string ToStandard(string text, MessageDescriptor descriptor)
+    /// <summary>Rewrites a message's JSON so that all its <c>bytes</c> fields are in standard base64.</summary>
+    private static string WithStandardBase64(string text, MessageDescriptor descriptor)
     {
         using var document = JsonDocument.Parse(text);
         try
@@ -40,17 +41,23 @@ internal static class GatewayJson
                 JsonText.Write(json => WriteStandard(json, document.RootElement, descriptor, isBytes: false))
             );
         }
-        catch (InvalidOperationException noText)
+        catch (InvalidOperationException invalidUnicode)
         {
-            throw new FormatException(noText.Message, noText);
+            // A string with an unpaired surrogate, such as "\ud800", can't be read as text.
+            throw new FormatException(invalidUnicode.Message, invalidUnicode);
         }
     }
 
+    /// <summary>
+    /// Copies a JSON value, and converts the base64 in it. <paramref name="message"/> is the value's protobuf type, or
+    /// null if it is no known message. <paramref name="isBytes"/> says that the value belongs to a <c>bytes</c> field.
+    /// </summary>
     private static void WriteStandard(Utf8JsonWriter json, JsonElement value, MessageDescriptor? message, bool isBytes)
     {
         switch (value.ValueKind)
         {
             case JsonValueKind.String when isBytes:
+                // Replace the two URL-safe characters, and pad to a multiple of four.
                 var text = value.GetString()!.Replace('-', '+').Replace('_', '/');
                 json.WriteStringValue(text.PadRight((text.Length + 3) / 4 * 4, '='));
                 break;

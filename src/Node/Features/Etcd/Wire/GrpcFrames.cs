@@ -37,6 +37,7 @@ internal static class GrpcFrames
     /// <summary>The length of a message's prefix.</summary>
     public const int PrefixLength = 5;
 
+    private const byte NotCompressed = 0;
     private const string Gzip = "gzip";
 
     /// <summary>Reads the next message.</summary>
@@ -66,6 +67,8 @@ internal static class GrpcFrames
             if (buffer.Length >= PrefixLength)
             {
                 var (isCompressed, length) = ReadPrefix(buffer);
+
+                // Reserve the memory as soon as the length is known, before the message itself has arrived.
                 var rejection =
                     ValidatePrefix(isCompressed, length, encoding, maxLength)
                     ?? (memory.TryReserve((int)length) ? null : EtcdStatus.TooManyRequests);
@@ -86,6 +89,7 @@ internal static class GrpcFrames
                     : await ReadRestAsync(input, parser, (int)length, maxLength, memory, stop);
             }
 
+            // The prefix is incomplete. Consume nothing, and make the next read wait for more bytes.
             input.AdvanceTo(buffer.Start, buffer.End);
             if (read.IsCompleted)
             {
@@ -94,7 +98,11 @@ internal static class GrpcFrames
         }
     }
 
-    /// <inheritdoc cref="IEtcdStream.TryReadSingle"/>
+    /// <summary>Reads the client's only message without waiting. This is the fast path of a unary call.</summary>
+    /// <returns>
+    /// The message or the error. Null, with nothing consumed, unless the stream has ended and is exactly one short,
+    /// uncompressed message. The caller then uses <see cref="ReadAsync"/>.
+    /// </returns>
     public static (T? Message, EtcdStatus? Fault)? TryReadSingle<T>(
         PipeReader input,
         MessageParser<T> parser,
@@ -126,7 +134,7 @@ internal static class GrpcFrames
         var length = message.CalculateSize();
         GrpcTraffic.Sent.Add(length);
         var prefix = output.GetSpan(PrefixLength);
-        prefix[0] = 0;
+        prefix[0] = NotCompressed;
         BinaryPrimitives.WriteInt32BigEndian(prefix[1..], length);
         if (prefix.Length - PrefixLength >= length)
         {
@@ -147,7 +155,7 @@ internal static class GrpcFrames
     public static void WritePrefix(IBufferWriter<byte> output, int length)
     {
         var prefix = output.GetSpan(PrefixLength);
-        prefix[0] = 0;
+        prefix[0] = NotCompressed;
         BinaryPrimitives.WriteInt32BigEndian(prefix[1..], length);
         output.Advance(PrefixLength);
     }
@@ -235,6 +243,10 @@ internal static class GrpcFrames
             : null;
     }
 
+    /// <summary>
+    /// Decodes a short message at once. A long or compressed one costs the node far more than its sender, so it waits
+    /// in a queue that is fair among callers.
+    /// </summary>
     private static ValueTask<(T? Message, EtcdStatus? Fault)> DecodeAsync<T>(
         PipeReader input,
         ReadOnlySequence<byte> buffer,
@@ -262,6 +274,7 @@ internal static class GrpcFrames
     {
         try
         {
+            // The cost is in uncompressed bytes, so assume the highest ratio that gzip can reach.
             var cost = ReadPrefix(buffer).IsCompressed ? length * DecodeLimiter.CompressedByteCost : length;
             return await memory.DecodeQueuedAsync(
                 cost,
@@ -357,7 +370,7 @@ internal static class GrpcFrames
     {
         Span<byte> prefix = stackalloc byte[PrefixLength];
         buffer.Slice(0, PrefixLength).CopyTo(prefix);
-        return (prefix[0] != 0, BinaryPrimitives.ReadUInt32BigEndian(prefix[1..]));
+        return (prefix[0] != NotCompressed, BinaryPrimitives.ReadUInt32BigEndian(prefix[1..]));
     }
 
     /// <summary>

@@ -38,7 +38,11 @@ internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, DecodeLi
     private const string MessageEncoding = "grpc-encoding";
 
     private readonly WriteStallTracker _stall = new();
+
+    // The memory for the current message; null until the first long one.
     private Reservation? _message;
+
+    // How many bytes of the request's body were read.
     private long _consumed;
 
     /// <summary>Identifies the owner whose share of the budget its messages count against.</summary>
@@ -89,21 +93,26 @@ internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, DecodeLi
     public (T? Message, EtcdStatus? Fault)? TryReadSingle<T>(MessageParser<T> parser)
         where T : class, IMessage<T> => GrpcFrames.TryReadSingle(http.Request.BodyReader, parser, maxLength, this);
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Reserves memory for the next message, in place of the previous one; false if the budget rejects it.
+    /// </summary>
     public bool TryReserve(int length)
     {
         if (length <= BodyReceiver.UnchargedBytes)
         {
+            // A short message is not charged. Release the memory of the previous one; the reservation can be reused.
             _message?.Dispose();
             return true;
         }
 
         _message ??= bodies.Open(http, Call?.BudgetOwner);
+        // A message can't be split, so OrAlone admits it beyond the budget if nothing else that is large uses it.
         if (!_message.TryResize(length, Admission.OrAlone))
         {
             return false;
         }
 
+        // These bytes are charged here now, so the connection must not count them as unread too.
         BodyReceiver.ReportRead(http, _consumed + length);
         return true;
     }
@@ -119,7 +128,9 @@ internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, DecodeLi
     public ValueTask<T> DecodeQueuedAsync<T>(long cost, Func<T> decode, CancellationToken stop) =>
         decodeLimiter.RunAsync(Call?.BudgetOwner ?? http.Connection.Id, cost, decode, stop);
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Discards input until the client has finished sending. An earlier response would cut the call off.
+    /// </summary>
     public async ValueTask EndReadingAsync(CancellationToken stop)
     {
         var input = http.Request.BodyReader;
@@ -232,6 +243,7 @@ internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, DecodeLi
                 'S' => TimeSpan.FromSeconds(number),
                 'm' => TimeSpan.FromMilliseconds(number),
                 'u' => TimeSpan.FromMicroseconds(number),
+                // A tick is 100 nanoseconds. Round up.
                 'n' => TimeSpan.FromTicks((number + 99) / 100),
                 _ => null,
             };
@@ -286,11 +298,10 @@ internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, DecodeLi
             return EtcdStatus.Ok;
         }
 
-        var status = new EtcdStatus(
+        return new EtcdStatus(
             (StatusCode)byte.Parse(code, CultureInfo.InvariantCulture),
             Uri.UnescapeDataString(Find(Message) ?? "")
         );
-        return status == EtcdStatus.NotLeader ? EtcdStatus.NotLeader : status;
 
         string? Find(string name)
         {

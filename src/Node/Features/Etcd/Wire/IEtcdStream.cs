@@ -29,7 +29,9 @@ internal interface IEtcdStream
     /// <summary>Writes a message, and waits until the connection has accepted it.</summary>
     ValueTask WriteAsync(IMessage message);
 
-    /// <summary>Aborts the call if a write has been blocked for this long.</summary>
+    /// <summary>
+    /// Aborts the call if a write has already been blocked for this long. It checks once, and does not wait.
+    /// </summary>
     void AbortIfStalled(TimeSpan limit);
 
     /// <summary>

@@ -27,12 +27,17 @@ internal sealed class JsonStream(
 ) : IEtcdStream
 {
     private readonly WriteStallTracker _stall = new();
+
+    // The part of the request's body that is not parsed yet; null until the body has been received.
     private ReadOnlyMemory<byte>? _rest;
 
     /// <summary>Identifies the owner whose share of the budget its body counts against.</summary>
     public RequestContext? Call { get; init; }
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Reads the client's next message. The first call receives the complete body, with all its messages.
+    /// </summary>
+    /// <returns>The message or the error. Both are null when a stream has no more messages.</returns>
     public async ValueTask<(T? Message, EtcdStatus? Fault)> ReadAsync<T>(
         MessageParser<T> parser,
         CancellationToken stop = default
@@ -58,11 +63,13 @@ internal sealed class JsonStream(
         return message is null && error is null && !isStream ? (parser.ParseFrom([]), null) : (message, error);
     }
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Always null: this transport has no shortcut for reading without a wait, so the caller reads asynchronously.
+    /// </summary>
     public (T? Message, EtcdStatus? Fault)? TryReadSingle<T>(MessageParser<T> parser)
         where T : class, IMessage<T> => null;
 
-    /// <inheritdoc/>
+    /// <summary>Has nothing to wait for, because the first read receives the complete body.</summary>
     public ValueTask EndReadingAsync(CancellationToken stop) => default;
 
     /// <inheritdoc/>
@@ -138,9 +145,12 @@ internal sealed class JsonStream(
     }
 
     /// <summary>Receives the body, unless it exceeds the maximum length.</summary>
+    /// <returns>The rejection; null on success.</returns>
     private async ValueTask<EtcdStatus?> ReceiveAsync(CancellationToken stop)
     {
-        var (status, body) = await bodies.ReceiveAsync(http, Call?.BudgetOwner, maxLength / 3 * 4, stop);
+        // Base64 takes 4 characters for every 3 bytes.
+        var maxBodyLength = maxLength / 3 * 4;
+        var (status, body) = await bodies.ReceiveAsync(http, Call?.BudgetOwner, maxBodyLength, stop);
         switch (status)
         {
             case ReceiveStatus.TooLong:
@@ -173,6 +183,7 @@ internal sealed class JsonStream(
 
         try
         {
+            // This reader only finds where the first message ends.
             var reader = new Utf8JsonReader(rest.Span, new JsonReaderOptions { AllowMultipleValues = true });
             _ = reader.Read();
             reader.Skip();

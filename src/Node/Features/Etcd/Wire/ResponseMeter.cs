@@ -7,7 +7,7 @@ namespace RaftCluster.Node.Features.Etcd.Wire;
 
 /// <summary>Counts the rows of one etcd response as it grows, and reserves their memory. Not thread-safe.</summary>
 /// <param name="memory">An empty reservation of the budget for responses.</param>
-/// <param name="isJson">Whether the response goes out by the gateway.</param>
+/// <param name="isJson">Whether the response is JSON, for etcd's HTTP gateway.</param>
 internal sealed class ResponseMeter(Reservation memory, bool isJson)
 {
     /// <summary>A response up to this size reserves nothing.</summary>
@@ -25,8 +25,13 @@ internal sealed class ResponseMeter(Reservation memory, bool isJson)
     /// </summary>
     private readonly int _memoryFactor = isJson ? 8 : 2;
 
+    // The size of the response so far, without the memory factor.
     private long _charged;
+
+    // The reservation that was last requested, whether or not it was granted.
     private long _requested;
+
+    // The largest reservation that this caller can ever get; 0 until it is first needed.
     private long _largest;
 
     /// <summary>Whether it has reserved something.</summary>
@@ -66,10 +71,13 @@ internal sealed class ResponseMeter(Reservation memory, bool isJson)
         _charged = 0;
     }
 
+    /// <summary>
+    /// Grows the reservation for a response of this size. Returns the rejection; null if it is granted.
+    /// </summary>
     private EtcdStatus? Reserve(long size)
     {
-        // A short response counts as a small reservation regardless of its copies, so that large ones never keep it
-        // out.
+        // The budget keeps a part free for small reservations. A short response ignores the memory factor to qualify
+        // for that part, so that large responses never crowd it out.
         if (size <= MemoryBudget.MaxSmallSize)
         {
             _requested = MemoryBudget.MaxSmallSize;

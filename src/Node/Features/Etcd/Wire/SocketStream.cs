@@ -26,8 +26,14 @@ internal sealed class SocketStream : IEtcdStream, IAsyncDisposable
     private readonly WriteStallTracker _stall = new();
     private readonly Channel<Request> _requests = Channel.CreateBounded<Request>(1);
     private readonly Task _receiving;
+
+    /// <summary>The WebSocket message that is being parsed. It may hold several JSON messages.</summary>
     private Request? _current;
+
+    /// <summary>The bytes of <see cref="_current"/> that have not been parsed yet.</summary>
     private ReadOnlyMemory<byte> _rest;
+
+    /// <summary>Why receiving has ended early; null if it has not, or the client has closed the socket.</summary>
     private EtcdStatus? _error;
 
     private SocketStream(Call call, WebSocket socket, DecodeLimiter decodeLimiter, int maximumLength)
@@ -57,7 +63,8 @@ internal sealed class SocketStream : IEtcdStream, IAsyncDisposable
         return new SocketStream(call, (await EditorSocket.AcceptAsync(call)).Socket, decodeLimiter, maximumLength);
     }
 
-    /// <inheritdoc/>
+    /// <summary>Reads the client's next message.</summary>
+    /// <returns>The message or the error. Both are null when the client has finished sending.</returns>
     public async ValueTask<(T? Message, EtcdStatus? Fault)> ReadAsync<T>(
         MessageParser<T> parser,
         CancellationToken stop = default
@@ -66,6 +73,8 @@ internal sealed class SocketStream : IEtcdStream, IAsyncDisposable
     {
         while (true)
         {
+            // Parse the next message from the bytes at hand. If they have none left, both results are null, and the
+            // loop waits for the next WebSocket message.
             var (message, error) = await _decodeLimiter.DecodeJsonAsync(
                 _call.BudgetOwner ?? _call.Http.Connection.Id,
                 _rest.Length,
@@ -92,11 +101,14 @@ internal sealed class SocketStream : IEtcdStream, IAsyncDisposable
         }
     }
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Always returns null, so that the caller uses <see cref="ReadAsync"/>. This shortcut needs the end of the
+    /// client's stream, and a WebSocket stays open.
+    /// </summary>
     public (T? Message, EtcdStatus? Fault)? TryReadSingle<T>(MessageParser<T> parser)
         where T : class, IMessage<T> => null;
 
-    /// <inheritdoc/>
+    /// <summary>Does not wait, because a response on a WebSocket never cuts off what the client is sending.</summary>
     public ValueTask EndReadingAsync(CancellationToken stop) => default;
 
     /// <inheritdoc/>
@@ -193,6 +205,7 @@ internal sealed class SocketStream : IEtcdStream, IAsyncDisposable
 
             memory.Dispose();
             _requests.Writer.TryComplete();
+            // Discard what the client still sends, so that it can read the final status and the close code.
             if (_socket.State != WebSocketState.CloseReceived)
             {
                 await EditorSocket.DrainAsync(_socket);
@@ -233,6 +246,7 @@ internal sealed class SocketStream : IEtcdStream, IAsyncDisposable
             timeout.CancelAfter(EtcdLimits.MaxStall);
             if (length == buffer.Length)
             {
+                // Double the buffer. If it has its maximum length already, the message is too large.
                 var larger = Math.Min(length * 2, _maximumLength);
                 if (larger == length || !memory.TryResize(larger))
                 {

@@ -18,6 +18,10 @@ internal sealed record PushInput(PushTarget Target, ImmutableArray<string?> Valu
     public const int MaxEvents = 1000;
 
     private const int MaxTextLength = 8192;
+    private const int DefaultConcurrency = 16;
+    private const int DefaultEvents = 1;
+
+    /// <summary>The characters that HTTP allows in a header's name, besides letters and digits.</summary>
     private const string NameSymbols = "!#$%&'*+-.^_`|~";
 
     private static readonly string[] _reservedHeaders =
@@ -34,7 +38,10 @@ internal sealed record PushInput(PushTarget Target, ImmutableArray<string?> Valu
 
     private static readonly string[] _reservedPrefixes = ["content-", "webhook-", "proxy-"];
 
-    /// <summary>Parses the member <c>push</c>, and reports errors to <paramref name="outer"/>.</summary>
+    /// <summary>
+    /// Parses the member <c>push</c>. If it is invalid, this reports the error to <paramref name="outer"/> and returns
+    /// null.
+    /// </summary>
     public static PushInput? Read(ObjectReader outer, JsonElement json)
     {
         var reader = new ObjectReader(json);
@@ -43,12 +50,14 @@ internal sealed record PushInput(PushTarget Target, ImmutableArray<string?> Valu
         var timeout = SubscriptionInput.Time(
             reader,
             "timeout",
-            TimeSpan.FromMilliseconds(100),
-            TimeSpan.FromMinutes(5)
+            min: TimeSpan.FromMilliseconds(100),
+            max: TimeSpan.FromMinutes(5)
         );
-        var concurrency = (int)(reader.Integer("concurrency", 1, MaxConcurrency) ?? 16);
-        var max = (int)(reader.Integer("most", 1, MaxEvents) ?? 1);
+        var concurrency = (int)(reader.Integer("concurrency", 1, MaxConcurrency) ?? DefaultConcurrency);
+        var max = (int)(reader.Integer("most", 1, MaxEvents) ?? DefaultEvents);
         var key = ReadKey(reader);
+
+        // End reports any member that was not read as unknown.
         reader.End();
         if (reader.Fault is { } fault)
         {
@@ -74,7 +83,8 @@ internal sealed record PushInput(PushTarget Target, ImmutableArray<string?> Valu
     }
 
     /// <summary>
-    /// Merges the specified header values with the stored ones, which are reused only for the same host.
+    /// Merges the specified header values with the stored ones, which are reused only for the same host. Otherwise
+    /// a caller could change the URL, and have the secret values sent to a host of its own.
     /// </summary>
     /// <param name="previous">The subscription's previous webhook; null if it had none.</param>
     /// <param name="stored">Its secrets.</param>
@@ -171,6 +181,9 @@ internal sealed record PushInput(PushTarget Target, ImmutableArray<string?> Valu
         return headers;
     }
 
+    /// <summary>
+    /// Returns what is wrong with a header, or null. A JSON null is valid: it keeps the stored value.
+    /// </summary>
     private static string? Check(JsonProperty header, string? value) =>
         value switch
         {

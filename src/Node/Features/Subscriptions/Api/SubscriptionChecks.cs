@@ -3,7 +3,10 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Features.Subscriptions;
 
-/// <summary>Access checks and errors for requests that name a subscription.</summary>
+/// <summary>
+/// Access checks and errors for requests that name a subscription. A null caller means that no token is required, so it
+/// may do everything.
+/// </summary>
 internal static class SubscriptionChecks
 {
     /// <summary>
@@ -27,6 +30,7 @@ internal static class SubscriptionChecks
         SubscriptionOwner owner
     )
     {
+        // A subscription has no owner's token if it was made while the nodes required none.
         if (caller is null || owner.Token is null || owner.Token == caller.Name || MayWrite(caller, definition))
         {
             return null;
@@ -50,6 +54,7 @@ internal static class SubscriptionChecks
 
     public static Problem Absent(string name) => new(ProblemCode.Absent, $"there is no subscription '{name}'", "name");
 
+    /// <summary>The error for a subscription that has lost events, because their history was compacted.</summary>
     public static Problem Lost(SubscriptionStatus status) =>
         new(
             ProblemCode.Compacted,
@@ -61,7 +66,9 @@ internal static class SubscriptionChecks
             OldestRevision = status.Missed?.To,
         };
 
-    /// <summary>Checks that events can be delivered from a revision on.</summary>
+    /// <summary>
+    /// Checks that events can be delivered from a revision on. Null, and 0 for all current rows, need no history.
+    /// </summary>
     public static Problem? CheckFrom(IRowReader rows, long? from)
     {
         var oldest = rows.OldestRevision;
@@ -71,6 +78,7 @@ internal static class SubscriptionChecks
             return Problem.Malformed("from", $"from is {from}, but the newest revision is {newest}");
         }
 
+        // An event needs the rows as they were before it, so the oldest revision itself can't be delivered.
         return from is > 0 and var first && !EventRenderer.HasRevision(rows, first)
             ? new Problem(
                 ProblemCode.Compacted,

@@ -28,6 +28,7 @@ internal sealed record SubscriptionInput(SubscriptionDefinition Definition, long
     /// <returns>The error; null if the definition is valid.</returns>
     public static ValidationError? Read(JsonElement json, out SubscriptionInput input)
     {
+        // The reader records the first error as its Fault, so the members are read without a check after each.
         var reader = new ObjectReader(json);
         var defaults = new SubscriptionDefinition();
         var words = SubscriptionDefinition.Operations.Select(SubscriptionDefinition.NameOf).ToArray();
@@ -36,13 +37,14 @@ internal sealed record SubscriptionInput(SubscriptionDefinition Definition, long
             reader,
             "retries",
             MaxRetries,
-            text => CheckTime(text, default, Ledger.MaxPause, out _)
+            text => CheckTime(text, min: TimeSpan.Zero, Ledger.MaxPause, out _)
         );
         var push = reader.Optional("push") is { } target ? PushInput.Read(reader, target) : null;
         var definition = new SubscriptionDefinition
         {
             Table = reader.Text("table"),
             Prefix = reader.Text("prefix") ?? "",
+            // Start with all operations, and remove those that "on" does not list. Without "on", all stay.
             On = defaults.On.RemoveAll(operation => on?.Contains(SubscriptionDefinition.NameOf(operation)) == false),
             Where =
                 ReadStrings(
@@ -53,25 +55,26 @@ internal sealed record SubscriptionInput(SubscriptionDefinition Definition, long
                 ) ?? [],
             Changed =
                 ReadStrings(reader, "changed", MaxListItems, static name => name.Length == 0 ? "is empty" : null) ?? [],
-            HasTotalOrder = ReadChoiceIndex(reader, "order", "key", "total") == 1,
+            HasTotalOrder = IsSecondChoice(reader, "order", "key", "total"),
             By = reader.Text("by"),
-            IncludesOtherSites = ReadChoiceIndex(reader, "origin", "own", "any") == 1,
+            IncludesOtherSites = IsSecondChoice(reader, "origin", "own", "any"),
             Hold = Time(reader, "hold", _second, TimeSpan.FromDays(90)) ?? defaults.Hold,
             ClaimFor = Time(reader, "claimFor", _second, TimeSpan.FromHours(12)) ?? defaults.ClaimFor,
             Retries = retries is { } pauses ? [.. pauses.Select(TimeOf)] : defaults.Retries,
-            StopsOnFailure = ReadChoiceIndex(reader, "onFailure", "dead", "stop") == 1,
+            StopsOnFailure = IsSecondChoice(reader, "onFailure", "dead", "stop"),
             Format = (EventFormat)ReadChoiceIndex(reader, "format", SubscriptionDefinition.Formats),
             Push = push?.Target,
         };
-        input = new SubscriptionInput(definition, reader.Integer("from", 0, Operation.Compact.HighestRaise), push)
-        {
-            Owner = reader.Text("owner"),
-        };
+
+        // HighestRaise is the highest revision that a cluster can be raised to.
+        var from = reader.Integer("from", min: 0, max: Operation.Compact.HighestRaise);
+        input = new SubscriptionInput(definition, from, push) { Owner = reader.Text("owner") };
         if (input.Owner is { } owner && !NodeName.IsValid(owner))
         {
             reader.Fail("owner", $"is no name of a token: {NodeName.Form}");
         }
 
+        // This records an error for any member that was not read above.
         reader.End();
         return reader.Fault ?? Check(definition);
     }
@@ -142,8 +145,10 @@ internal sealed record SubscriptionInput(SubscriptionDefinition Definition, long
         return [];
     }
 
+    /// <summary>Checks the rules that concern several members, and the names; null if all hold.</summary>
     private static ValidationError? Check(SubscriptionDefinition definition)
     {
+        // The first specified member that refers to columns, which only a table other than kv has.
         var columnMember = definition switch
         {
             { Where.IsEmpty: false } => "where",
@@ -176,6 +181,10 @@ internal sealed record SubscriptionInput(SubscriptionDefinition Definition, long
             _ => null,
         };
     }
+
+    // Reads a member that must be one of two words, and returns whether it is the second.
+    private static bool IsSecondChoice(ObjectReader reader, string name, string byDefault, string second) =>
+        ReadChoiceIndex(reader, name, byDefault, second) == 1;
 
     // Reads a member that must be one of the words, and returns the word's index. The first word is the default.
     private static int ReadChoiceIndex(ObjectReader reader, string name, params string[] words)

@@ -15,7 +15,11 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
     public override Problem? Authorize(RequestContext request, Caller caller) =>
         SubscriptionChecks.Authorize(caller, input.Definition);
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Validates the request, and adds the operations that store it. <paramref name="found"/> is the existing
+    /// subscription; null for a new one.
+    /// </summary>
+    /// <returns>The error; null if the request is valid.</returns>
     protected override Problem? Decide(
         RequestContext request,
         IRowReader rows,
@@ -95,6 +99,7 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
         return changesScope ? CheckScopeChange(rows) : null;
     }
 
+    /// <summary>Checks the table and the columns that the subscription names, if it names a table.</summary>
     private Problem? CheckTable(NodeServices node, IRowReader rows)
     {
         if (input.Definition.Table is not { } name)
@@ -124,6 +129,7 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
     {
         var hold = input.Definition.Hold;
         var maximum = SubscriptionDefinition.DefaultHold;
+        // A long hold that the subscription has already may stay.
         var isLonger = hold > maximum && (found is null || hold > found.Definition.Hold);
         return !isLonger || SubscriptionChecks.MayWrite(caller, input.Definition)
             ? null
@@ -163,8 +169,10 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
         }
 
         var token = input.Owner ?? request.Caller?.Name;
+        // Dead letters count against the owner's quota, unless an administrator owns the subscription itself.
         var isAdmin = request.Caller is { Right: Right.Admin } admin && admin.Name == token;
-        // An existing subscription keeps the form of its event ids, because its receivers already know them.
+        // A new subscription gets event ids that differ from those of all others. An existing one keeps the form of its
+        // ids, because its receivers already know them.
         var hasOwnIds = stored?.HasOwnIds ?? true;
         return new SubscriptionOwner(token, HasQuota: token is not null && !isAdmin, hasOwnIds);
     }
@@ -208,7 +216,7 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
             : null;
 
     // Computes the signing keys and headers to store for a webhook. A key is generated if the request has none and none
-    // is stored.
+    // is stored. The secrets are null for a subscription without a webhook (Push). Returns the error, or null.
     private Problem? DecideSecrets(NodeServices node, SubscriptionRow? found, PushSecrets? stored, out byte[]? secrets)
     {
         secrets = null;
@@ -231,9 +239,10 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
         }
 
         GeneratedKey = push.Key is null && stored is null ? PushSecrets.NewKey() : null;
+        // With rotates to a new key. The former one keeps signing for a while, until the receivers have changed over.
         var keys =
             stored?.With(push.Key ?? stored.Key, node.Time.GetUtcNow(), node.Consensus.StateVersion)
-            ?? new PushSecrets(push.Key ?? GeneratedKey!, FormerKey: null, default, []);
+            ?? new PushSecrets(push.Key ?? GeneratedKey!, FormerKey: null, FormerUntil: default, Headers: []);
         secrets = (keys with { Headers = headers }).ToArray();
         return null;
     }

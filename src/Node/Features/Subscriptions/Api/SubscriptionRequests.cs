@@ -25,6 +25,8 @@ internal static class SubscriptionRequests
             async (_, cancellation) =>
             {
                 var manager = request.Node.Get<SubscriptionManager>();
+
+                // Here and in the steps below, a null result makes LeaderPath find the leader and try again.
                 if (!await manager.LeadsAsync(confirms: true, cancellation))
                 {
                     return null;
@@ -35,10 +37,11 @@ internal static class SubscriptionRequests
                 var found = await Task.WhenAll(
                     allowed.Select(one => SaveAndGetStatusAsync(one, cancellation).AsTask())
                 );
-                // A status is null if its position could not be saved. Then, as after a lost leadership, the null
-                // result has the request tried again.
+
+                // The list is fresh (known to be the newest) if this node still leads, and has saved all positions. A
+                // status is null if its position could not be saved.
                 request.IsFresh =
-                    found.All(static one => one is not null) && await manager.LeadsAsync(false, cancellation);
+                    found.All(static one => one is not null) && await manager.LeadsAsync(confirms: false, cancellation);
                 var items = found
                     .Select(static one => one!.Status)
                     .OrderBy(static one => one.Name, StringComparer.Ordinal);
@@ -67,6 +70,10 @@ internal static class SubscriptionRequests
             confirmsLeadership: true
         );
 
+    /// <summary>
+    /// Resumes a paused subscription. It is rejected if history that it needs was dropped (the state <c>Lost</c>), or
+    /// if its definition is no longer valid.
+    /// </summary>
     public static ValueTask ResumeAsync(RequestContext request, string name) =>
         RunAsync(
             request,
@@ -107,6 +114,7 @@ internal static class SubscriptionRequests
                 {
                     true => await SaveChangeAsync(request, found, cancellation),
                     false => Overloaded("the unfinished events of all subscriptions take the memory for a replay"),
+                    // Nothing was done for another reason, so the request is tried again.
                     null => null,
                 },
             body
@@ -118,6 +126,7 @@ internal static class SubscriptionRequests
             name,
             async (found, cancellation) =>
             {
+                // From here on, a timeout must be reported as an unknown outcome.
                 request.MayBeApplied = true;
                 return await found.DiscardLettersAsync(cancellation)
                     ? await SaveAndGetStatusAsync(found, cancellation)
@@ -125,9 +134,12 @@ internal static class SubscriptionRequests
             }
         );
 
-    /// <summary>Lists a page of dead letters.</summary>
+    /// <summary>
+    /// Lists a page of dead letters: at most <paramref name="max"/>, following the event id <paramref name="after"/>.
+    /// </summary>
     public static async ValueTask ListLettersAsync(RequestContext request, string name, string? after, int max)
     {
+        // The memory of the rendered events stays reserved until the response is sent.
         Reservation? memory = null;
         try
         {
@@ -172,6 +184,7 @@ internal static class SubscriptionRequests
 
         async ValueTask<Result?> DecideAsync(RequestContext context, CancellationToken cancellation)
         {
+            // TryFind is false if this node no longer leads. For an unknown name, it is true and finds null.
             if (!await manager.LeadsAsync(confirmsLeadership, cancellation) || !manager.TryFind(name, out var found))
             {
                 return null;
@@ -188,7 +201,10 @@ internal static class SubscriptionRequests
         }
     }
 
-    /// <summary>Checks a caller's access to a subscription.</summary>
+    /// <summary>
+    /// Checks that a caller may see a subscription, and unless it only reads, that it may also use it. Returns the
+    /// error, or null.
+    /// </summary>
     public static Problem? Authorize(Caller? caller, Subscription found, bool isReadOnly) =>
         SubscriptionChecks.Authorize(caller, found.Definition)
         ?? (isReadOnly ? null : SubscriptionChecks.AuthorizeUse(caller, found.Name, found.Definition, found.Owner));
@@ -197,7 +213,8 @@ internal static class SubscriptionRequests
         new(new Problem(ProblemCode.Overloaded, detail) { Retryable = true });
 
     /// <summary>
-    /// Returns the status after saving its position, so that no election rolls the reported position back.
+    /// Returns the status after saving its position, so that no election rolls the reported position back; null if the
+    /// save may have failed.
     /// </summary>
     private static async ValueTask<SubscriptionFound?> SaveAndGetStatusAsync(
         Subscription subscription,
@@ -209,7 +226,8 @@ internal static class SubscriptionRequests
         return await subscription.SaveAsync(cancellation, savesPosition: true) ? new(status) : null;
     }
 
-    // Saves a change that the request has made to the ledger, and returns the status.
+    // Saves a change that the request has made to the ledger (the subscription's state in memory), and returns the
+    // status. From here on, a timeout must be reported as an unknown outcome.
     private static async ValueTask<Result?> SaveChangeAsync(
         RequestContext request,
         Subscription subscription,

@@ -14,7 +14,7 @@ internal abstract class SubscriptionWrite(string name) : Write
 {
     protected string Name => name;
 
-    /// <summary>The secret that was generated for the response; null for none.</summary>
+    /// <summary>The webhook secret that was generated for the response; null for none.</summary>
     protected byte[]? GeneratedKey { get; set; }
 
     private byte[] Key => Encoding.UTF8.GetBytes(name);
@@ -29,11 +29,14 @@ internal abstract class SubscriptionWrite(string name) : Write
         using var rows = request.Node.Store.Read();
         var found = SubscriptionRow.Find(rows, name);
         List<Operation> operations = [];
+
+        // Prepare may run again, and must not keep the secret of an earlier run.
         GeneratedKey = null;
         var rejection = found is null ? null : SubscriptionChecks.Authorize(request.Caller, found.Definition);
         rejection ??= Decide(request, rows, found, operations);
 
-        // Any caller that may see it may send its definition again unchanged, as programs do when they start.
+        // A change needs more than the right to see the subscription. Sending its definition again unchanged, as
+        // programs do when they start, adds no operations and so needs no more.
         if (found is not null && operations.Count > 0)
         {
             var owner = SubscriptionOwner.Read(rows, name);
@@ -45,11 +48,12 @@ internal abstract class SubscriptionWrite(string name) : Write
             return Plan.Reject(rejection);
         }
 
-        // If the row has changed meanwhile, the progress operation fails, and the write is prepared again.
+        // With ProgressPart.None this saves nothing. It only checks that the row still has this revision (0 for no
+        // row). If not, the transaction fails, and the write is prepared again.
         var unchanged = new Operation.SaveProgress(
             name,
             ProgressPart.None,
-            default,
+            Content: default,
             Definition: found?.Row.Revision ?? 0
         );
         return Plan.Propose(
@@ -73,6 +77,7 @@ internal abstract class SubscriptionWrite(string name) : Write
                 new SubscriptionDefined(outcome.Revision, name, row)
                 {
                     IsNew = first is OperationResult.Written { Version: 1 },
+                    // A retry that gets the stored outcome has generated another secret than the one that was saved.
                     Secret = GeneratedKey is null || request.IsReplayed ? null : PushSecrets.FormatKey(GeneratedKey),
                 },
             _ => throw new InvariantException($"no answer for {outcome}"),
@@ -93,7 +98,10 @@ internal abstract class SubscriptionWrite(string name) : Write
 
     protected Operation Remove() => new Operation.Delete(SystemTables.Subscriptions, Key);
 
-    /// <summary>Replaces one of the subscription's records, whatever revision its row has.</summary>
+    /// <summary>
+    /// Replaces one of the records that the subscription stores outside its row, whatever revision that row has. A null
+    /// content removes the record.
+    /// </summary>
     protected Operation Save(ProgressPart part, byte[]? content) =>
         new Operation.SaveProgress(name, part, content, Definition: Operation.SaveProgress.AnyDefinition);
 
@@ -110,6 +118,8 @@ internal abstract class SubscriptionWrite(string name) : Write
     protected IEnumerable<Operation> StartAt(RequestContext request, long? from, SubscriptionProgress? before)
     {
         var start = new SubscriptionStart(from);
+
+        // Only the position starts over. The cluster's id, a pause and the numbering of claims carry on.
         var progress = start.ToProgress(before?.Cluster ?? request.Node.History.ClusterId) with
         {
             Pause = before?.Pause,
@@ -142,8 +152,8 @@ internal sealed class SubscriptionRemoval(string name) : SubscriptionWrite(name)
     {
         operations.AddRange(
             Remove(),
-            Save(ProgressPart.Position, null),
-            Save(ProgressPart.Secrets, null),
+            Save(ProgressPart.Position, content: null),
+            Save(ProgressPart.Secrets, content: null),
             DeadLetters.RemoveAll(Name)
         );
         if (CanStoreOwnerAndStart(request))
@@ -161,7 +171,10 @@ internal sealed class SubscriptionRemoval(string name) : SubscriptionWrite(name)
 /// <param name="from">The first revision; 0 for all rows first; null for the next change.</param>
 internal sealed class SubscriptionReplay(string name, long? from) : SubscriptionWrite(name)
 {
-    /// <inheritdoc/>
+    /// <summary>
+    /// A restart with all rows or at the next change needs no old revisions. It lets history be compacted, so it is
+    /// accepted even on a low disk.
+    /// </summary>
     public override bool FreesHistory => from is null or 0;
 
     /// <inheritdoc/>
@@ -177,6 +190,7 @@ internal sealed class SubscriptionReplay(string name, long? from) : Subscription
             return SubscriptionChecks.Absent(Name);
         }
 
+        // The row is rewritten unchanged, because its new revision invalidates the progress that is being saved.
         operations.Add(Define(found.Row.Value));
         operations.AddRange(StartAt(request, from, found.ReadProgress(rows)));
         return SubscriptionChecks.CheckFrom(rows, from);

@@ -9,6 +9,11 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// Handles the requests of a subscription's workers. A worker claims events for a limited time (take), reports whether
 /// they are done (settle), and may renew its claim (extend).
 /// </summary>
+/// <remarks>
+/// Each request runs a step on the leader. A step returns null to be tried again, as when a save has failed or this
+/// node no longer serves the subscription. <c>Change</c> runs a function under the subscription's lock on its ledger,
+/// which tracks its events and claims.
+/// </remarks>
 internal static class WorkerRequests
 {
     /// <summary>The maximum number of events in one claim.</summary>
@@ -32,11 +37,14 @@ internal static class WorkerRequests
     {
         var node = request.Node;
         var started = request.Node.Time.GetTimestamp();
-        // A forwarded request may have less time left. Reserve some to save the claim and send the response.
+        // A forwarded request may have less time left. Reserve a quarter of it, at most a second, to save the claim and
+        // send the response.
         var limit =
             request.Options.Wait
             - TimeSpan.FromTicks(Math.Min(TimeSpan.TicksPerSecond, request.Options.Wait.Ticks / 4));
         wait = wait < limit ? wait : limit;
+
+        // The claimed events hold memory until the response is written, so they are disposed after the request.
         Delivery? claimed = null;
         try
         {
@@ -56,8 +64,10 @@ internal static class WorkerRequests
                 return webhookRejection;
             }
 
+            // A subscription with workers may use more memory, so record this one before reading the newest events.
             found.Change(static ledger => ledger.RecordWorker());
             await found.CatchUpAsync(cancellation);
+
             // Try to claim events, and wait for more until the time is up. The claim must be saved before the worker
             // sees it.
             while (!request.Aborted.IsCancellationRequested && !found.Stopped.IsCancellationRequested)
@@ -70,6 +80,7 @@ internal static class WorkerRequests
                     return await HandOutAsync(found, claimed, cancellation);
                 }
 
+                // A lost subscription needs history that was dropped, so no event will come until it is replayed.
                 if (found.IsLost && found.GetStatus() is { State: SubscriptionState.Lost } lost)
                 {
                     return new Result.Rejected(SubscriptionChecks.Lost(lost));
@@ -78,7 +89,7 @@ internal static class WorkerRequests
                 var left = wait - node.Time.GetElapsedTime(started);
                 if (left <= TimeSpan.Zero || node.Health.Ending.IsCancellationRequested)
                 {
-                    return new EventsTaken(Delivery: null, default, found.IsPaused);
+                    return new EventsTaken(Delivery: null, Until: default, found.IsPaused);
                 }
 
                 using var timer = new CancellationTokenSource(left, node.Time);
@@ -130,9 +141,11 @@ internal static class WorkerRequests
                 }
             }
 
+            // How many events the claim still holds afterwards.
             var open = 0;
+
             // An event that has become a dead letter can no longer be reported as done. Otherwise the ledger applies
-            // all verdicts or none.
+            // all verdicts or none. The result is an event that the claim does not hold; null on success.
             var unclaimed = found.Change(ledger =>
                 verdicts.Find(verdict => verdict.IsDone && found.IsDead(ledger, verdict.Position))?.Position
                 ?? ledger.Settle(claim, verdicts, out open)
@@ -146,6 +159,7 @@ internal static class WorkerRequests
                 );
             }
 
+            // The verdicts are applied in memory. If the request fails from here on, its outcome is unknown.
             request.MayBeApplied = true;
             return await found.SaveAsync(cancellation) ? new ClaimUpdated(claim, open, Until: null) : null;
         }
@@ -180,12 +194,16 @@ internal static class WorkerRequests
                 return rejected;
             }
 
+            // Extend returns how many events the claim holds, which is 0 if it has ended.
             return found.Change(ledger => ledger.Extend(claim)) is > 0 and var open
                 ? new ClaimUpdated(claim, open, found.Definition.ClaimFor)
                 : Conflict($"claim {claim} has ended: it ran out, or all its events are settled");
         }
     }
 
+    /// <summary>
+    /// Saves a new claim, and returns its events. Returns null if the save failed, or the claim has ended meanwhile.
+    /// </summary>
     private static async ValueTask<Result?> HandOutAsync(
         Subscription subscription,
         Delivery delivery,
@@ -206,7 +224,7 @@ internal static class WorkerRequests
 
     private static long ReadClaim(ObjectReader reader)
     {
-        var claim = reader.Integer("claim", 1, long.MaxValue);
+        var claim = reader.Integer("claim", min: 1, max: long.MaxValue);
         if (claim is null)
         {
             reader.Fail("claim", "is missing: the number that take returned");
@@ -216,8 +234,8 @@ internal static class WorkerRequests
     }
 
     /// <summary>
-    /// Reads the lists <c>done</c>, <c>release</c> and <c>again</c>. Only the leader can check that their ids belong to
-    /// this subscription.
+    /// Reads the lists <c>done</c>, <c>release</c> (not started) and <c>again</c> (failed). Only the leader can check
+    /// that their ids belong to this subscription, so <paramref name="ids"/> returns each with the name of its list.
     /// </summary>
     private static List<WorkerVerdict> ReadVerdicts(ObjectReader reader, out List<(string List, string Id)> ids)
     {
@@ -226,6 +244,7 @@ internal static class WorkerRequests
         var listByPosition = new Dictionary<EventPosition, string>();
         foreach (var list in (string[])["done", "release"])
         {
+            // The callback that validates each id also collects its verdict, so the returned list is not needed.
             _ = SubscriptionInput.ReadStrings(
                 reader,
                 list,

@@ -29,12 +29,14 @@ internal sealed record DeadLetter(
 {
     public EventPosition ToPosition() => new(Revision, Position);
 
+    /// <summary>The metadata for delivering it again. A letter records only the time and the lane.</summary>
     public EventMetadata ToMetadata() => new(Time, Op: "", Table: "", Key: [], Site: null, Lane);
 }
 
 /// <summary>
-/// Reads and writes the rows of <see cref="SystemTables.Dead"/>. A dead letter has one row for its metadata, and its
-/// change in further rows.
+/// Reads and writes the rows of <see cref="SystemTables.Dead"/>. A dead letter has one row for its metadata, under
+/// <c>NAME/letters/POSITION</c>. Its change may be too long for one row, so it is stored in pieces, under
+/// <c>NAME/changes/POSITION/NUMBER</c>.
 /// </summary>
 internal static class DeadLetters
 {
@@ -110,6 +112,7 @@ internal static class DeadLetters
 
     private static string PiecesOf(string name, EventPosition position) => $"{name}/changes/{Format(position)}/";
 
+    /// <summary>Pads the numbers with zeros, so that the keys sort in the order of the events.</summary>
     private static string Format(EventPosition position) =>
         string.Create(CultureInfo.InvariantCulture, $"{position.Revision:D19}-{position.Position:D12}");
 }

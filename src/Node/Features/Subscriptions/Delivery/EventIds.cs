@@ -7,10 +7,11 @@ namespace RaftCluster.Node.Features.Subscriptions;
 
 /// <summary>
 /// Formats and parses the ids of one subscription's events: revision, position, and a mark that identifies the
-/// subscription and the history.
+/// subscription and the history, as in <c>812-0-3f9c07d2a41be655</c>. A restore starts another history.
 /// </summary>
 internal sealed class EventIds
 {
+    // How many hexadecimal digits the marks of Shared and of Unique have.
     private const int ShortMark = 4;
     private const int LongMark = 16;
 
@@ -19,8 +20,8 @@ internal sealed class EventIds
     private EventIds(string mark) => _mark = mark;
 
     /// <summary>
-    /// The ids of a subscription that was created before subscriptions had owners (state version 6). Their mark
-    /// identifies only the history. They are retained because receivers already know them.
+    /// The ids of a subscription that was created before state version 6. Their mark is the upper 16 bits of the
+    /// history's id, so all such subscriptions share it. They are retained because receivers already know them.
     /// </summary>
     public static EventIds Shared(ulong history) => new((history >> 48).ToString("x4", CultureInfo.InvariantCulture));
 

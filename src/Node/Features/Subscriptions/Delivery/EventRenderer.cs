@@ -47,14 +47,18 @@ internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, 
     /// <summary>The reservation that the last event needed and did not get; 0 when it got it.</summary>
     public long DeniedBytes { get; private set; }
 
-    /// <summary>Whether a view has a revision, and the rows as they were before it.</summary>
+    /// <summary>
+    /// Whether a view has a revision, and the rows as they were before it. No rows precede revision 1, so that one
+    /// needs only itself.
+    /// </summary>
     public static bool HasRevision(IRowReader rows, long revision) =>
         revision > 0 && Math.Max(1, revision - 1) >= rows.OldestRevision;
 
     /// <summary>
-    /// Renders only an event's change, in the format of the change feed, to store it in a dead letter.
+    /// Renders only an event's change, in the format of the change feed, to store it in a dead letter. So the head is
+    /// just the opening brace.
     /// </summary>
-    public byte[]? ChangeOf(PendingEvent pending) => Compose("{", pending);
+    public byte[]? ChangeOf(PendingEvent pending) => Compose(head: "{", pending);
 
     /// <summary>Renders an event for its next attempt.</summary>
     public DeliveredEvent? Render(PendingEvent pending)
@@ -129,6 +133,8 @@ internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, 
         var after = facts.Op is "delete" ? null : rows.Get(facts.Table, facts.Key, revision);
         var op = Encoding.UTF8.GetBytes(facts.Op);
         var table = Encoding.UTF8.GetBytes(facts.Table);
+
+        // Give both rows the columns that their table had at that revision.
         before = _shaper.Shape(rows, table, revision, before);
         after = _shaper.Shape(rows, table, revision, after);
         return Compose(
@@ -141,6 +147,7 @@ internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, 
     private byte[]? Compose(string head, DeadLetter letter) =>
         Compose(head, letter.Bytes, output => DeadLetters.ReadChange(rows, name, letter.ToPosition(), output));
 
+    /// <summary>Builds an event's JSON: the head, followed by the members of its change.</summary>
     /// <param name="head">The text that replaces the change's opening brace.</param>
     /// <param name="stored">The stored length of the change's key and rows.</param>
     /// <param name="write">Writes the change.</param>
@@ -170,7 +177,10 @@ internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, 
         }
 
         Bytes += json.Length;
+
+        // The reservation was for the worst case. Adjust it to the real length.
         memory.Resize(CostOf(Bytes));
+
         // Nothing was written: the dead letter's change is no longer stored.
         if (json.Length == start)
         {
@@ -184,15 +194,18 @@ internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, 
     /// <summary>Reserves memory for the longest event that rows of this length can become.</summary>
     private bool TryReserve(long stored)
     {
-        // The first event must get through on any node. Further ones only make the batch longer.
+        // The first event must get through on any node, so it may exceed the budget if no other large reservation is in
+        // it (OrAlone). Further events only make the batch longer, and must fit.
         var cost = CostOf(Bytes + (MaximumGrowth * stored));
         var admission = Bytes == 0 ? Admission.OrAlone : Admission.Strict;
-        DeniedBytes = Bytes + stored <= UnreservedBytes || memory.TryResize(cost, admission) ? 0 : cost;
+        var hasMemory = Bytes + stored <= UnreservedBytes || memory.TryResize(cost, admission);
+        DeniedBytes = hasMemory ? 0 : cost;
         return DeniedBytes == 0;
     }
 
     /// <summary>
-    /// A reservation is capped at the pool's size, so that a very long event does not overdraw other pools.
+    /// The memory to reserve for events of this total length. It is capped at the pool's size, so that a very long
+    /// event does not overdraw other pools.
     /// </summary>
     private long CostOf(long bytes) =>
         bytes <= UnreservedBytes ? 0 : Math.Min(CopiesInMemory * bytes, memory.Pool.Maximum);

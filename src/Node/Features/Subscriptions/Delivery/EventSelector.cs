@@ -25,12 +25,15 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
     private string? _localSite;
 
     // The filter is bound to the table's definition at the change's time, so every leader selects the same events.
-    // These are the revision for which it was last bound, and the revision of the definition that applied then.
+    // These are the revision for which it was last bound, and the revision of the definition that applied then; -1
+    // before the first binding.
     private (long At, long Definition) _bound = (-1, -1);
     private RowFilter? _filter;
 
     // Gives a stored row the columns of that definition.
     private RowShape? _shape;
+
+    // Whether that definition has all columns that the subscription names.
     private bool _columnsExist = true;
 
     // Whether selecting an event or its lane needs the row's value, and not only its key.
@@ -77,6 +80,7 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
             return null;
         }
 
+        // The lane becomes null if the filters leave the event out.
         var lane = (ulong?)LaneOf(change.Table, change.Key);
         if (ReadsRows)
         {
@@ -84,6 +88,7 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
             var row = isDelete ? change.ReadBefore() : change.ReadAfter();
             var comparesColumns = change.Kind == ChangeOperation.Update && _changedColumns.Length > 0;
             var beforeUpdate = comparesColumns ? change.ReadBefore() : null;
+            // A deleted row is filtered as it was just before the delete, under the definition of that time.
             Bind(rows(), isDelete ? change.Revision - 1 : change.Revision);
             lane = Evaluate(row, beforeUpdate, lane!.Value);
         }
@@ -107,9 +112,12 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
 
         return lane is null
             ? null
-            : new EventMetadata(time, EventMetadata.Snapshot, table, row.Key.ToArray(), null, lane.Value);
+            : new EventMetadata(time, EventMetadata.Snapshot, table, row.Key.ToArray(), Site: null, lane.Value);
     }
 
+    /// <summary>
+    /// A key's lane: a hash of table and key, or the one lane 0 if all events are delivered in order.
+    /// </summary>
     private ulong LaneOf(ReadOnlySpan<byte> table, ReadOnlySpan<byte> key) =>
         definition.HasTotalOrder ? 0 : XxHash3.HashToUInt64(key, (long)XxHash3.HashToUInt64(table));
 
@@ -182,7 +190,8 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
         }
 
         // Check first whether the definition has changed. The node caches one definition of a table, so requesting an
-        // older one for each change would parse the old and the current one again and again.
+        // older one for each change would parse the old and the current one again and again. If the revision is
+        // compacted, the oldest readable definition is used. A table without a definition counts as revision 0.
         var at = Math.Max(revision, rows.OldestRevision);
         var defined = rows.Get(SystemTables.Tables, _table, at)?.Revision ?? 0;
         if (_bound.Definition != defined)
@@ -194,7 +203,8 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
             _columnsExist = definition.CheckColumns(columns) is null;
             if (RowFilter.Bind(wheres!, columns, out _filter) is not null)
             {
-                // The column came later, or had another type then: each row's own value decides.
+                // Binding failed, because a column came later or had another type then. So bind to the definition
+                // without columns (Free), under which the type of each row's own value decides.
                 _ = RowFilter.Bind(wheres!, TableDefinition.Free, out _filter);
             }
         }

@@ -34,6 +34,7 @@ internal sealed class EventWindow
     /// <summary>With this many ready events, no more need to be read.</summary>
     private const int EnoughReady = 2000;
 
+    // The events from the change log, and the dead letters that are being replayed ("letters").
     private readonly SortedDictionary<EventPosition, PendingEvent> _changes = [];
     private readonly SortedDictionary<EventPosition, PendingEvent> _letters = [];
     private readonly WindowBudget? _budget;
@@ -100,9 +101,12 @@ internal sealed class EventWindow
     /// <summary>How much memory it takes.</summary>
     public long Bytes => _eventBytes + ((long)ParkedLaneBytes * Parked.Count);
 
-    /// <summary>Whether the lanes are complete. Before that, a saved claim may hold a key that looks free.</summary>
+    /// <summary>
+    /// Whether all saved events have their lanes. Before that, a saved claim may hold a key that looks free.
+    /// </summary>
     public bool IsLoaded => _awaitingMetadata.Count == 0;
 
+    /// <summary>Whether the reader should pause. It never does while saved events still lack their lanes.</summary>
     public bool IsFull => IsLoaded && (IsAtLimit || Lanes.Ready >= EnoughReady);
 
     /// <summary>Whether <see cref="BeginRefill"/> has a lane to check.</summary>
@@ -114,7 +118,7 @@ internal sealed class EventWindow
     /// <summary>The oldest change that it holds; null for none.</summary>
     public PendingEvent? Oldest => _changes.Count > 0 ? _changes.First().Value : null;
 
-    /// <summary>The oldest revision that is still needed.</summary>
+    /// <summary>The oldest revision that is still needed: by the oldest change, the reader, or a parked lane.</summary>
     public long Next =>
         Parked.All.Aggregate(
             (Oldest?.Position ?? _readUpTo).Revision,
@@ -256,7 +260,7 @@ internal sealed class EventWindow
         }
     }
 
-    /// <summary>Hands an event out.</summary>
+    /// <summary>Hands an event out under a claim. The due time 0 clears any delay before its next attempt.</summary>
     public void Claim(PendingEvent pending, long claim)
     {
         Lanes.Set(pending, claim, due: 0);
@@ -264,7 +268,8 @@ internal sealed class EventWindow
     }
 
     /// <summary>
-    /// Includes an event in the saved progress from now on, because reading it again would lose its state.
+    /// Includes an event in the saved progress from now on, because reading it again would lose its state. Letters are
+    /// always included.
     /// </summary>
     public void IncludeInProgress(PendingEvent pending) =>
         _savedUpTo = pending.IsLetter ? _savedUpTo : EventPosition.Max(_savedUpTo, pending.Position.Next);
@@ -284,6 +289,7 @@ internal sealed class EventWindow
             Parked.OnLeft(facts.Lane);
         }
 
+        // A saved event can be finished before its metadata is read. The reader must not wait for such an event.
         while (_awaitingMetadata.TryPeek(out var saved) && saved.IsFinished)
         {
             _ = _awaitingMetadata.Dequeue();
@@ -319,6 +325,7 @@ internal sealed class EventWindow
         return new SubscriptionProgress(cluster, reached)
         {
             Open = [.. others, .. openLetters],
+            // A lane that is parked from "reached" on lacks nothing, because the next leader reads all of that again.
             Parked = [.. Parked.All.Where(lane => lane.From < reached)],
             LaneRule = _laneRule,
         };

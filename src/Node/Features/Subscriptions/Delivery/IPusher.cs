@@ -2,7 +2,7 @@ using RaftCluster.Node.Platform.Budgets;
 
 namespace RaftCluster.Node.Features.Subscriptions;
 
-/// <summary>Sends events to the addresses that subscriptions name.</summary>
+/// <summary>Sends events to the webhooks of subscriptions. A push is one HTTP request to such a receiver.</summary>
 internal interface IPusher
 {
     /// <summary>Why this node would not call a receiver; null when it is allowed.</summary>

@@ -32,12 +32,13 @@ internal sealed class Lanes
     }
 
     /// <summary>
-    /// Changes an event's claim and due time, or finishes it. All such changes must go through this method.
+    /// Changes an event's claim (0 for none) and due time (in milliseconds since 1970; 0 for now), or finishes it. All
+    /// such changes must go through this method, which keeps the lane's counts and the sorted sets right.
     /// </summary>
     public void Set(PendingEvent pending, long claim, long due, bool isFinished = false)
     {
         // An event from saved progress is in no lane until its metadata has been read.
-        var lane = pending.Metadata is { } facts ? _lanes[facts.Lane] : null;
+        var lane = pending.Metadata is { } metadata ? _lanes[metadata.Lane] : null;
         if (lane is not null)
         {
             UnscheduleHead(lane);
@@ -68,7 +69,8 @@ internal sealed class Lanes
     public PendingEvent HeadOf(PendingEvent pending) => _lanes[pending.Metadata!.Lane].Events.Peek();
 
     /// <summary>
-    /// The lanes with changes behind a failed event, and those with more than <paramref name="longerThan"/> changes.
+    /// The lanes in which changes wait behind a failed first event, and those with more than
+    /// <paramref name="longerThan"/> changes.
     /// </summary>
     public List<(ulong Lane, bool HasFailed)> Backlogs(int longerThan) =>
         [
@@ -79,7 +81,8 @@ internal sealed class Lanes
         ];
 
     /// <summary>
-    /// Removes a lane's newest changes, as far as reading them again from the change log loses nothing.
+    /// Frees memory by removing a lane's newest changes, as far as reading them again from the change log loses
+    /// nothing.
     /// </summary>
     /// <param name="number">The lane.</param>
     /// <param name="keep">How many changes stay at least; 1 or more.</param>
@@ -121,7 +124,7 @@ internal sealed class Lanes
 
     /// <summary>
     /// Selects the events for a worker's claim: the oldest ready ones, one of each lane. An event that must be sent
-    /// alone forms a claim by itself.
+    /// alone, because it has failed together with others, forms a claim by itself.
     /// </summary>
     public List<PendingEvent> ForWorker(int maxCount) =>
         _ready.Min is { IsSentAlone: true } first
@@ -188,6 +191,7 @@ internal sealed class Lanes
     {
         public Queue<PendingEvent> Events { get; set; } = new(1);
 
+        /// <summary>The number of its events that are claimed.</summary>
         public int Claimed { get; set; }
 
         /// <summary>The number of its unfinished events that are not dead letters.</summary>

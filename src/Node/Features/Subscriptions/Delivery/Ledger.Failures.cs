@@ -6,7 +6,8 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// <content>
 /// What follows from a failure: a retry, a pause of all webhook requests, or a dead letter. An event runs out of
 /// attempts only when it fails alone: as the only event of its claim, or by a worker's verdict on it. A failed batch
-/// does not show which of its events is bad.
+/// does not show which of its events is bad. Times are in milliseconds since 1970, and the claim 0 means unclaimed.
+/// Raising <c>Version</c> marks the progress as needing to be saved.
 /// </content>
 internal sealed partial class Ledger
 {
@@ -39,6 +40,7 @@ internal sealed partial class Ledger
                 events.ForEach(one => Fail(one, failed.Why, after: null, failedAlone: events.Count == 1));
                 break;
             case DeliveryOutcome.Gone gone:
+                // The receiver wants no more events. Pause the subscription, and do not count the attempt.
                 Release(claim);
                 PauseFor(LastFailure = Shorten(gone.Why));
                 break;
@@ -53,13 +55,14 @@ internal sealed partial class Ledger
     }
 
     /// <summary>
-    /// Turns the old events of failing keys into dead letters. Otherwise their history would be dropped, and the
-    /// subscription would be lost for all keys. This also happens to a subscription that stops a key on failure. There
-    /// the letter stays in its lane, and only serves as a copy of the event that needs no history.
+    /// Turns the old events of failing keys into dead letters. History is held only for a limited time. If it were
+    /// dropped while an event still needs it, the subscription would be lost for all keys. With <c>StopsOnFailure</c>
+    /// the event stays in its lane, and its dead letter is only a copy that needs no history.
     /// </summary>
     /// <param name="before">The time before which a change is old, in microseconds since 1970 (UTC).</param>
     public void DeadLetterOldEvents(long before)
     {
+        // A paused subscription is left as it is. Before the window is loaded, the events' times and lanes are unknown.
         if (PauseReason is not null || !Window.IsLoaded)
         {
             return;
@@ -68,6 +71,7 @@ internal sealed partial class Ledger
         foreach (var pending in Window.Changes.TakeWhile(one => one.Metadata!.Time < before))
         {
             var head = Window.Lanes.HeadOf(pending);
+            // An earlier call has queued its letter (IsExpired), or its last attempt has failed (due never).
             var isBecomingLetter =
                 pending.IsExpired || (pending.Due == PendingEvent.Never && !_definition.StopsOnFailure);
             // Only unclaimed events in a lane whose first event has failed are affected.
@@ -80,6 +84,7 @@ internal sealed partial class Ledger
             pending.Why = Shorten($"the hold ran out: {cause}");
             pending.IsExpired = true;
             QueueDeadLetter(pending);
+            // Save the event's state with the progress, because reading it again from history would lose that.
             Window.IncludeInProgress(pending);
             Version++;
             if (!_definition.StopsOnFailure)
@@ -97,6 +102,7 @@ internal sealed partial class Ledger
     private void Defer(PendingEvent pending, string why, bool othersGotThrough)
     {
         RecordFailure(pending, why);
+        // Every event waits at least until the pause of the whole webhook ends.
         var pause = TimeSpan.FromMilliseconds(_backoff.Until - Now);
         if (pending.Deferrals > 0)
         {
@@ -116,8 +122,9 @@ internal sealed partial class Ledger
     {
         RecordFailure(pending, why);
         pending.IsSentAlone = true;
-        var schedule = _definition.Retries.Sum(static retry => retry.TotalMilliseconds);
-        if (failedAlone && Now - pending.FirstFailure >= schedule)
+        // Retries lists the pauses between attempts. Their sum is how long an event may keep failing.
+        var scheduleMs = _definition.Retries.Sum(static retry => retry.TotalMilliseconds);
+        if (failedAlone && Now - pending.FirstFailure >= scheduleMs)
         {
             pending.Attempts++;
             StopRetrying(pending);
@@ -148,10 +155,14 @@ internal sealed partial class Ledger
             return;
         }
 
-        // The jitter keeps events that failed together from coming back together.
+        // Retries lists the pause after each attempt. An extra attempt beyond that list has no pause.
         var scheduled = _definition.Retries.ElementAtOrDefault(pending.Attempts - 1);
-        Delay(pending, after ?? scheduled * (1 + (RandomNumbers.Next(0, JitterSteps) / (10.0 * JitterSteps))));
+        Delay(pending, after ?? WithJitter(scheduled));
     }
+
+    // The jitter keeps events that failed together from coming back together.
+    private static TimeSpan WithJitter(TimeSpan pause) =>
+        pause * (1 + (RandomNumbers.Next(0, JitterSteps) / (10.0 * JitterSteps)));
 
     private void RecordFailure(PendingEvent pending, string why)
     {
@@ -179,6 +190,7 @@ internal sealed partial class Ledger
         _ = _pendingDeadLetters.Add(pending);
     }
 
+    // Releases the event from its claim, and makes it due after the pause. The due time 0 means at once.
     private void Delay(PendingEvent pending, TimeSpan pause)
     {
         var milliseconds = (long)Math.Min(pause.TotalMilliseconds, MaxPause.TotalMilliseconds);

@@ -19,6 +19,11 @@ internal sealed record WorkerVerdict(EventPosition Position, bool IsDone, TimeSp
 /// worker, negative for a push. The unfinished events themselves are in the <see cref="Window"/>. It does no I/O, and
 /// is not thread-safe. Ledger.Failures.cs has the retries, and decides which events become dead letters.
 /// </summary>
+/// <remarks>
+/// An event's <c>Claim</c> is 0 while no claim holds it. Its <c>Due</c> is the time of its next attempt: 0 for at once,
+/// and <c>Never</c> after its last one. With <c>StopsOnFailure</c>, such an event keeps blocking the later ones of its
+/// key.
+/// </remarks>
 internal sealed partial class Ledger
 {
     /// <summary>The longest pause that a worker or a receiver can ask for.</summary>
@@ -31,12 +36,15 @@ internal sealed partial class Ledger
 
     private readonly SubscriptionDefinition _definition;
     private readonly TimeProvider _time;
+
+    // These two are only passed on from the saved progress to the next save.
     private readonly ulong _cluster;
     private readonly long _rowsAt;
+
     private readonly Dictionary<long, ActiveClaim> _claims = [];
     private readonly ReceiverBackoff _backoff = new();
     private long _lastPushClaim;
-    private long? _lastTake;
+    private long? _lastWorkerRequestAt;
 
     // In the order of their changes, so that a key's dead letters are written in order.
     private readonly SortedSet<PendingEvent> _pendingDeadLetters = new(
@@ -86,6 +94,7 @@ internal sealed partial class Ledger
     /// <summary>Why it is paused; null when it is not.</summary>
     public string? PauseReason { get; private set; }
 
+    /// <summary>The number of the newest claim of a worker.</summary>
     public long LastClaim { get; private set; }
 
     /// <summary>Since when every attempt has failed, in milliseconds since 1970 (UTC); 0 after a success.</summary>
@@ -99,14 +108,20 @@ internal sealed partial class Ledger
 
     public long DeadLettered { get; private set; }
 
-    /// <summary>The events that wait to be written as dead letters. Their keys wait with them.</summary>
+    /// <summary>
+    /// The events that wait to be written as dead letters. Their keys wait with them. An event from saved progress is
+    /// left out until its metadata has been read again.
+    /// </summary>
     public IEnumerable<PendingEvent> PendingDeadLetters =>
         _pendingDeadLetters.Where(static one => one is { Metadata: not null, IsFinished: false });
 
     /// <summary>The dead letters that were delivered by a replay, and whose rows are still to be removed.</summary>
     public HashSet<EventPosition> RedeliveredLetters { get; } = [];
 
-    /// <summary>Whether events can be handed out now.</summary>
+    /// <summary>
+    /// Whether events can be handed out now. The window must be loaded, because a saved claim may hold a key that looks
+    /// free. A webhook also waits while it backs off from an overloaded receiver.
+    /// </summary>
     public bool HasReady =>
         PauseReason is null && Window is { IsLoaded: true, Lanes.Ready: > 0 } && _backoff.Until <= Now;
 
@@ -128,14 +143,14 @@ internal sealed partial class Ledger
         }
 
         Window.Lanes.Advance(Now);
-        var hasWorkers = _lastTake is { } take && _time.GetElapsedTime(take) < _workerTimeout;
+        var hasWorkers = _lastWorkerRequestAt is { } at && _time.GetElapsedTime(at) < _workerTimeout;
         Window.HasConsumers = PauseReason is null && (_definition.Push is not null || hasWorkers);
     }
 
     /// <summary>Records a worker's request for events, so that the window may use more of the node's memory.</summary>
     public void RecordWorker()
     {
-        _lastTake = _time.GetTimestamp();
+        _lastWorkerRequestAt = _time.GetTimestamp();
         Window.HasConsumers = PauseReason is null;
     }
 
@@ -274,11 +289,12 @@ internal sealed partial class Ledger
             }
             else if (pending.IsFinished)
             {
-                // It was delivered while its letter was written.
+                // It was delivered while its dead letter was being written, so that row must be removed again.
                 _ = RedeliveredLetters.Add(pending.Position);
             }
             else
             {
+                // It stays in its lane as a dead letter, so that its key keeps waiting.
                 Window.KeepAsLetter(pending);
             }
         }
@@ -307,13 +323,14 @@ internal sealed partial class Ledger
             FailingSince = FailingSince,
         };
 
+    /// <summary>Truncates a reason, without splitting a surrogate pair.</summary>
     private static string Shorten(string why) =>
         why.Length <= MaxReasonLength
             ? why
             : why[..(char.IsHighSurrogate(why[MaxReasonLength - 1]) ? MaxReasonLength - 1 : MaxReasonLength)];
 
     // A verdict is valid for an event of this claim, and as a duplicate: for an event that this claim already gave
-    // back, or that is already finished.
+    // back, or that is already finished. A finished event is one that the window has read and no longer has.
     private bool MaySettle(long claim, WorkerVerdict verdict) =>
         Window.Find(verdict.Position) is { } pending
             ? pending.Claim == claim || (pending.ReturnedByClaim == claim && !verdict.IsDone)

@@ -5,7 +5,9 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// <param name="table">The subscription's table; null for all.</param>
 internal sealed class LetterTally(string? owner, string? table)
 {
-    /// <summary>What the rows of a letter take besides its change.</summary>
+    /// <summary>
+    /// The bytes that are charged for a letter's rows, besides the change (the event's data) that it holds.
+    /// </summary>
     private const int RowBytes = 256;
 
     private int _count;
@@ -17,10 +19,10 @@ internal sealed class LetterTally(string? owner, string? table)
 
     public int Count => Volatile.Read(ref _count);
 
-    /// <summary>The length of their changes.</summary>
+    /// <summary>The total bytes of the letters' changes.</summary>
     public long Bytes => Volatile.Read(ref _bytes);
 
-    /// <summary>What they count in a quota.</summary>
+    /// <summary>The bytes that the letters count against a quota.</summary>
     public long StoredBytes => Bytes + ((long)RowBytes * Count);
 
     /// <summary>Adds letters, or with negative numbers removes them. For one task at a time.</summary>
@@ -35,14 +37,16 @@ internal sealed class LetterTally(string? owner, string? table)
 
 /// <summary>
 /// Limits the dead letters of all subscriptions that one token without administrator rights owns. Together they may
-/// have as much as one subscription, and for a table no more than that table's quota. Thread-safe.
+/// have as many bytes as a single subscription may, and for one table no more than that table's quota. Thread-safe.
 /// </summary>
 internal sealed class LetterQuota
 {
     private readonly Lock _gate = new();
     private readonly Dictionary<string, LetterTally> _tallies = [];
 
-    /// <summary>Starts to count a subscription's letters, or with null stops.</summary>
+    /// <summary>
+    /// Starts to count a subscription's letters against its owner. A null tally, or one without an owner, ends that.
+    /// </summary>
     public void Track(string name, LetterTally? tally)
     {
         lock (_gate)
@@ -68,12 +72,14 @@ internal sealed class LetterQuota
     {
         lock (_gate)
         {
+            // Tallies without an owner are not tracked, so for them this is empty, and no limit applies.
             var owned = _tallies.Values.Where(other => other.Owner == tally.Owner).ToList();
             if (owned.Sum(static other => other.StoredBytes) >= DeadLetters.MaxBytes)
             {
                 return $"the subscriptions of the token '{tally.Owner}' have as many dead letters as a token may";
             }
 
+            // A subscription to all tables counts in full against each. The comparison with a null quota is false.
             var ofTable = owned.Where(other => (other.Table ?? table) == table).Sum(static other => other.StoredBytes);
             if (tally.Owner is not null && ofTable >= tableQuota)
             {

@@ -27,6 +27,7 @@ internal sealed class PendingEvent(EventPosition position, bool isLetter)
 
     public EventPosition Position => position;
 
+    /// <summary>Whether it is a dead letter that is replayed.</summary>
     public bool IsLetter { get; set; } = isLetter;
 
     /// <summary>
@@ -38,13 +39,17 @@ internal sealed class PendingEvent(EventPosition position, bool isLetter)
     /// <summary>How many attempts have failed.</summary>
     public int Attempts { get; set; }
 
-    /// <summary>The time of the next attempt, in milliseconds since 1970 (UTC).</summary>
+    /// <summary>The time of the next attempt, in milliseconds since 1970 (UTC); 0 for at once.</summary>
     public long Due { get; set; }
 
-    /// <summary>The claim that holds it; 0 for none. The claims of pushes are negative, and are not saved.</summary>
+    /// <summary>
+    /// The claim that holds it; 0 for none. A webhook request has a negative claim, which is not saved.
+    /// </summary>
     public long Claim { get; set; }
 
-    /// <summary>The last claim whose worker gave it back.</summary>
+    /// <summary>
+    /// The last claim whose worker gave it back; 0 for none. That worker may repeat its verdict, as in a retry.
+    /// </summary>
     public long ReturnedByClaim { get; set; }
 
     /// <summary>Why the last attempt failed, if this leader saw it.</summary>
@@ -53,10 +58,14 @@ internal sealed class PendingEvent(EventPosition position, bool isLetter)
     /// <summary>When this leader first saw it fail, in milliseconds since 1970 (UTC).</summary>
     public long? FirstFailure { get; set; }
 
-    /// <summary>Whether it is sent without others, because it failed together with them.</summary>
+    /// <summary>
+    /// Whether it is sent without others. It failed together with them, which does not show which event is bad.
+    /// </summary>
     public bool IsSentAlone { get; set; }
 
-    /// <summary>How often the receiver has asked to wait when it got this event.</summary>
+    /// <summary>
+    /// How often the receiver has asked to wait when it got this event. The delay grows with this count.
+    /// </summary>
     public int Deferrals { get; set; }
 
     /// <summary>Whether it waits to be written as a dead letter, because its history is about to be dropped.</summary>
@@ -64,8 +73,11 @@ internal sealed class PendingEvent(EventPosition position, bool isLetter)
 
     public bool IsFinished { get; set; }
 
-    /// <summary>Whether an attempt has failed, also one that did not count.</summary>
+    /// <summary>
+    /// Whether an attempt has failed, including one that <see cref="Attempts"/> does not count, such as a deferral.
+    /// </summary>
     public bool HasFailed => Attempts > 0 || Due > 0 || FirstFailure is not null;
 
+    /// <summary>The form in which it is saved with the subscription's progress, without a webhook's claim.</summary>
     public OpenEvent ToOpen() => new(Position, Attempts, Due, Math.Max(0, Claim), ReturnedByClaim, IsLetter);
 }

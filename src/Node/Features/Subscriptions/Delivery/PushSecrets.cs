@@ -13,7 +13,8 @@ internal sealed record RetiredKey(byte[] Key, DateTimeOffset Until)
 }
 
 /// <summary>
-/// The signing keys and custom headers of a push. They are stored outside the rows, so that no client can read them.
+/// The signing keys and custom headers of a subscription's webhook. They are stored outside the rows, so that no client
+/// can read them.
 /// </summary>
 /// <param name="Key">The key that signs.</param>
 /// <param name="FormerKey">The key before it; null for none.</param>
@@ -26,7 +27,7 @@ internal sealed record PushSecrets(
     ImmutableArray<KeyValuePair<string, string>> Headers
 )
 {
-    /// <summary>What a secret looks like.</summary>
+    /// <summary>What a valid secret looks like, for error messages.</summary>
     public const string Form = "whsec_ and 24 to 64 bytes in base64";
 
     private const string Prefix = "whsec_";
@@ -34,6 +35,7 @@ internal sealed record PushSecrets(
     /// <summary>Each key adds a signature to a header, and receivers limit the length of headers.</summary>
     private const int MaximumOlderKeys = 30;
 
+    /// <summary>How long a replaced key continues to sign.</summary>
     private static readonly TimeSpan _overlap = TimeSpan.FromHours(24);
 
     /// <summary>The keys before <see cref="FormerKey"/> that may still sign, newest first; null for none.</summary>
@@ -65,7 +67,10 @@ internal sealed record PushSecrets(
     /// <summary>Rotates to a new key. The current one keeps signing while receivers change over.</summary>
     /// <param name="key">The new key.</param>
     /// <param name="now">The time.</param>
-    /// <param name="stateVersion">The cluster's state version. Older ones store one former key.</param>
+    /// <param name="stateVersion">
+    /// The cluster's state version. Below <c>OfSubscriptionInfo</c>, not all nodes can read <see cref="OlderKeys"/>, so
+    /// only one former key is stored.
+    /// </param>
     public PushSecrets With(byte[] key, DateTimeOffset now, int stateVersion)
     {
         if (key.AsSpan().SequenceEqual(Key))
@@ -88,6 +93,7 @@ internal sealed record PushSecrets(
     /// <summary>Keeps the secrets out of logs.</summary>
     public override string ToString() => nameof(PushSecrets);
 
+    /// <summary>The replaced keys that still sign at a time, newest first.</summary>
     private IEnumerable<RetiredKey> RetiredAt(DateTimeOffset now)
     {
         RetiredKey[] former = FormerKey is null ? [] : [new RetiredKey(FormerKey, FormerUntil)];

@@ -3,11 +3,14 @@ using RaftCluster.Shared;
 namespace RaftCluster.Node.Features.Subscriptions;
 
 /// <summary>
-/// Stops all requests of a push for a while when its receiver has too many. Times are in milliseconds since 1970 (UTC).
-/// For one thread.
+/// Pauses all requests of a webhook for a while when its receiver is rate-limited or overloaded. The pauses double
+/// until a request succeeds. Times are in milliseconds since 1970 (UTC). Not thread-safe.
 /// </summary>
 internal sealed class ReceiverBackoff
 {
+    // After this many doublings every pause is at its maximum, so the count stops.
+    private const int MaxCountedPauses = 16;
+
     // How many pauses have followed each other without a success.
     private int _pauses;
 
@@ -23,29 +26,32 @@ internal sealed class ReceiverBackoff
             return;
         }
 
-        Pause(now, first: 1000, max: 60_000);
+        Pause(now, firstMs: 1000, maxMs: 60_000);
     }
 
-    /// <summary>Pauses after a gateway error. One bad event can cause that too, so these pauses stay short.</summary>
-    public void OnOverload(long now) => Pause(now, first: 100, max: 2000);
+    /// <summary>
+    /// Pauses after the status 502, 503 or 504. One bad event can cause that too, so these pauses stay short.
+    /// </summary>
+    public void OnOverload(long now) => Pause(now, firstMs: 100, maxMs: 2000);
 
     /// <summary>Resets the backoff. A running pause continues, because this request was sent before it.</summary>
     public void OnSuccess() => _pauses = 0;
 
+    /// <summary>Resets the backoff and ends a running pause, when the subscription is resumed.</summary>
     public void Clear()
     {
         _pauses = 0;
         Until = 0;
     }
 
-    private void Pause(long now, long first, long max)
+    private void Pause(long now, long firstMs, long maxMs)
     {
         // The requests that were open together fail together, and count once.
         if (now >= Until)
         {
-            var pause = Backoff.Of(_pauses, TimeSpan.FromMilliseconds(first), TimeSpan.FromMilliseconds(max));
+            var pause = Backoff.Of(_pauses, TimeSpan.FromMilliseconds(firstMs), TimeSpan.FromMilliseconds(maxMs));
             Until = now + (long)pause.TotalMilliseconds;
-            _pauses = Math.Min(_pauses + 1, 16);
+            _pauses = Math.Min(_pauses + 1, MaxCountedPauses);
         }
     }
 }

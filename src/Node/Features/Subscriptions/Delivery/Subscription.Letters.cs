@@ -7,6 +7,9 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// <content>
 /// Prepares, counts and replays dead letters. A letter is one row of metadata, and a copy of its event's change in
 /// further rows, the pieces. The <see cref="Ledger"/> selects the events, and Subscription.Saving.cs writes the rows.
+/// A replay puts the letters back into the window (<c>Window.Letters</c>). Once delivered, they wait in
+/// <c>RedeliveredLetters</c> until their rows are removed. <c>WithLedger</c> reads the ledger under its lock, and
+/// <c>Change</c> changes it.
 /// </content>
 internal sealed partial class Subscription
 {
@@ -15,7 +18,8 @@ internal sealed partial class Subscription
     // Counts the stored dead letters and those that are being written. Only the task that saves changes it.
     private readonly LetterTally _letters;
 
-    // A transaction that changes letters was proposed, and is not known to be applied.
+    // A transaction that changes letters was proposed, and is not known to be applied. So _letters may be wrong, and
+    // must be counted from the rows again.
     private bool _mustRecount;
 
     // Counts only the dead letters that are stored, for the status. Guarded by _gate.
@@ -28,13 +32,17 @@ internal sealed partial class Subscription
     public Reservation ReserveForLetters() => _services.Budgets.SubscriptionEvents.Open($"{BudgetOwner}/letters");
 
     /// <summary>Delivers all dead letters again. No letter is written or removed meanwhile.</summary>
-    /// <returns>False when the node lacks the memory; null when nothing was done for another reason.</returns>
+    /// <returns>
+    /// True if the replay has started; false if the node lacks the memory; null if the call was cancelled, or the
+    /// subscription has stopped on this node.
+    /// </returns>
     public async ValueTask<bool?> ReplayLettersAsync(CancellationToken cancellation)
     {
         bool? fits = null;
         _ = await UnderSaveLockAsync(
             () =>
             {
+                // The letters that an earlier replay has put into the window have their memory already.
                 fits = WithLedger(ledger =>
                     ledger.Window.HasMemoryForLetters(_letters.Count - ledger.Window.Letters.Count)
                 );
@@ -128,6 +136,7 @@ internal sealed partial class Subscription
         using var rows = Store.Read();
         using var renderer = new EventRenderer(Name, Ids, rows, _services.Tables, memory);
         var isAtLimit = false;
+        // Stop when the batch is full, or when the renderer was denied the memory for an event.
         foreach (var pending in candidates.TakeWhile(_ => renderer is { Bytes: < BatchBytes, DeniedBytes: 0 }))
         {
             // A replayed event that failed again already has a letter. Only its metadata is rewritten, so the limits
@@ -139,6 +148,7 @@ internal sealed partial class Subscription
                 isAtLimit = !Change(PauseUnlessLetterFits);
             }
 
+            // A new letter beyond the limits waits, and so does an event whose change can't be rendered now.
             if ((isNew && isAtLimit) || renderer.ChangeOf(pending) is not { } change)
             {
                 continue;

@@ -6,7 +6,13 @@ namespace RaftCluster.Node.Features.Subscriptions;
 
 /// <content>
 /// Writes progress and dead letters to the log. The <see cref="Ledger"/> has the delivery state in memory, and a new
-/// leader continues from what was saved of it. Subscription.Letters.cs builds and counts the letters.
+/// leader continues from what was saved of it. Subscription.Letters.cs builds and counts the letters. A letter is a
+/// row, and the change that it holds is stored in further rows, its pieces.
+/// <para>
+/// <c>WithLedger</c> reads the ledger under its lock. <c>Change</c> does too, but it also handles timeouts and wakes
+/// waiters. <c>_mustRecount</c> is set while a transaction that changes letters has an unknown outcome: the next save
+/// then counts the stored letters again.
+/// </para>
 /// </content>
 internal sealed partial class Subscription
 {
@@ -26,6 +32,7 @@ internal sealed partial class Subscription
     private (EventPosition Reached, long Next) _savedPosition;
     private long _savedVersion;
 
+    // Set by Tick, and consumed by the next periodic save.
     private bool _savesPosition;
     private string? _loggedReason;
     private bool _hasLoggedDiscard;
@@ -37,6 +44,7 @@ internal sealed partial class Subscription
         if (savesPosition)
         {
             Volatile.Write(ref _savesPosition, true);
+            // Wake the task that reads the change log, so that the position moves past the irrelevant changes.
             _readNeeded.Raise();
         }
 
@@ -51,6 +59,7 @@ internal sealed partial class Subscription
     {
         var version = WithLedger(static ledger => ledger.Version);
         return UnderSaveLockAsync(
+            // Another caller may have saved this version while this one waited for the lock.
             async () => (_savedVersion >= version && !savesPosition) || await SaveChangesAsync(cancellation),
             cancellation
         );
@@ -70,6 +79,9 @@ internal sealed partial class Subscription
             cancellation
         );
 
+    /// <summary>
+    /// Runs one save at a time. Returns false if it fails, the wait is cancelled, or the subscription has stopped.
+    /// </summary>
     private async ValueTask<bool> UnderSaveLockAsync(Func<ValueTask<bool>> save, CancellationToken cancellation)
     {
         try
@@ -97,6 +109,7 @@ internal sealed partial class Subscription
         {
             await _ticked.Next.WaitAsync(Stopped);
             var savesPosition = Interlocked.Exchange(ref _savesPosition, false);
+            // Only every few ticks save the position. The less urgent checks run on the same ticks.
             if (savesPosition)
             {
                 LogIfStopped();
@@ -107,6 +120,7 @@ internal sealed partial class Subscription
             var hasLetters = Change(static ledger =>
                 ledger.RedeliveredLetters.Count > 0 || ledger.PendingDeadLetters.Any()
             );
+            // Letters to write or remove force a save too. A save that fails is repeated at a later tick.
             _ = await SaveAsync(Stopped, savesPosition || hasLetters);
         }
     }
@@ -116,8 +130,9 @@ internal sealed partial class Subscription
     {
         if (_services.HistoryRetention is { } retention)
         {
-            // History stays for the longer of the two times. Shortly before that ends, the events of failing keys
-            // become dead letters, which need no history. The margin covers a running attempt, and writing the letters.
+            // History stays for the node's retention or the subscription's hold, whichever is longer. Shortly before
+            // that ends, the events of failing keys become dead letters, which need no history. The margin, a tenth of
+            // that time and at most an hour, covers a running attempt and writing the letters.
             var maxAge = retention > Definition.Hold ? retention : Definition.Hold;
             var margin = TimeSpan.FromTicks(Math.Min(maxAge.Ticks / 10, TimeSpan.TicksPerHour));
             var oldBefore = _services.Consensus.Clock.GetUtcNow() - maxAge + margin;
@@ -132,6 +147,7 @@ internal sealed partial class Subscription
         }
     }
 
+    /// <summary>Pauses the subscription if it has become invalid, and logs once why it is paused or lost.</summary>
     private void LogIfStopped()
     {
         using var rows = Store.Read();
@@ -146,6 +162,9 @@ internal sealed partial class Subscription
         _loggedReason = reason;
     }
 
+    /// <summary>
+    /// Logs once that saved progress was discarded for lack of memory, so that events are delivered again.
+    /// </summary>
     private void LogIfProgressDiscarded()
     {
         if (!_hasLoggedDiscard && WithLedger(static ledger => ledger.Window.HasDiscardedProgress))
@@ -156,7 +175,7 @@ internal sealed partial class Subscription
     }
 
     // Saves the progress together with new dead letters and the removal of redelivered ones. One transaction takes a
-    // limited number of letters, so it repeats until none is left.
+    // limited number of letters, so it repeats until none is left. Returns false if something may not have been saved.
     private async ValueTask<bool> SaveChangesAsync(CancellationToken cancellation)
     {
         while (true)
@@ -245,19 +264,21 @@ internal sealed partial class Subscription
     }
 
     /// <summary>Writes rows and progress together, and only in this term and under this definition.</summary>
+    /// <returns>False if they may not have been written.</returns>
     private async ValueTask<bool> ProposeAsync(
         IEnumerable<Operation> rows,
         SubscriptionProgress? progress,
         CancellationToken cancellation
     )
     {
+        // Without progress, SaveProgress only checks the term and the revision of the definition.
         var part = progress is null ? ProgressPart.None : ProgressPart.Position;
         var save = new Operation.SaveProgress(Name, part, progress?.ToArray(), _term, Revision);
         using var timeout = new TimeLimit(_proposalTimeout, _services.Time, cancellation);
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, Stopped);
         var transaction = EntryCodec.EncodeTransaction(Transaction.Of([save, .. rows]));
         var proposal = await _services.Consensus.ProposeAsync(transaction, Durability.Quorum, limit.Token);
-        // The definition has changed, so this instance is outdated and must be loaded again.
+        // The definition or the term has changed, so this instance is outdated and must be loaded again.
         if (proposal is Proposal.Done { Outcome: Outcome.Failed { Kind: FailureKind.TableChanged } })
         {
             End();

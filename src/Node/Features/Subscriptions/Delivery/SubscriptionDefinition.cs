@@ -53,6 +53,7 @@ internal sealed record SubscriptionDefinition
     /// <summary>What the keys begin with.</summary>
     public string Prefix { get; init; } = "";
 
+    /// <summary>The kinds of changes that it delivers.</summary>
     public ImmutableArray<ChangeOperation> On { get; init; } = Operations;
 
     /// <summary>Filters on the row after the change, or before a delete.</summary>
@@ -80,7 +81,10 @@ internal sealed record SubscriptionDefinition
     public ImmutableArray<TimeSpan> Retries { get; init; } =
     [.. ((int[])[5, 300, 1800, 7200, 18_000, 36_000, 50_400, 72_000, 86_400]).Select(SecondsOf)];
 
-    /// <summary>Whether a key waits after its last attempt. Otherwise the event becomes a dead letter.</summary>
+    /// <summary>
+    /// Whether an event whose last attempt has failed holds up the later events of its key. Otherwise it becomes a dead
+    /// letter, and they continue.
+    /// </summary>
     public bool StopsOnFailure { get; init; }
 
     public EventFormat Format { get; init; }
@@ -95,7 +99,7 @@ internal sealed record SubscriptionDefinition
     /// A hash of the options that assign events to lanes, the queues that are each delivered in order. When it changes,
     /// saved lane numbers are invalid.
     /// </summary>
-    public ulong LaneRule() => XxHash3.HashToUInt64(Encoding.UTF8.GetBytes(By ?? ""), HasTotalOrder ? 1 : 0);
+    public ulong LaneRule() => XxHash3.HashToUInt64(Encoding.UTF8.GetBytes(By ?? ""), seed: HasTotalOrder ? 1 : 0);
 
     /// <summary>Checks the columns that it names against its table.</summary>
     public ValidationError? CheckColumns(TableDefinition table)
@@ -213,7 +217,7 @@ internal sealed record StoredSubscription(
     StoredPush? Push
 );
 
-/// <summary>A push as JSON. Each header's value is null.</summary>
+/// <summary>A push as JSON. Each header's value is null, because the values are secret and stored elsewhere.</summary>
 internal sealed record StoredPush(
     string Url,
     Dictionary<string, string?> Headers,

@@ -13,7 +13,8 @@ internal sealed class SubscriptionManager(SubscriptionServices services) : IAsyn
     public const int MaxSubscriptions = 256;
 
     /// <summary>
-    /// Once in this many ticks, the definitions are checked and the progress past skipped changes is saved.
+    /// Once in this many ticks, the definitions are checked, and each subscription saves how far it has read. That
+    /// moves its progress past the changes that did not concern it.
     /// </summary>
     private const int TicksPerCheck = 5;
 
@@ -25,7 +26,8 @@ internal sealed class SubscriptionManager(SubscriptionServices services) : IAsyn
     private readonly List<Task> _runs = [];
     private Task _running = Task.CompletedTask;
 
-    // The term in which this node serves them, and the one in which its rows are known to have all earlier progress.
+    // The term in which this node serves the subscriptions (0 while it does not lead), and the last term in which it
+    // has confirmed that its rows have all the progress that earlier leaders saved.
     private long _term;
     private long _confirmedTerm;
 
@@ -51,6 +53,8 @@ internal sealed class SubscriptionManager(SubscriptionServices services) : IAsyn
     {
         var term = Volatile.Read(ref _term);
         var consensus = services.Consensus;
+        // Once in each term, and whenever the caller requires it, confirm the leadership and wait until all that is
+        // committed is applied. The barrier returns null if no leader was confirmed.
         if (term > 0 && (confirms || Volatile.Read(ref _confirmedTerm) != term))
         {
             try
@@ -100,6 +104,7 @@ internal sealed class SubscriptionManager(SubscriptionServices services) : IAsyn
 
             found?.End();
             _ = _served.Remove(name);
+            // A null tally stops counting its dead letters against its owner's quota.
             services.LetterQuota.Track(name, tally: null);
             found = row is null ? null : new Subscription(services, _term, new SubscriptionRow(name, row), rows);
             if (found is not null)
@@ -115,6 +120,7 @@ internal sealed class SubscriptionManager(SubscriptionServices services) : IAsyn
 
     /// <summary>All subscriptions as they are defined now, by name; none on a node that does not lead.</summary>
     public List<Subscription> FindAll() =>
+        // The running ones are looked up too, so that those whose definitions were deleted are ended.
         [.. Names().Union(Served().Select(static one => one.Name)).Select(Find).OfType<Subscription>()];
 
     /// <summary>The status of all subscriptions; none on a node that does not lead.</summary>
@@ -165,6 +171,7 @@ internal sealed class SubscriptionManager(SubscriptionServices services) : IAsyn
         Volatile.Write(ref _term, term);
         try
         {
+            // Yield, so that the caller is not blocked while the first check loads the subscriptions.
             await Task.Yield();
             for (var ticks = 0L; ; ticks++)
             {

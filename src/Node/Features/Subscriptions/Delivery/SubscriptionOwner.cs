@@ -10,7 +10,10 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// </summary>
 /// <param name="Token">The token's name; null when the nodes required no token.</param>
 /// <param name="HasQuota">Whether its dead letters count against that token's <see cref="LetterQuota"/>.</param>
-/// <param name="HasOwnIds">Whether its events have <see cref="EventIds.Unique"/> ids.</param>
+/// <param name="HasOwnIds">
+/// Whether its event ids differ from those of other subscriptions. One from before state version 6 keeps the shared
+/// form, because its receivers already know those ids.
+/// </param>
 internal sealed record SubscriptionOwner(string? Token, bool HasQuota, bool HasOwnIds)
 {
     /// <summary>Represents a missing row.</summary>

@@ -27,8 +27,8 @@ internal sealed record SubscriptionRow(string Name, Row Row)
         ];
 
     /// <summary>
-    /// Reads its saved progress. After a restore to a revision there may be none. It then starts from its creation,
-    /// with a cluster id of 0, which makes it pause like any restored subscription.
+    /// Reads its saved progress. After a restore to a revision there may be none. It then starts from its creation. The
+    /// cluster id 0 differs from this cluster's, which makes it pause like any restored subscription.
     /// </summary>
     public SubscriptionProgress ReadProgress(IRowReader rows) =>
         rows.ProgressOf(Name, ProgressPart.Position) is { } record
@@ -40,6 +40,7 @@ internal sealed record SubscriptionRow(string Name, Row Row)
     /// </summary>
     public bool HasBacklog(IRowReader rows, SubscriptionProgress progress)
     {
+        // It is still delivering the rows that existed at its start, or the history that would tell is gone.
         if (progress.Next == progress.RowsAt || !EventRenderer.HasRevision(rows, progress.Next))
         {
             return true;
@@ -51,6 +52,7 @@ internal sealed record SubscriptionRow(string Name, Row Row)
         {
             while (iterator.NextChange())
             {
+                // System tables, whose names start with $, have no events.
                 if (iterator.Table[0] != '$' && filter.Wants(iterator.Kind, iterator.Table, iterator.Key))
                 {
                     return true;

@@ -38,19 +38,25 @@ internal sealed record SubscriptionStatus
     /// <summary>The unfinished events that the leader has read so far.</summary>
     public int Open { get; init; }
 
+    /// <summary>How many of the open events workers have claimed.</summary>
     public int Claimed { get; init; }
 
+    /// <summary>How many of the open events have had a failed attempt.</summary>
     public int Retrying { get; init; }
 
+    /// <summary>The number of its dead letters.</summary>
     public int Dead { get; init; }
 
+    /// <summary>Their total size.</summary>
     public long DeadBytes { get; init; }
 
+    /// <summary>The history that it keeps from being compacted; null when it holds none.</summary>
     public HistoryHeld? Held { get; init; }
 
+    /// <summary>What a lost subscription has missed; null otherwise.</summary>
     public MissedRevisions? Missed { get; init; }
 
-    /// <summary>For how long every attempt has failed.</summary>
+    /// <summary>For how long every attempt has failed; null when it is not failing.</summary>
     public double? FailingSeconds { get; init; }
 
     public string? LastFailure { get; init; }

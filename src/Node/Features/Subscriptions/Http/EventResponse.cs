@@ -15,6 +15,7 @@ internal sealed class EventResponse
     /// <summary>A client that reads nothing for this long is disconnected, to free the memory of its events.</summary>
     private static readonly TimeSpan _maxStall = TimeSpan.FromSeconds(30);
 
+    // The response's JSON with a placeholder for each event, and the events with the offsets of their placeholders.
     private readonly ArrayBufferWriter<byte> _frame = new(256);
     private readonly List<(int At, ReadOnlyMemory<byte> Json)> _events = [];
 
@@ -48,6 +49,7 @@ internal sealed class EventResponse
         _events.Add(((int)json.BytesCommitted + json.BytesPending - 1, eventJson));
     }
 
+    /// <returns>False if the client has gone, or has read nothing for too long.</returns>
     private static async ValueTask<bool> FlushAsync(Call call)
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(call.Aborted);
@@ -62,6 +64,7 @@ internal sealed class EventResponse
         }
     }
 
+    /// <summary>The response's bytes in order: the frame, with each placeholder replaced by its event.</summary>
     private IEnumerable<ReadOnlyMemory<byte>> Segments()
     {
         var from = 0;
@@ -75,27 +78,28 @@ internal sealed class EventResponse
         yield return _frame.WrittenMemory[from..];
     }
 
+    /// <summary>Writes the segments, and flushes after each full chunk.</summary>
     private async ValueTask WriteAsync(Call call)
     {
-        var left = ChunkSize;
+        var leftInChunk = ChunkSize;
         foreach (var segment in Segments())
         {
             var rest = segment;
-            while (rest.Length > left)
+            while (rest.Length > leftInChunk)
             {
-                call.Response.BodyWriter.Write(rest.Span[..left]);
+                call.Response.BodyWriter.Write(rest.Span[..leftInChunk]);
                 if (!await FlushAsync(call))
                 {
                     call.Abort();
                     return;
                 }
 
-                rest = rest[left..];
-                left = ChunkSize;
+                rest = rest[leftInChunk..];
+                leftInChunk = ChunkSize;
             }
 
             call.Response.BodyWriter.Write(rest.Span);
-            left -= rest.Length;
+            leftInChunk -= rest.Length;
         }
     }
 }

@@ -48,6 +48,7 @@ internal static class HiddenSecrets
             json.WritePropertyName(member.Name);
             if (member.Name == "push")
             {
+                // A webhook's settings are an object with both safe members and secrets.
                 Write(json, member.Value);
             }
             else if (_safeMembers.Contains(member.Name) || (member.Name == "url" && IsPlainAddress(member.Value)))
@@ -63,6 +64,7 @@ internal static class HiddenSecrets
         json.WriteEndObject();
     }
 
+    /// <summary>Whether a value is an HTTP URL without a user name or password.</summary>
     private static bool IsPlainAddress(JsonElement url) =>
         url.ValueKind == JsonValueKind.String
         && Uri.TryCreate(url.GetString(), UriKind.Absolute, out var address)

@@ -31,10 +31,14 @@ internal static class SubscriptionCalls
 
     public static ValueTask ResumeAsync(Call call) => WithName(call, SubscriptionRequests.ResumeAsync);
 
+    /// <summary>Discards the subscription's dead letters.</summary>
     public static ValueTask DiscardAsync(Call call) => WithName(call, SubscriptionRequests.DiscardLettersAsync);
 
     public static ValueTask DeleteAsync(Call call) =>
-        WithName(call, static (request, name) => WritePath.RunAsync(request, new SubscriptionRemoval(name), default));
+        WithName(
+            call,
+            static (request, name) => WritePath.RunAsync(request, new SubscriptionRemoval(name), body: default)
+        );
 
     public static ValueTask PutAsync(Call call) =>
         WithJsonAsync(
@@ -53,6 +57,7 @@ internal static class SubscriptionCalls
             (name, json, body) => WorkerRequests.SettleAsync(call, name, json, body)
         );
 
+    /// <summary>Extends a worker's claim.</summary>
     public static ValueTask ExtendAsync(Call call) =>
         WithJsonAsync(
             call,
@@ -60,6 +65,10 @@ internal static class SubscriptionCalls
             (name, json, body) => WorkerRequests.ExtendAsync(call, name, json, body)
         );
 
+    /// <summary>
+    /// Restarts the subscription from a revision (<c>"from"</c>), or delivers its dead letters again
+    /// (<c>"dead":true</c>).
+    /// </summary>
     public static ValueTask ReplayAsync(Call call) =>
         WithJsonAsync(
             call,
@@ -69,8 +78,12 @@ internal static class SubscriptionCalls
                 var reader = new ObjectReader(json);
                 var hasFrom = reader.Has("from");
                 var isDead = reader.Flag("dead");
+
+                // "from" is a revision or the word "now". A member can be read only once, so after a word the integer
+                // is null, which means "from the next change".
                 var word = reader.Kind("from") == JsonValueKind.String ? reader.Text("from") : null;
-                var from = reader.Integer("from", 0, Operation.Compact.HighestRaise);
+                const long MaxRevision = Operation.Compact.HighestRaise;
+                var from = reader.Integer("from", min: 0, MaxRevision);
                 reader.End();
                 // The body must have exactly one of "from" and "dead".
                 if (hasFrom == isDead || word is not (null or "now"))
@@ -89,6 +102,7 @@ internal static class SubscriptionCalls
             }
         );
 
+    /// <summary>Replaces a webhook's signing secret. Without a body, the cluster generates the new one.</summary>
     public static ValueTask SecretAsync(Call call)
     {
         if (
@@ -99,7 +113,7 @@ internal static class SubscriptionCalls
         {
             return WithName(
                 call,
-                static (request, name) => WritePath.RunAsync(request, new SecretChange(name, null), default)
+                static (request, name) => WritePath.RunAsync(request, new SecretChange(name, key: null), body: default)
             );
         }
 
@@ -118,6 +132,7 @@ internal static class SubscriptionCalls
         );
     }
 
+    /// <summary>Claims events for a worker. With <c>?wait=</c>, it waits that long for some to arrive.</summary>
     public static ValueTask TakeAsync(Call call)
     {
         var options = call.Options;
@@ -136,9 +151,10 @@ internal static class SubscriptionCalls
         var wait = options.WaitParameter ?? TimeSpan.Zero;
         if (options.WaitParameter is not null && !options.IsForwarded)
         {
-            // The wait is for events. Saving the claim gets its own time in addition.
-            var both = wait + call.Api.Options.Wait;
-            options.Wait = both < RequestOptions.MaxWait ? both : RequestOptions.MaxWait;
+            // The wait is for events, so the request's timeout is that plus the node's default timeout, for saving the
+            // claim. A forwarded request brings its timeout along.
+            var timeout = wait + call.Api.Options.Wait;
+            options.Wait = timeout < RequestOptions.MaxWait ? timeout : RequestOptions.MaxWait;
         }
 
         return WithName(
@@ -182,11 +198,11 @@ internal static class SubscriptionCalls
     }
 
     private static ValueTask WithName(Call call, Func<RequestContext, string, ValueTask> handler) =>
-        Check(call, out var name) is { } problem ? call.RejectAsync(problem) : handler(call, name);
+        ReadName(call, out var name) is { } problem ? call.RejectAsync(problem) : handler(call, name);
 
     private static async ValueTask WithJsonAsync(Call call, int maxLength, JsonHandler handler)
     {
-        var (problem, request) = Check(call, out var name) is { } error
+        var (problem, request) = ReadName(call, out var name) is { } error
             ? (error, null)
             : await JsonRequest.ReadAsync(call, maxLength, JsonRequest.Types);
         using (request)
@@ -197,7 +213,7 @@ internal static class SubscriptionCalls
 
     // Reads the subscription's name from the path, and rejects parameters and headers that don't apply to
     // subscriptions.
-    private static Problem? Check(Call call, out string name)
+    private static Problem? ReadName(Call call, out string name)
     {
         var rest = call.Target.Path.AsSpan(SubscriptionRoutes.Root.Length + 1);
         var text = rest.IndexOf('/') is >= 0 and var end ? rest[..end] : rest;

@@ -11,6 +11,8 @@ internal static class SubscriptionResponses
     public static ValueTask WriteResponseAsync(Call call, SubscriptionDefined defined)
     {
         call.SetHeaders(defined.IsNew ? StatusCodes.Status201Created : StatusCodes.Status200OK, defined.Revision);
+
+        // The response may contain a webhook's secret.
         call.Response.Headers.CacheControl = "no-store";
         return call.EndJsonAsync(json =>
         {
@@ -52,6 +54,7 @@ internal static class SubscriptionResponses
             call,
             (json, events) =>
             {
+                // Without events there is no claim. "until" is how long the claim lasts.
                 if (taken.Delivery is { } delivery)
                 {
                     json.WriteNumber("claim", delivery.Claim);
@@ -83,10 +86,12 @@ internal static class SubscriptionResponses
                     json.WriteString("until", Duration.Format(until));
                 }
 
+                // The number of events that the claim still covers.
                 json.WriteNumber("open", claim.Open);
             }
         );
 
+    /// <summary>Writes a page of dead letters.</summary>
     public static ValueTask WriteResponseAsync(Call call, LettersListed page) =>
         EventResponse.EndAsync(
             call,

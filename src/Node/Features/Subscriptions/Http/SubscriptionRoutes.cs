@@ -6,8 +6,8 @@ using static RaftCluster.Node.Http.RouteVerb;
 namespace RaftCluster.Node.Features.Subscriptions;
 
 /// <summary>
-/// The routes of subscriptions. They require only the right to read, because <c>Api</c> checks access against the rows
-/// that each subscription covers.
+/// The routes of subscriptions. All but <c>/secret</c> require only the right to read, because <c>Api</c> checks access
+/// against the rows that each subscription covers.
 /// </summary>
 internal static class SubscriptionRoutes
 {
@@ -16,7 +16,10 @@ internal static class SubscriptionRoutes
 
     private const string One = Root + "/{name}";
 
-    /// <summary>All routes of subscriptions.</summary>
+    /// <summary>
+    /// All routes of subscriptions. Each verb has its handler and its OpenAPI description. <c>Audited.As</c> records
+    /// the request in the audit log, and <c>HiddenSecrets.Write</c> removes secrets from the logged body.
+    /// </summary>
     public static Route[] All { get; } =
     [
         Of(Root, Get(SubscriptionCalls.ListAsync, SubscriptionSpec.List)),
@@ -29,6 +32,7 @@ internal static class SubscriptionRoutes
             ),
             Delete(Audited.As("subscription.delete", SubscriptionCalls.DeleteAsync), SubscriptionSpec.Delete)
         ),
+        // A take may wait for events, so it stays open. Although it is a POST, it counts as a read for rate limits.
         Of(
             One + "/take",
             Open(Post(SubscriptionCalls.TakeAsync, SubscriptionSpec.Take)) with
@@ -36,6 +40,7 @@ internal static class SubscriptionRoutes
                 Kind = RequestKind.Read,
             }
         ),
+        // These finish or renew a claim that the caller already has, so they are exempt from rate limits.
         Of(One + "/settle", Exempt(Post(SubscriptionCalls.SettleAsync, SubscriptionSpec.Settle))),
         Of(One + "/extend", Exempt(Post(SubscriptionCalls.ExtendAsync, SubscriptionSpec.Extend))),
         Of(
@@ -59,6 +64,7 @@ internal static class SubscriptionRoutes
                 SubscriptionSpec.Replay
             )
         ),
+        // This one is built without Of, so it keeps a route's default: it needs an administrator.
         new(
             One + "/secret",
             Post(
@@ -84,6 +90,7 @@ internal static class SubscriptionRoutes
             return path == Root ? All[0] : null;
         }
 
+        // Replace the subscription's name with {name}, and look for the route with that template.
         var end = path.IndexOf('/', Root.Length + 1);
         var template = end < 0 ? One : One + path[end..];
         return Array.Find(All, route => route.Path == template);
@@ -95,6 +102,7 @@ internal static class SubscriptionRoutes
             Capability = Capability.Subscriptions,
             RightToRead = Right.Read,
             RightToWrite = Right.Read,
+            // Admits tokens that are limited to some rows. The path names no rows, so their scopes are checked later.
             CheckScope = EarlyRejection.NoCheck,
         };
 }

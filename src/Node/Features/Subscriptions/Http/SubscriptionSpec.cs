@@ -6,7 +6,10 @@ using static RaftCluster.Node.Http.OpenApi.Schema;
 
 namespace RaftCluster.Node.Features.Subscriptions;
 
-/// <summary>Describes <c>/v1/subscriptions</c>.</summary>
+/// <summary>
+/// Describes <c>/v1/subscriptions</c> for the OpenAPI document. Each public method is one endpoint. An object that is
+/// <c>Closed</c> allows no other members, and <c>Replayed</c> is the header that marks a stored outcome.
+/// </summary>
 internal static class SubscriptionSpec
 {
     private const string Rights =
@@ -88,6 +91,7 @@ internal static class SubscriptionSpec
             .Closed()
     );
 
+    // The members that every response about one subscription starts with.
     private static readonly Field[] _head =
     [
         Required("name", Text),
@@ -154,6 +158,7 @@ internal static class SubscriptionSpec
             Required("before", AnyObject.OrNull(), "The row before, as the change feed shows it."),
             Required("after", AnyObject.OrNull(), "The row afterwards."),
             Optional("lease", Long, "The lease that the row is on."),
+            // Repeats the lease's id as a string, for clients that would round a large number.
             CommonSpec.AsText("lease"),
             Optional("site", Text, "Of a shared table: the site that wrote the change.")
         )
@@ -390,6 +395,7 @@ internal static class SubscriptionSpec
             Problems = [Absent, CommitTimeout],
         };
 
+    /// <summary>An endpoint of one subscription that the leader serves, with the usual rights and errors.</summary>
     private static EndpointSpec OfLeader(string id, string summary, Response response) =>
         new(id, summary)
         {

@@ -17,9 +17,10 @@ internal sealed class CloudEventJson(string cluster)
 
     /// <summary>Writes an event.</summary>
     /// <param name="output">The output.</param>
-    /// <param name="json">The event as <c>take</c> returns it.</param>
+    /// <param name="json">The plain event, as a worker receives it.</param>
     public void Write(IBufferWriter<byte> output, ReadOnlySpan<byte> json)
     {
+        // The fields are raw JSON text, so strings include their quotes. Only Operation has none.
         var fields = EventFields.Read(json);
         output.Write("{\"specversion\":\"1.0\",\"id\":"u8);
         output.Write(fields.Id);
@@ -41,7 +42,10 @@ internal sealed class CloudEventJson(string cluster)
         output.Write("}"u8);
     }
 
-    /// <summary>An attribute must not have control characters, which a key may have.</summary>
+    /// <summary>
+    /// Writes the text of a JSON string percent-encoded, because a CloudEvents attribute must not have control
+    /// characters, which a key may have. Slashes stay, so that the subject reads like a path.
+    /// </summary>
     private static void WriteEscaped(IBufferWriter<byte> output, ReadOnlySpan<byte> jsonString)
     {
         var escaped = Uri.EscapeDataString(EventFields.TextOf(jsonString));

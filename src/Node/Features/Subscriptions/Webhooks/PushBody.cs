@@ -5,7 +5,7 @@ using RaftCluster.Node.Core.Changes;
 
 namespace RaftCluster.Node.Features.Subscriptions.Webhooks;
 
-/// <summary>What one request carries.</summary>
+/// <summary>What one request of a webhook carries.</summary>
 /// <param name="Id">The value of <c>webhook-id</c>.</param>
 /// <param name="ContentType">The body's media type.</param>
 /// <param name="Bytes">The body.</param>
@@ -19,9 +19,13 @@ internal readonly record struct PushBody(string Id, string ContentType, ReadOnly
 /// </param>
 internal sealed class PushBodies(EventFormat format, string cluster, bool inBatches)
 {
+    /// <summary>An estimate of what a format adds around one event. It only sizes the buffer.</summary>
     private const int EnvelopeBytes = 384;
 
-    /// <summary>Debezium's envelope has the key twice more, escaped and perhaps in base64.</summary>
+    /// <summary>
+    /// The estimate for each byte of a key in Debezium's envelope, which has the key twice more, escaped and perhaps in
+    /// base64.
+    /// </summary>
     private const int BytesPerKeyByte = 15;
 
     private readonly DebeziumJson _debezium = new(cluster);
@@ -38,6 +42,8 @@ internal sealed class PushBodies(EventFormat format, string cluster, bool inBatc
         }
 
         var body = new ArrayBufferWriter<byte>(length);
+        // The plain format wraps the events: {"type":"raftcluster.row.insert","timestamp":…,"data":…}. A batch has the
+        // type "raftcluster.batch". Here and below, writing default writes nothing.
         if (format == EventFormat.Json)
         {
             var first = EventFields.Read(events[0].Json.Span);
@@ -69,7 +75,10 @@ internal sealed class PushBodies(EventFormat format, string cluster, bool inBatc
             _ => "application/json",
         };
 
-    /// <summary>Receivers drop a request whose id they know, so batches with other events need other ids.</summary>
+    /// <summary>
+    /// The request's id: the first event's, and for several events also a hash of all their ids. Receivers drop a
+    /// request whose id they know, so batches with other events need other ids.
+    /// </summary>
     private static string IdOf(IReadOnlyList<DeliveredEvent> events)
     {
         if (events.Count == 1)

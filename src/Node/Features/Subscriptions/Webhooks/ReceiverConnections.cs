@@ -2,7 +2,10 @@ using RaftCluster.Node.Platform.Budgets;
 
 namespace RaftCluster.Node.Features.Subscriptions.Webhooks;
 
-/// <summary>A sender with its one socket, and their reservations in the node's budgets.</summary>
+/// <summary>
+/// A sender with its one socket, and their reservations in the node's budgets. <c>Memory</c> is null for a pool's first
+/// connection, which reserves only its socket.
+/// </summary>
 internal sealed record ReceiverConnection(WebhookSender Sender, Reservation Socket, Reservation? Memory) : IDisposable
 {
     /// <inheritdoc/>
@@ -15,9 +18,9 @@ internal sealed record ReceiverConnection(WebhookSender Sender, Reservation Sock
 }
 
 /// <summary>
-/// The connection pool of one push. It queues for its first socket. It gets further ones only while enough are left for
-/// other pushes' first sockets, so receivers that hang can't starve one that responds. One task rents connections, and
-/// any task may return them.
+/// The connection pool of one push (a subscription's webhook). It queues for its first socket. It gets further ones
+/// only while enough are left for other pushes' first sockets, so receivers that hang can't starve one that responds.
+/// One task rents connections, and any task may return them.
 /// </summary>
 /// <param name="name">The subscription.</param>
 /// <param name="maximum">The maximum number of connections.</param>
@@ -29,7 +32,8 @@ internal sealed class ReceiverConnections(string name, int maximum, NodeBudgets 
     private const int ConnectionBytes = 48 << 10;
 
     /// <summary>
-    /// The owner of the memory of all pushes' connections, so that together they leave half of it to events.
+    /// The connections of all pushes reserve their memory under this one owner. An owner gets at most half of a budget,
+    /// so they leave the other half to events.
     /// </summary>
     private const string MemoryOwner = "/connections";
 
@@ -41,6 +45,10 @@ internal sealed class ReceiverConnections(string name, int maximum, NodeBudgets 
     private readonly Signal _returned = new();
     private int _count;
 
+    /// <summary>
+    /// Whether a further socket may be taken: no push waits for its first, and one is left for each possible
+    /// subscription, or else half of all sockets.
+    /// </summary>
     private bool HasSpareSockets =>
         !Sockets.HasWaiters
         && Sockets.Available > Math.Min(SubscriptionManager.MaxSubscriptions, (Sockets.Used + Sockets.Available) / 2);
@@ -52,6 +60,7 @@ internal sealed class ReceiverConnections(string name, int maximum, NodeBudgets 
     {
         while (true)
         {
+            // Get the signal before the check, so that a connection that is returned in between is not missed.
             var returned = _returned.Next;
             lock (_gate)
             {

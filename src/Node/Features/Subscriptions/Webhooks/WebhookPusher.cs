@@ -22,10 +22,13 @@ internal sealed class WebhookPusher(
     /// <summary>After this long without events, a push closes its sockets.</summary>
     private static readonly TimeSpan _idleTimeout = TimeSpan.FromSeconds(10);
 
-    /// <inheritdoc/>
+    /// <summary>Why the node's allow list forbids a receiver; null if it is allowed.</summary>
     public string? ValidateTarget(PushTarget target) => options.WebhookAllow.Validate(target.Url);
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Sends one subscription's events until it is stopped or a request throws. Each request runs on a connection of
+    /// its own, so the number of connections limits the concurrency.
+    /// </summary>
     public async Task PushAsync(IDeliveries deliveries, CancellationToken stopped)
     {
         var target = deliveries.Definition.Push!;
@@ -48,6 +51,7 @@ internal sealed class WebhookPusher(
                 var connection = await connections.RentAsync(ended.Token);
                 if (TryNext(deliveries, connections, connection) is { } delivery)
                 {
+                    // Failed requests stay in the list, so that their exception is thrown at the end.
                     _ = requests.RemoveAll(static request => request.IsCompletedSuccessfully);
                     requests.Add(Task.Run(() => SendAsync(connection, delivery), CancellationToken.None));
                 }
@@ -55,6 +59,7 @@ internal sealed class WebhookPusher(
         }
         finally
         {
+            // Wait for all requests to return their connections, close those, and only then throw a request's error.
             await ended.CancelAsync();
             var all = Task.WhenAll(requests);
             await all.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -81,7 +86,10 @@ internal sealed class WebhookPusher(
             finally
             {
                 delivery.Dispose();
-                connections.Return(connection, works: outcome is not (null or DeliveryOutcome.Failed { Status: null }));
+
+                // The connection is reused only if the receiver has responded, with whatever HTTP status.
+                var hasResponded = outcome is not (null or DeliveryOutcome.Failed { Status: null });
+                connections.Return(connection, works: hasResponded);
             }
         }
     }
@@ -108,6 +116,9 @@ internal sealed class WebhookPusher(
         }
     }
 
+    /// <summary>
+    /// Waits until there may be events. Meanwhile it closes the idle connections after each idle timeout.
+    /// </summary>
     private static async ValueTask WaitForEventsAsync(
         IDeliveries deliveries,
         ReceiverConnections connections,

@@ -34,6 +34,7 @@ internal sealed class WebhookSender : IDisposable
                 UseProxy = false,
                 UseCookies = false,
                 AllowAutoRedirect = false,
+                // Send no trace headers to the receiver.
                 ActivityHeadersPropagator = null,
                 ConnectCallback = ConnectAsync,
                 ConnectTimeout = TimeSpan.FromSeconds(30),
@@ -113,6 +114,7 @@ internal sealed class WebhookSender : IDisposable
         var request = new HttpRequestMessage(HttpMethod.Post, url) { Content = content };
         foreach (var (name, value) in secrets.Headers)
         {
+            // .NET rejects a header of the content, such as Content-Language, among those of the request.
             if (!request.Headers.TryAddWithoutValidation(name, value))
             {
                 content.Headers.TryAddWithoutValidation(name, value);
@@ -125,6 +127,7 @@ internal sealed class WebhookSender : IDisposable
             request.Headers.TryAddWithoutValidation("User-Agent", _agent);
         }
 
+        // Sign as the Standard Webhooks specification says. While a secret is rotated, there are several keys.
         var now = _time.GetUtcNow();
         var keys = secrets.KeysAt(now);
         var timestamp = now.ToUnixTimeSeconds().ToString(CultureInfo.InvariantCulture);
@@ -150,7 +153,8 @@ internal sealed class WebhookSender : IDisposable
             return new DeliveryOutcome.Gone("the receiver answered 410: it wants no more requests");
         }
 
-        // At least a second: a date in the past must not use up all attempts at once.
+        // Retry-After is a delay or a date. Wait at least a second: a date in the past must not use up all attempts at
+        // once.
         var retryAfter = response.Headers.RetryAfter;
         TimeSpan? pause = (retryAfter?.Delta ?? (retryAfter?.Date - _time.GetUtcNow())) is { } specified
             ? TimeSpan.FromTicks(Math.Clamp(specified.Ticks, TimeSpan.TicksPerSecond, _maxRetryAfter.Ticks))

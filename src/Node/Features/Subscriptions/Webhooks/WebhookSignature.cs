@@ -7,7 +7,7 @@ namespace RaftCluster.Node.Features.Subscriptions.Webhooks;
 internal static class WebhookSignature
 {
     /// <summary>Makes the value of <c>webhook-signature</c>, with a signature for each key.</summary>
-    /// <param name="keys">The keys.</param>
+    /// <param name="keys">The signing keys: several while a secret is being rotated.</param>
     /// <param name="id">The value of <c>webhook-id</c>.</param>
     /// <param name="timestamp">The value of <c>webhook-timestamp</c>.</param>
     /// <param name="body">The request's body.</param>

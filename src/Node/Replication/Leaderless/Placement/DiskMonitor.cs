@@ -18,7 +18,8 @@ internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer ser
     private static readonly TimeSpan _pollInterval = TimeSpan.FromMilliseconds(400);
 
     /// <summary>
-    /// A response is stale after this long, because this node may not have been the leader in between.
+    /// A response is stale after this long. Polls are far more frequent, so such a gap can mean that this node has
+    /// stopped polling, because it was not the leader in between.
     /// </summary>
     private static readonly TimeSpan _staleAfter = TimeSpan.FromSeconds(10);
 
@@ -75,7 +76,7 @@ internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer ser
     /// <summary>Whether the disk's member has responded recently, and still has that disk.</summary>
     public bool IsResponding(Disk disk) => Of(disk.Node)?.Id == disk.Id;
 
-    /// <summary>The time since a member last responded.</summary>
+    /// <summary>The time since a member last responded; zero if it has not been polled.</summary>
     public TimeSpan SilenceOf(string node)
     {
         lock (_gate)
@@ -146,7 +147,7 @@ internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer ser
 
     /// <summary>
     /// Whether a member is marked as leaving, but now reports another disk. It was then removed and has joined again,
-    /// so its old settings, with the weight 0, no longer apply.
+    /// so its old settings, with the weight 0, no longer apply. A stored disk of 0 means that it has reported none yet.
     /// </summary>
     private static bool HasRejoined(MemberPlacement stored, DiskReply reported) =>
         stored.IsLeaving && stored.Disk != reported.Id && stored.Disk != 0;
@@ -164,7 +165,8 @@ internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer ser
 
     /// <summary>
     /// Whether absent members must stay in the settings: after a recovery they rejoin, and must keep their zones and
-    /// weights.
+    /// weights. That lasts while a table's layout is from an earlier epoch, and no operator has resumed the moves in
+    /// the current one.
     /// </summary>
     private bool AwaitsMembersAfterRecovery(PlacementSettings settings) =>
         settings.ResumedIn < services.Options.Epoch
@@ -182,7 +184,7 @@ internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer ser
         // state. Naming each table makes the member also return its layout if that is newer, as it can be after a
         // recovery.
         var requests = services
-            .Tables.Placed.Select(table => StorageKeys.Partition(table.Created, 0))
+            .Tables.Placed.Select(table => StorageKeys.Partition(table.Created, number: 0))
             .DefaultIfEmpty()
             .Select(partition => ReplicaRequest.ForTable(ReplicaRequestKind.Disk, partition));
         try

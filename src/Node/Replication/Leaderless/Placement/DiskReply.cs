@@ -4,16 +4,16 @@ namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>What a member reports about its disk: <c>id:u64, weight:i32, low:u8, zone</c>.</summary>
 /// <param name="Id">The id of its replica.</param>
-/// <param name="Weight">Its relative share of the partitions, as it was started.</param>
+/// <param name="Weight">Its relative share of the partitions, from its options.</param>
 /// <param name="IsLow">Whether the disk is below its reserve.</param>
-/// <param name="Zone">The group of members with which it may fail together, as it was started.</param>
+/// <param name="Zone">The group of members with which it may fail together, from its options.</param>
 internal sealed record DiskReply(ulong Id, int Weight, bool IsLow, string Zone)
 {
     private const int WeightOffset = sizeof(ulong);
     private const int IsLowOffset = WeightOffset + sizeof(int);
     private const int ZoneOffset = IsLowOffset + sizeof(byte);
 
-    /// <summary>Reads a response.</summary>
+    /// <summary>Reads a response. Its <c>Record</c> is the payload, which here holds no row.</summary>
     public static DiskReply Of(ReplicaResponse response) =>
         new(
             BitConverter.ToUInt64(response.Record.Span),

@@ -23,9 +23,10 @@ internal sealed partial class HintedRowDelivery
     {
         foreach (var node in replicaSet.Nodes.Where(node => node != services.Options.Node && !probes.ContainsKey(node)))
         {
+            // The request asks only for the node's disk, so it names no table.
             probes[node] = services.Peers.RequestAsync(
                 node,
-                ReplicaRequest.ForTable(ReplicaRequestKind.Disk, 0),
+                ReplicaRequest.ForTable(ReplicaRequestKind.Disk, table: 0),
                 PeerChannel.CopyReads
             );
         }
@@ -47,7 +48,7 @@ internal sealed partial class HintedRowDelivery
     /// Sends a partition's rows to the reached owners, page by page. If those are all of its owners, it also removes
     /// each page here. It stops early if the owners change.
     /// </summary>
-    /// <returns>Whether the reached owners have all rows.</returns>
+    /// <returns>False if a page could not be delivered to one of the reached owners.</returns>
     private async Task<bool> DeliverAsync(
         LocalReplica replica,
         long partition,
@@ -106,7 +107,8 @@ internal sealed partial class HintedRowDelivery
         }
 #endif
         var lossesBefore = services.Gossip.State.Losses;
-        // First find out which records the owner already has.
+
+        // First find out which records the owner already has: it responds to those with Same.
         var reads = rows.Select(row => ReplicaRequest.Read(row.StorageKey, row.Record));
         var remote = await services
             .Peers.RequestAllAsync(replicaSet.Nodes[at], reads, stop, keepsRecords: false)
@@ -117,7 +119,8 @@ internal sealed partial class HintedRowDelivery
         }
 
         // These responses may be the first to report that a table has abandoned this disk (--accept-loss). Its rows
-        // must then stay out of the table.
+        // must then stay out of the table. So stop if this disk is known to be abandoned, or if the list of abandoned
+        // disks (Losses) has changed at all.
         if (services.Abandoned.BlocksAny || !lossesBefore.Equals(services.Gossip.State.Losses))
         {
             return false;
@@ -143,8 +146,9 @@ internal sealed partial class HintedRowDelivery
         // Without the stored layout, this node could act as an owner after a crash, of rows that it no longer has.
         await services.Layouts.PersistAsync(StorageKeys.TableOf(partition)).ConfigureAwait(false);
 
-        // This gives the node a new origin in the partition, because an origin must still have all its earlier writes.
-        // It also lets a tombstone sweep learn that this node had hinted rows in this generation.
+        // Merging relies on a writer (an origin) still having all its earlier writes, and this node is about to remove
+        // some. So it gets a new origin in the partition. This also lets a tombstone sweep learn that this node had
+        // hinted rows in this generation.
         await replica.RecordRemovalAsync(partition, generation).ConfigureAwait(false);
         await replica
             .ApplyAsync([.. rows.Select(row => new ReplicaWrite(row.StorageKey, stored => RemoveIfSame(row, stored)))])

@@ -50,6 +50,8 @@ internal sealed partial class HintedRowDelivery(LeaderlessServices services)
     {
         var replica = services.Local.Open();
         var remaining = 0;
+
+        // The probes are shared by all partitions, so that a pass probes each node only once.
         var probes = new Dictionary<string, Task<ReplicaResponse?>>(StringComparer.Ordinal);
         foreach (var partition in services.Tables.Placed.SelectMany(Partitions.Of))
         {
@@ -68,8 +70,12 @@ internal sealed partial class HintedRowDelivery(LeaderlessServices services)
             }
 
             var reached = await ProbeOwnersAsync(replicaSet, probes, stop).ConfigureAwait(false);
+
+            // This is only the plan. Its timestamp is set below, if it is carried out.
             var delivery = new Delivery(replicaSet.Version, reached, writeCount, At: 0);
             var reachedAll = delivery.Reached == ReplicaSet.MaskOfFirst(replicaSet.Nodes.Length);
+
+            // Whether the reached owners now have all rows.
             var isDelivered = false;
             if (IsDue(partition, delivery))
             {
@@ -95,7 +101,7 @@ internal sealed partial class HintedRowDelivery(LeaderlessServices services)
     {
         var isOwner = replicaSet.LocalIndex >= 0;
         var isDropped = replicaSet.Nodes.IsEmpty;
-        var isStillEmpty = _emptyAtWriteCount.GetValueOrDefault(partition, -1) == writeCount;
+        var isStillEmpty = _emptyAtWriteCount.TryGetValue(partition, out var emptyAt) && emptyAt == writeCount;
         if (isOwner || isDropped || isStillEmpty)
         {
             return false;
@@ -122,6 +128,7 @@ internal sealed partial class HintedRowDelivery(LeaderlessServices services)
     /// </summary>
     private bool IsDue(long partition, Delivery planned)
     {
+        // No owner is reachable.
         if (planned.Reached == 0)
         {
             return false;

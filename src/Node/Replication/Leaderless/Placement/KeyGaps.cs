@@ -63,6 +63,7 @@ internal sealed class KeyGaps(Func<long, long> writesIn)
                 return null;
             }
 
+            // A descending scan starts at "to", and an ascending one at "from".
             foreach (var gap in known.Gaps)
             {
                 if (descending && Compare(gap.From, to) <= 0 && Compare(to, gap.To) <= 0)
@@ -107,6 +108,7 @@ internal sealed class KeyGaps(Func<long, long> writesIn)
                 _partitions[partition] = known;
             }
 
+            // The newest gap is the first, so this evicts the oldest.
             if (known.Gaps.Count == MaxPerPartition)
             {
                 _bytes -= SizeOf(known.Gaps[^1]);

@@ -12,7 +12,10 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// </summary>
 internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaManager local)
 {
-    private static readonly ReplicaSet _emptySet = new(0, [], -1, 0) { Disks = [] };
+    private static readonly ReplicaSet _emptySet = new(Version: 0, Nodes: [], LocalIndex: -1, Current: 0)
+    {
+        Disks = [],
+    };
 
     private readonly Lock _gate = new();
     private readonly ConcurrentDictionary<long, CachedLayout> _layouts = new();
@@ -58,7 +61,13 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
     /// fence: each of its later responses reports this layout, so no write under an older one succeeds there unnoticed.
     /// </summary>
     public ReplicaRequest FenceRequest(long table) =>
-        new(ReplicaRequestKind.Fence, StorageKeys.Of(StorageKeys.Partition(table, 0), []), 0, Find(table)?.Encoded);
+        new(
+            ReplicaRequestKind.Fence,
+            // The storage key only names the table, so its first partition and an empty row key will do.
+            StorageKeys.Of(StorageKeys.Partition(table, number: 0), []),
+            Argument: 0,
+            Record: Find(table)?.Encoded
+        );
 
     /// <summary>
     /// Adopts an encoded layout if it is newer than the cached one. An empty one only loads the layout from the disk.
@@ -100,6 +109,7 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
 #endif
         if (Find(table) is { IsPersisted: false } cached)
         {
+            // The write waits in a queue, and the callback supplies the layout that is newest when its turn comes.
             await local
                 .Open()
                 .StoreLayoutAsync(table, () => _layouts.GetValueOrDefault(table, cached).Encoded)
@@ -159,6 +169,7 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
     public ReplicaResponse Respond(in ReplicaRequest request)
     {
         var cached = Find(StorageKeys.TableOf(request.StorageKey));
+        // The argument is the version of the layout that the sender has; 0 for none.
         var newer = cached?.Layout.Version > (long)request.Argument ? cached.Encoded : [];
 #if CHAOS
         newer = StateMachine.Mutant.Is(StateMachine.PlacementMutants.IgnoreNewerStep) ? [] : newer;
@@ -207,7 +218,7 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
         // The state machine exposes a new table a moment before it raises its version, so read the log's rows anyway.
         // Then try the layout on this node's disk.
         ReadLog();
-        Learn(table, default);
+        Learn(table, encoded: default);
         return _layouts.GetValueOrDefault(table);
     }
 

@@ -20,11 +20,12 @@ internal sealed class LeavingGate(
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan _pollInterval = TimeSpan.FromMilliseconds(50);
 
-    /// <inheritdoc cref="IReplicaHandler.IsLeaving"/>
+    /// <summary>Whether a member has begun to hand off its partitions for its removal, under any leader.</summary>
     public bool IsLeaving(string node) =>
         services.Tables.Placed.Count > 0 && services.Layouts.Settings.Of(node).IsLeaving;
 
-    /// <inheritdoc cref="IReplicaHandler.PrepareLeavingAsync"/>
+    /// <summary>Makes a member hand off its partitions, and waits briefly for that. The caller retries.</summary>
+    /// <returns>Null if it may be removed now. Otherwise why not, which is final if a retry can't help.</returns>
     public async ValueTask<RemovalWait?> PrepareAsync(string node, bool isAlive, CancellationToken cancellation)
     {
         if (services.Tables.Placed.Count == 0)
@@ -51,9 +52,9 @@ internal sealed class LeavingGate(
         var why = $"{node} does not respond";
         try
         {
-            // A member that has just died must not be marked as leaving, because then only an operator could abandon
-            // it.
-            ReplicaRequest[] probe = [ReplicaRequest.ForTable(ReplicaRequestKind.Disk, 0)];
+            // Check that it responds, by asking for its disk id, which needs no table. A member that has just died must
+            // not be marked as leaving, because then only an operator could abandon it.
+            ReplicaRequest[] probe = [ReplicaRequest.ForTable(ReplicaRequestKind.Disk, table: 0)];
             var responses = await server
                 .RequestAsync(node, probe, cancellation, PeerChannel.CopyReads)
                 .ConfigureAwait(false);
@@ -111,6 +112,7 @@ internal sealed class LeavingGate(
     /// </summary>
     private RemovalWait? RejectIfRowsWouldBeLost(Table table, string node, List<Candidate> others)
     {
+        // A table's id is the revision that created it.
         var lost = services
             .Layouts.Of(table.Created)
             ?.Partitions.Count(layout => WouldKeepTooFew(layout.Owners) || WouldKeepTooFew(layout.Next));
@@ -161,6 +163,7 @@ internal sealed class LeavingGate(
             var responses = await server
                 .RequestAsync(node, requests, stop, PeerChannel.CopyReads)
                 .ConfigureAwait(false);
+            // The first response is that to the layout.
             if (responses is null || responses.Skip(1).Any(HasHintedRowsNow))
             {
                 return $"{node} has yet to bring its rows of {table.Name} to all of their owners, so retry; "
@@ -171,6 +174,9 @@ internal sealed class LeavingGate(
         return null;
     }
 
+    /// <summary>
+    /// The response names the last generation in which the member had such rows; the maximum means now.
+    /// </summary>
     private static bool HasHintedRowsNow(ReplicaResponse response) =>
         HintedRowDelivery.GenerationOf(response) == long.MaxValue;
 }

@@ -43,7 +43,9 @@ internal sealed class MoveLimits(TimeProvider time)
     public bool IsFull(Disk disk) =>
         Find(disk) is { } limit && limit.Backoff >= _firstBackoffWhenFull && IsBackingOff(limit);
 
-    /// <summary>Records that moves to a disk are cancelled because it is low.</summary>
+    /// <summary>
+    /// Records that <paramref name="moves"/> moves to a disk are cancelled because it is low on space.
+    /// </summary>
     public void ReportOverflow(Disk disk, int moves)
     {
         lock (_gate)

@@ -31,7 +31,8 @@ internal sealed class PartitionJobs(LeaderlessServices services) : IAsyncDisposa
         new(kind, StorageKeys.Of(partition, []), (ulong)ticket, BitConverter.GetBytes(sources));
 
     /// <summary>
-    /// Reads a response: <c>rows:i64, fetched:i64, sent:i64, one way:u8</c>; null while the job is running.
+    /// Reads a response: <c>rows:i64, fetched:i64, sent:i64, one way:u8</c>; null while the job is running. One way
+    /// means that another replica rejected the rows that it was sent, as it does on a low disk.
     /// </summary>
     public static ComparisonResult? ResultOf(ReplicaResponse response)
     {
@@ -65,7 +66,7 @@ internal sealed class PartitionJobs(LeaderlessServices services) : IAsyncDisposa
                 return ResponseOf(done);
             }
 
-            // Start a job for a new ticket, or retry one that has failed.
+            // Start a job for a new ticket. A completed job with this ticket has no result, so it has failed: retry it.
             var isDue =
                 job?.Ticket != ticket
                 || (job.Work.IsCompleted && services.Time.GetElapsedTime(job.StartedAt) > _retryDelay);
@@ -151,8 +152,11 @@ internal sealed class PartitionJobs(LeaderlessServices services) : IAsyncDisposa
     /// </summary>
     private async Task<ComparisonResult?> FillAsync(long partition, long layoutVersion, ulong sources)
     {
+        // This node stores the layout with the move too, before it fetches any row.
         await services.Layouts.PersistAsync(StorageKeys.TableOf(partition)).ConfigureAwait(false);
         var replicaSet = services.ReplicasOf(partition);
+
+        // The layout must still be the one that started the move, and name this node (whose index is otherwise -1).
         var isStillMovingHere = replicaSet.Version == layoutVersion && replicaSet.LocalIndex >= 0;
         var result = isStillMovingHere
             ? await CompareAsync(partition, replicaSet, sources, services.MoveRateLimit).ConfigureAwait(false)
@@ -194,11 +198,12 @@ internal sealed class PartitionJobs(LeaderlessServices services) : IAsyncDisposa
         TokenBucket? rateLimit
     )
     {
-        var total = new ComparisonResult(0, 0, 0, IsFinished: true, Completeness.Complete);
+        var total = new ComparisonResult(Rows: 0, Fetched: 0, Sent: 0, IsFinished: true, Completeness.Complete);
         var stop = _stopping.Token;
         foreach (var (at, node) in replicaSet.Nodes.Index())
         {
-            if ((sources & (1ul << at)) == 0 || at == replicaSet.LocalIndex)
+            var isSource = (sources & (1ul << at)) != 0;
+            if (!isSource || at == replicaSet.LocalIndex)
             {
                 continue;
             }

@@ -9,14 +9,18 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// replica, in key order. The storage keys in the response start with the table's id instead of a partition's, as in a
 /// table that all voters store. So range reads and backups treat both kinds of tables alike.
 /// </summary>
+/// <remarks>
+/// A storage key is an id followed by the row's key. <see cref="Partitions.WithPartition"/> replaces that id: with a
+/// partition's id to get the key that is stored, or with the table's id to get the key that callers see.
+/// </remarks>
 internal static class PartitionList
 {
     private const int BitmapOffset = 1;
     private const int BitmapLength = StorageKeys.MaxPartitions / 8;
 
     /// <summary>
-    /// Builds the request for the partitions with the given numbers. Its payload is <c>descending:u8, a bit for each
-    /// partition, the range's end</c>.
+    /// Builds the request for the partitions with the given numbers. Its key is the range's start. Its payload, in the
+    /// field <c>Record</c>, is <c>descending:u8, a bit for each partition, the range's end</c>.
     /// </summary>
     public static ReplicaRequest Request(StorageKeyRange range, IEnumerable<int> numbers)
     {
@@ -26,13 +30,14 @@ internal static class PartitionList
             bitmap[number / 8] |= (byte)(1 << (number % 8));
         }
 
-        // The key names a partition, so that the receiver treats the table as placed.
-        var first = Partitions.WithPartition(StorageKeys.Partition(StorageKeys.TableOf(range.From), 0), range.From);
+        // The key names a partition, so that the receiver treats the table as placed. Any partition would do.
+        var anyPartition = StorageKeys.Partition(StorageKeys.TableOf(range.From), number: 0);
+        var first = Partitions.WithPartition(anyPartition, range.From);
         return new ReplicaRequest(
             ReplicaRequestKind.List,
             first,
-            0,
-            (byte[])[range.Descending ? (byte)1 : (byte)0, .. bitmap, .. range.To]
+            Argument: 0,
+            Record: (byte[])[range.Descending ? (byte)1 : (byte)0, .. bitmap, .. range.To]
         );
     }
 
@@ -58,6 +63,7 @@ internal static class PartitionList
             replica.ReadByKey([.. ranges], ReplicaPage.MaxRows, ReplicaPage.MaxBytes, range.Descending)
         );
         var output = new ArrayBufferWriter<byte>();
+        // A page that has reached a limit may be followed by more rows.
         var isComplete = page.Rows.Count < ReplicaPage.MaxRows && page.Bytes < ReplicaPage.MaxBytes;
         output.Write([isComplete ? (byte)1 : (byte)0]);
         foreach (var row in page.Rows)

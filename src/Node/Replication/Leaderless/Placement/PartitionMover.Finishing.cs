@@ -15,7 +15,8 @@ internal sealed partial class PartitionMover
 
     /// <summary>
     /// Completes the moves whose new owners have all rows, and cancels those that can't finish. It changes
-    /// <paramref name="layouts"/> in place, and returns how many moves have ended.
+    /// <paramref name="layouts"/> in place, and returns how many moves have ended. <paramref name="version"/> is that
+    /// of the table's next layout.
     /// </summary>
     private async Task<int> FinishMovesAsync(
         Table table,
@@ -29,7 +30,8 @@ internal sealed partial class PartitionMover
         var cancelled = moving.FindAll(at => CannotFinish(layouts[at], members));
         LimitMovesToLowDisks(cancelled.Select(at => layouts[at]));
 
-        // Ask each new owner to fetch its partitions, and learn which it has finished.
+        // Ask each disk that needs a partition's rows (usually a new owner) to fetch them, and learn which partitions
+        // it has finished.
         var fills = moving
             .Except(cancelled)
             .SelectMany(at => layouts[at].Fetchers.Select(disk => (Disk: disk, At: at)));
@@ -42,12 +44,15 @@ internal sealed partial class PartitionMover
         var filled = moving.Except(cancelled).Except(unfilled.SelectMany(numbers => numbers)).ToList();
 
         // A cancelled move keeps the current owners, and a completed one switches to the next.
-        cancelled.ForEach(at => layouts[at] = new PartitionLayout(version, layouts[at].Owners, []));
-        filled.ForEach(at => layouts[at] = new PartitionLayout(version, layouts[at].Next, []));
+        cancelled.ForEach(at => layouts[at] = new PartitionLayout(version, layouts[at].Owners, Next: []));
+        filled.ForEach(at => layouts[at] = new PartitionLayout(version, layouts[at].Next, Next: []));
         return cancelled.Count + filled.Count;
     }
 
-    /// <summary>A disk that its moves have made low gets fewer of them from now on.</summary>
+    /// <summary>
+    /// If moves were cancelled because their new owner is low on space, that disk gets fewer moves at a time from now
+    /// on.
+    /// </summary>
     private void LimitMovesToLowDisks(IEnumerable<PartitionLayout> cancelled)
     {
         var overflowing = cancelled.SelectMany(move => move.Next.Except(move.Owners)).Where(IsLow);
@@ -81,7 +86,8 @@ internal sealed partial class PartitionMover
                 SourcesOf(layouts[at], members)
             )
         );
-        // The fence request goes first. It gives the disk the layout with these moves.
+        // The fence request goes first. It gives the disk the layout with these moves. So the response for the
+        // partition numbers[at] is responses[at + 1].
         var responses = await server
             .RequestAsync(
                 disk.Node,
@@ -92,7 +98,8 @@ internal sealed partial class PartitionMover
             .ConfigureAwait(false);
         return [.. numbers.Where((_, at) => !IsFilled(responses?[at + 1]))];
 
-        // A response from another disk means that the node has lost the one that the move names.
+        // A response from another disk means that the node has lost the one that the move names. The result is null
+        // while the fill is still running.
         bool IsFilled(ReplicaResponse? response) =>
             response is { } reply && reply.Disk == disk.Id && PartitionJobs.ResultOf(reply) is not null;
     }
@@ -102,7 +109,8 @@ internal sealed partial class PartitionMover
     /// <summary>Whether a move must be cancelled, or not started.</summary>
     private bool CannotFinish(PartitionLayout move, List<Candidate> members)
     {
-        // With so few owners left, an acknowledged write may be on none of them. Only an operator may accept that.
+        // MinOverlap owners overlap every majority. With fewer left, an acknowledged write may be on none of them. Only
+        // an operator may accept that.
         var sources = ExistingDisks(move.Owners, members);
         if (sources.Count < move.MinOverlap)
         {

@@ -32,7 +32,11 @@ internal sealed partial class PartitionMover
     )
     {
         var planner = new Planner(members, table.Definition.Leaderless!.N!.Value, table.Name);
+
+        // The plan has the desired owners of each partition. It treats the running moves as if they had finished.
         var plan = planner.Plan(layouts.Select(layout => layout.IsMoving ? layout.Next : layout.Owners));
+
+        // For each disk, the number of partitions that it is fetching.
         var pendingMoves = layouts.SelectMany(layout => layout.Fetchers).CountBy(disk => disk).ToDictionary();
 
         // A partition whose move has ended in this round must be committed like that before it moves again.
@@ -42,7 +46,8 @@ internal sealed partial class PartitionMover
             .OrderBy(at => ExistingDisks(layouts[at].Owners, members).Count)
             .ToList();
         var started = 0;
-        // A partition waits while the plan has found too few owners for it.
+        // A partition waits while the plan has found too few owners for it. Replicas is the number that each should
+        // get: the table's n, or less if too few members have a weight.
         foreach (var at in misplaced.Where(at => plan[at].Length == planner.Replicas && planner.Replicas > 0))
         {
             var move = new PartitionLayout(version, layouts[at].Owners, plan[at]);
@@ -74,7 +79,8 @@ internal sealed partial class PartitionMover
     }
 
     /// <summary>
-    /// Whether all disks that a move needs respond, and each disk that must fetch rows is below its limit of moves.
+    /// Whether a move can finish, all disks that it needs respond, and each disk that must fetch rows is below its
+    /// limit of moves.
     /// </summary>
     private bool CanStart(PartitionLayout move, List<Candidate> members, Dictionary<Disk, int> pendingMoves) =>
         !CannotFinish(move, members)
@@ -82,8 +88,8 @@ internal sealed partial class PartitionMover
         && move.Fetchers.All(disk => pendingMoves.GetValueOrDefault(disk) < MoveLimitOf(disk, move));
 
     /// <summary>
-    /// How many moves may be pending for a disk. One that already owns the partition needs no space for it, so its
-    /// limit does not apply.
+    /// How many moves may be pending for a disk. The limit is lowered for a disk that earlier moves have made low. That
+    /// does not apply if it already owns the partition, because it then needs no more space.
     /// </summary>
     private int MoveLimitOf(Disk disk, PartitionLayout move) =>
         move.Owners.Contains(disk) ? MoveLimits.Maximum : disks.MoveLimits.Of(disk);

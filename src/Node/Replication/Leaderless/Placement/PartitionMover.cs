@@ -31,7 +31,10 @@ internal sealed partial class PartitionMover(
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan _betweenCommits = TimeSpan.FromSeconds(1);
 
-    /// <summary>For each table, the timestamp at which its layout was last committed.</summary>
+    /// <summary>
+    /// The timestamp at which each table's layout was last committed. The key is the table's id, which is the revision
+    /// that created it (<c>Table.Created</c>).
+    /// </summary>
     private readonly ConcurrentDictionary<long, long> _committedAt = [];
 
     /// <summary>Runs until nothing is moving, or this node is no longer the leader.</summary>
@@ -59,6 +62,8 @@ internal sealed partial class PartitionMover(
                 .WaitAsync(_pause, services.Time, stop)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             var proposal = await rows.ChangeSettingsAsync(disks.Update, stop).ConfigureAwait(false);
+
+            // A null proposal means that the log already has these disks.
             var isRecorded = proposal is null or Proposal.Done;
             if (!isRecorded)
             {
@@ -71,7 +76,7 @@ internal sealed partial class PartitionMover(
         {
             if (row.Table == 0)
             {
-                // The layout's table was dropped.
+                // The layout's table was dropped. The row no longer has that table's id, so clear the caches for all.
                 _idlePlans.Clear();
                 _committedAt.Clear();
                 await rows.RemoveAsync(row, stop).ConfigureAwait(false);
@@ -96,6 +101,7 @@ internal sealed partial class PartitionMover(
     /// <returns>Whether to check again soon.</returns>
     private async Task<bool> AdvanceAsync(Table table, LayoutRow row, CancellationToken stop)
     {
+        // Update this node's cached layout from the log's row, unless the cached one is newer.
         services.Layouts.Learn(table.Created, row.Value);
         var settings = services.Layouts.Settings;
         if (services.Layouts.Of(table.Created) is not { } current)
@@ -125,6 +131,7 @@ internal sealed partial class PartitionMover(
             return true;
         }
 
+        // A table is idle if its last plan found nothing to move, and neither it nor the members have changed since.
         var mayStart = !settings.IsPaused && (ended > 0 || !IsIdle(table, current, members));
         var started = mayStart ? StartMoves(table, current, layouts, members, version) : 0;
         if (ended + started == 0)

@@ -5,7 +5,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
 /// Maps the keys of a table without a leader to partitions. A placed table has many partitions; a table that all voters
-/// store has one.
+/// store has one, whose id is the table's id. That is the revision that created the table (<c>Created</c>).
 /// </summary>
 internal static class Partitions
 {
@@ -30,7 +30,10 @@ internal static class Partitions
     /// <summary>A row's storage key: its partition's id, followed by its key.</summary>
     public static byte[] StorageKeyOf(Table table, ReadOnlySpan<byte> key) => StorageKeys.Of(Of(table, key), key);
 
-    /// <summary>Returns the storage key that the same row key has in <paramref name="partition"/>.</summary>
+    /// <summary>
+    /// Replaces the id at the start of a storage key with <paramref name="partition"/>. Given a table's id instead, it
+    /// returns the key that the row would have if the table were not placed.
+    /// </summary>
     public static byte[] WithPartition(long partition, byte[] storageKey) =>
         StorageKeys.Of(partition, storageKey.AsSpan(StorageKeys.PrefixLength));
 }

@@ -27,6 +27,7 @@ internal sealed class PlacedPage(
     /// <summary>After this long, other owners are queried too.</summary>
     private static readonly TimeSpan _lateAfter = TimeSpan.FromMilliseconds(250);
 
+    // Indexed by partition number. The entries are null until the first RequestMissingResponses.
     private readonly Progress[] _partitions = new Progress[Partitions.CountOf(table)];
     private readonly List<PendingRequest> _pending = [];
 
@@ -42,7 +43,7 @@ internal sealed class PlacedPage(
         foreach (var (replicaSet, responded) in _partitions.Select(one => (one.ReplicaSet, one.Responded)))
         {
             var quorum = requested.QuorumOf(replicaSet, isWrite: false);
-            // A sloppy read is content with one current owner.
+            // A sloppy read is content with one current owner. Current is the bit mask of the owners before any move.
             var isMetSloppily = quorum.IsSloppy && (responded & replicaSet.Current) != 0;
             if (!quorum.IsReachedBy(responded) && !isMetSloppily)
             {
@@ -54,7 +55,7 @@ internal sealed class PlacedPage(
     }
 
     /// <summary>Sends requests until each partition has its quorum, or no owner is left to try.</summary>
-    /// <param name="reservation">The memory for the pages. The read stops when that is too small.</param>
+    /// <param name="reservation">The memory for the pages; null for no limit. If too small, the read stops.</param>
     /// <param name="cancellation">Cancels the wait.</param>
     public async Task ReadAsync(RecordReservation? reservation, CancellationToken cancellation)
     {
@@ -124,6 +125,7 @@ internal sealed class PlacedPage(
         foreach (var node in targets.GroupBy(one => one.Partition.ReplicaSet.Nodes[one.At]))
         {
             var request = PartitionList.Request(range, node.Select(one => one.Partition.Number));
+            // The node may be this one. Task.Run keeps a read of the local replica from delaying the other requests.
             var response = Task.Run(() =>
                 server.RequestAsync(node.Key, [request], CancellationToken.None, PeerChannel.CopyReads)
             );
@@ -170,15 +172,20 @@ internal sealed class PlacedPage(
             return false;
         }
 
-        return CheckQuorums(options) is not null || !_pending.TrueForAll(one => IsDown(one.Node));
+        var lacksResponses = CheckQuorums(options) is not null;
+        return lacksResponses || !_pending.TrueForAll(one => IsDown(one.Node));
     }
 
-    /// <summary>Counts a node's response for each partition that it was queried for, and keeps its page.</summary>
+    /// <summary>
+    /// Counts a node's response for each partition that it was queried for, and keeps its page.
+    /// <paramref name="responses"/> is null if the request failed, and otherwise has the one response.
+    /// </summary>
     private void Receive(PendingRequest requested, ReplicaResponse[]? responses)
     {
         foreach (var (partition, at) in requested.Partitions)
         {
             partition.Expected &= ~(1ul << at);
+            // A node that has lost its disk responds with another disk id than the layout names, and does not count.
             partition.Responded |=
                 responses is [var response] && partition.ReplicaSet.IsFromExpectedDisk(at, response) ? 1ul << at : 0;
         }

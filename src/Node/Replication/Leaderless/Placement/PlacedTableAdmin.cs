@@ -25,7 +25,7 @@ internal sealed class PlacedTableAdmin(LeaderlessServices services, ReplicaServe
     /// </summary>
     public async Task<ReplicaStatistics?> CountAsync(string node, Table table, CancellationToken stop)
     {
-        var owned = new ReplicaStatistics(0, 0, 0, IsComplete: true);
+        var owned = new ReplicaStatistics(Rows: 0, Deleted: 0, Hash: 0, IsComplete: true);
         var hinted = owned;
         var remaining = new Queue<StorageKeyRange>(Partitions.Of(table).Select(StorageKeyRange.Of));
         while (remaining.Count > 0)
@@ -34,7 +34,12 @@ internal sealed class PlacedTableAdmin(LeaderlessServices services, ReplicaServe
                 .Range(0, Math.Min(PagesAtOnce, remaining.Count))
                 .Select(_ => remaining.Dequeue())
                 .ToList();
-            var requests = ranges.Select(range => new ReplicaRequest(ReplicaRequestKind.Count, range.From, 0, default));
+            var requests = ranges.Select(range => new ReplicaRequest(
+                ReplicaRequestKind.Count,
+                range.From,
+                Argument: 0,
+                Record: default
+            ));
             var responses = await server
                 .RequestAsync(node, requests, stop, PeerChannel.CopyReads)
                 .ConfigureAwait(false);
@@ -78,7 +83,8 @@ internal sealed class PlacedTableAdmin(LeaderlessServices services, ReplicaServe
 
     /// <summary>
     /// The ids of a node's disks among a partition's owners. They differ from the id with which it responds if it has
-    /// lost its disk. During the move that refills its new disk, there are two.
+    /// lost its disk. During the move that refills its new disk, there are two. An id of 0, which the member has not
+    /// reported yet, is left out.
     /// </summary>
     private List<ulong> DisksInLayout(string node, long partition)
     {
@@ -90,7 +96,9 @@ internal sealed class PlacedTableAdmin(LeaderlessServices services, ReplicaServe
     /// <returns>For each owner, the totals over the partitions that it has compared.</returns>
     public async Task<(string Node, ComparisonResult Result)[]> CompareAsync(Table table, CancellationToken stop)
     {
+        // A table's id is the revision that created it.
         var layout = services.Layouts.Of(table.Created);
+
         // The ticket tells this command's jobs from those of earlier ones.
         var ticket = services.Options.Environment.NextId();
         var layouts = layout?.Partitions ?? [];
@@ -171,7 +179,7 @@ internal sealed class PlacedTableAdmin(LeaderlessServices services, ReplicaServe
         CancellationToken stop
     )
     {
-        var total = new ComparisonResult(0, 0, 0, IsFinished: true, Completeness.Complete);
+        var total = new ComparisonResult(Rows: 0, Fetched: 0, Sent: 0, IsFinished: true, Completeness.Complete);
         for (var polls = 1; remaining.Count > 0; polls++)
         {
             await Task.Delay(_pollInterval, services.Time, stop).ConfigureAwait(false);
@@ -193,6 +201,7 @@ internal sealed class PlacedTableAdmin(LeaderlessServices services, ReplicaServe
                 return total with { IsFinished = false };
             }
 
+            // A result is null while its job is still running. Only those requests are repeated.
             var results = Array.ConvertAll(responses, PartitionJobs.ResultOf);
             total = results.OfType<ComparisonResult>().Aggregate(total, (before, one) => before.Plus(one));
             remaining = [.. remaining.Where((_, at) => results[at] is null)];

@@ -15,10 +15,12 @@ internal sealed partial class Placement
     /// otherwise null.
     /// </summary>
     /// <param name="rows">
-    /// Some of the backup's rows. Its first row has the table 0, and holds the backup's time.
+    /// One batch of the backup's rows. The backup's first row is a header: it has the table id 0, and its record is the
+    /// backup's time in ticks. A batch without that row passes.
     /// </param>
     public string? RejectBackup(IReadOnlyList<StoredReplicaRow> rows)
     {
+        // A table's id is the revision that created it. AwaitedBackup is 0 for a table that waits for no backup.
         var awaitedTicks = services
             .Tables.Placed.Select(table => services.Layouts.Of(table.Created)?.AwaitedBackup ?? 0)
             .FirstOrDefault(ticks => ticks != 0);
@@ -73,6 +75,6 @@ internal sealed partial class Placement
         var storageKey = Partitions.StorageKeyOf(table, row.StorageKey.AsSpan(StorageKeys.PrefixLength));
         var write = ReplicaRequest.Write(storageKey, row.Record, services.Gossip.State.Generation);
         var replica = await services.Local.OpenAsync(table.Created).ConfigureAwait(false);
-        return await quorums.WriteAsync(replica, write, default, read: null, stop).ConfigureAwait(false);
+        return await quorums.WriteAsync(replica, write, options: default, read: null, stop).ConfigureAwait(false);
     }
 }

@@ -24,7 +24,11 @@ internal sealed partial class Placement
             services.Layouts.Of(table.Created)?.Partitions.SelectMany(layout => layout.All).Distinct() ?? [];
         var responding = await admin.FindRespondingAsync(table, layoutDisks, stop).ConfigureAwait(false);
         await disks.RefreshAsync(isUrgent: true).WaitAsync(stop).ConfigureAwait(false);
-        var living = disks.Candidates(disks.Update(Settings)).Where(member => disks.IsResponding(member.Disk)).ToList();
+        var settingsOfCurrentMembers = disks.Update(Settings);
+        var living = disks
+            .Candidates(settingsOfCurrentMembers)
+            .Where(member => disks.IsResponding(member.Disk))
+            .ToList();
         responding.UnionWith(living.Select(member => member.Disk));
 
         // Commit the new layout, and then spread the list of abandoned disks through the gossip state.
@@ -43,14 +47,15 @@ internal sealed partial class Placement
 
         return true;
 
-        // Runs again after a concurrent change of the layout, so the last list of losses is the committed one.
+        // Builds the layout with the next version, in which the affected partitions also stop moving. It runs again
+        // after a concurrent change of the layout, so the last list of losses is the committed one.
         TableLayout AbandonLostDisks(TableLayout known, long version)
         {
             losses = ListLosses(table, known, responding, version);
             var partitions = known.Partitions.Select(
                 (layout, number) =>
                     HasLostMajority(layout, responding)
-                        ? new PartitionLayout(version, RemainingOwners(layout, number, responding, living), [])
+                        ? new PartitionLayout(version, RemainingOwners(layout, number, responding, living), Next: [])
                         : layout
             );
             return known with { Partitions = [.. partitions] };
@@ -60,7 +65,7 @@ internal sealed partial class Placement
     private static bool HasLostMajority(PartitionLayout layout, HashSet<Disk> responding) =>
         layout.Owners.Count(responding.Contains) <= layout.Owners.Length / 2;
 
-    /// <summary>One loss for each node that has a silent disk in a partition without a majority.</summary>
+    /// <summary>One loss for each node that has an unresponsive disk in a partition without a majority.</summary>
     private List<AcceptedLoss> ListLosses(Table table, TableLayout known, HashSet<Disk> responding, long version)
     {
         var nodes = known

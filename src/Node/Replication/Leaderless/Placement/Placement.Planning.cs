@@ -22,11 +22,13 @@ internal sealed partial class Placement
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
     /// <summary>
-    /// Places a new table on the members that respond. If those are too few, it uses silent ones too.
+    /// Places a new table, with <paramref name="n"/> owners for each partition, on the members that respond and have
+    /// free space. If those are too few, it uses the others too.
     /// </summary>
     /// <returns>Null when some partition would have no majority of known disks.</returns>
     public TableLayout? FirstLayout(int n, int partitions, string table)
     {
+        // The stored settings, brought up to date with the disks, zones and weights that the members have reported.
         var members = disks.Candidates(disks.Update(Settings));
         // Every partition starts without owners.
         var plan = new Planner(members, n, table).Plan(Enumerable.Repeat(ImmutableArray<Disk>.Empty, partitions));
@@ -35,7 +37,8 @@ internal sealed partial class Placement
             plan = new Planner(members.Select(member => member with { AcceptsPartitions = true }), n, table).Plan(plan);
         }
 
-        // A member that has never responded has the disk id 0.
+        // Each partition needs a majority of owners whose disks are known. A member that has never responded has the
+        // disk id 0.
         return Array.TrueForAll(plan, owners => owners.Count(disk => disk.Id != 0) > n / 2)
             ? TableLayout.First(services.Options.Epoch, plan)
             : null;
@@ -58,7 +61,8 @@ internal sealed partial class Placement
     }
 
     /// <summary>
-    /// Gives a member a zone or a weight. Setting a weight also cancels the member's pending removal.
+    /// Gives a member a zone or a weight; null keeps the current one. Setting a weight also cancels the member's
+    /// pending removal.
     /// </summary>
     /// <inheritdoc cref="PlacementRows.ChangeSettingsAsync"/>
     public Task<Proposal?> SetAsync(string node, string? zone, int? weight, CancellationToken stop) =>
@@ -77,7 +81,8 @@ internal sealed partial class Placement
         );
 
     /// <summary>
-    /// Pauses or resumes the start of new moves. Resuming also ends the wait after a recovery, and retries full disks.
+    /// Pauses or resumes the start of new moves. After a recovery, moves wait until an operator resumes them in the new
+    /// epoch, which <c>ResumedIn</c> records. Resuming also retries the disks that were full.
     /// </summary>
     /// <inheritdoc cref="PlacementRows.ChangeSettingsAsync"/>
     public Task<Proposal?> PauseAsync(bool isPaused, CancellationToken stop)

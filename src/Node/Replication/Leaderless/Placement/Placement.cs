@@ -10,6 +10,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <remarks>
 /// This file reports and locates partitions. Placement.Planning.cs places a new table and sets zones and weights,
 /// Placement.Loss.cs accepts the loss of disks, and Placement.Backup.cs loads the rows of a backup.
+/// A table's id is <c>table.Created</c>, the revision that created it. A dropped table has no layout.
 /// </remarks>
 internal sealed partial class Placement(
     LeaderlessServices services,
@@ -18,6 +19,7 @@ internal sealed partial class Placement(
     Quorums quorums
 )
 {
+    // The delay before a retry, and the margin beyond a poll's own timeout.
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(50);
 
     /// <summary>
@@ -54,7 +56,8 @@ internal sealed partial class Placement(
             return report;
         }
 
-        // The leader's last responses are recent enough. Don't wait again for a member that is known to be silent.
+        // Poll the members. An obstacle is one that is silent or has a low disk. If one is known already, the last
+        // responses are used, so that the report does not wait for a silent member again.
         var refreshing = disks.RefreshAsync();
         if (disks.Obstacles() is [])
         {
@@ -80,6 +83,8 @@ internal sealed partial class Placement(
         var all = services
             .Tables.Placed.SelectMany(table => services.Layouts.Of(table.Created)?.Partitions ?? [])
             .ToList();
+
+        // A new table's layout may name disks that the settings lack so far. They must not count as lost.
         var settings = Settings.WithDisksOf(all);
         var members = all.Count == 0 ? [] : services.Gossip.Members.Select(settings.CandidateOf).ToList();
         return (
@@ -118,7 +123,9 @@ internal sealed partial class Placement(
             return null;
         }
 
-        var standIns = new StandIns(services).Of(partition, layout.ToReplicaSet(default)).Take(layout.Owners.Length);
+        // One stand-in for each owner. Only the owners' names matter for that, so no local disk is passed.
+        var replicaSet = layout.ToReplicaSet(localDisk: default);
+        var standIns = new StandIns(services).Of(partition, replicaSet).Take(layout.Owners.Length);
         return (StorageKeys.NumberOf(partition), layout, [.. standIns]);
     }
 
@@ -130,6 +137,7 @@ internal sealed partial class Placement(
     public async ValueTask<string?> FindWriterAsync(Table table, byte[] key, CancellationToken cancellation)
     {
         var partition = Partitions.Of(table, key);
+        // LocalIndex is negative if this node is no owner.
         if (services.ReplicasOf(partition) is not { LocalIndex: < 0, Nodes.IsEmpty: false } owners)
         {
             return null;
@@ -141,7 +149,7 @@ internal sealed partial class Placement(
             quorum,
             services.Peers,
             ReplicaRequest.ForTable(ReplicaRequestKind.Read, partition),
-            default
+            localRecord: default
         );
         round.Start(localCounts: false);
         using (round.CompleteOnCancellation(cancellation))
@@ -167,7 +175,9 @@ internal sealed partial class Placement(
         var rows = services.Layouts.Rows;
         while (rows.IsLeader && rows.ReadLayouts().Find(row => row.Table == table.Created) is { } row)
         {
+            // Bring the cached layout up to date with its row in the log, so that the change starts from that.
             services.Layouts.Learn(table.Created, row.Value);
+
             // The write is conditional on the table's definition, so take the newest.
             table = services.Tables.Placed.FirstOrDefault(one => one.Created == table.Created) ?? table;
             var known = services.Layouts.Of(table.Created)!;

@@ -29,7 +29,9 @@ internal sealed class PlacementLog(IConsensus consensus) : IPlacementLog
     public ValueTask<Proposal> ProposeAsync(ReadOnlyMemory<byte> transaction, CancellationToken cancellation) =>
         consensus.ProposeAsync(transaction, Durability.Quorum, cancellation);
 
-    /// <inheritdoc cref="LeaderlessOptions.CatchUp"/>
+    /// <summary>
+    /// Waits until this node has applied all that is committed; false if no leader could be confirmed.
+    /// </summary>
     public async Task<bool> CatchUpAsync(CancellationToken cancellation) =>
         await ReadBarrier.WaitAsync(consensus, cancellation).ConfigureAwait(false) is not null;
 }

@@ -40,7 +40,8 @@ internal sealed record PlacementReport(
     public bool IsSettled => Moving + Waiting == 0;
 
     /// <summary>
-    /// How many partitions have no majority among the reachable members. A moving one needs a majority of both sets.
+    /// How many partitions have no majority among the reachable members. A moving one needs a majority of its current
+    /// owners, and one of its next owners.
     /// </summary>
     public int CountUnavailable(IReadOnlySet<string> reachable)
     {
@@ -65,6 +66,7 @@ internal sealed record PlacementReport(
             .ToList();
         var planner = new Planner(members, n, table.Name);
         var all = layout.Partitions;
+        // The plan has the owners that each partition should have, starting from those after the running moves.
         var plan = planner.Plan(all.Select(one => one.IsMoving ? one.Next : one.Owners));
         var waiting = all.Where((one, at) => WaitsForMove(one, plan[at])).Count();
         var shares = members
@@ -74,6 +76,7 @@ internal sealed record PlacementReport(
                 all.Count(one => one.Owners.Contains(member.Disk)),
                 all.Count(one => one.Fetchers.Contains(member.Disk))
             ));
+        // After a recovery, moves wait until an operator resumes them.
         var awaitsResume = settings.AwaitsResume(layout, epoch);
         List<string> warnings =
         [

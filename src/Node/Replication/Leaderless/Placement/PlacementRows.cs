@@ -7,9 +7,11 @@ namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
 /// Reads and writes the system table <c>$placement</c>, which has each placed table's layout (the owners of its
-/// partitions) under its name, and the settings. Each write is conditional on the revision that was read, so a lagging
-/// or deposed leader changes nothing.
+/// partitions) under its name, and the settings that apply to all placed tables. Each write is conditional on the
+/// revision that was read, so a lagging or deposed leader changes nothing.
 /// </summary>
+/// <param name="store">This node's rows.</param>
+/// <param name="log">Proposes the writes; null on a node that never leads.</param>
 internal sealed class PlacementRows(IStateMachine store, IPlacementLog? log)
 {
     private const string Binary = "application/octet-stream";
@@ -57,16 +59,10 @@ internal sealed class PlacementRows(IStateMachine store, IPlacementLog? log)
         {
             if (!row.Key.Span.SequenceEqual(_settingsKey))
             {
-                // A row that is older than the table of its name belonged to a dropped table.
+                // The id 0 marks the layout of a dropped table: no table has its name, or only a newer one.
                 var created = rows.Get(SystemTables.Tables, row.Key.Span, now)?.Created ?? 0;
-                found.Add(
-                    new LayoutRow(
-                        row.Key.ToArray(),
-                        row.Revision,
-                        created <= row.Revision ? created : 0,
-                        row.Value.ToArray()
-                    )
-                );
+                var tableId = created <= row.Revision ? created : 0;
+                found.Add(new LayoutRow(row.Key.ToArray(), row.Revision, tableId, row.Value.ToArray()));
             }
         }
 
@@ -137,10 +133,10 @@ internal sealed class PlacementRows(IStateMachine store, IPlacementLog? log)
     {
         var when = revision == 0 ? Precondition.Absent : Precondition.RevisionIn(revision);
         var transaction = new Transaction(
-            [.. required],
-            [Condition.From(SystemTables.Placement, key, when)!],
-            [change],
-            []
+            Requires: [.. required],
+            If: [Condition.From(SystemTables.Placement, key, when)!],
+            Then: [change],
+            Else: []
         );
         return log is null
             ? new Proposal.NotLeader()

@@ -72,12 +72,15 @@ internal sealed record PlacementSettings(
             .Aggregate(this, (settings, disk) => settings.With(disk.Node, Of(disk.Node) with { Disk = disk.Id }));
 
     /// <summary>
-    /// Whether a layout is from before a recovery, so that its moves wait until an operator resumes them, once the
-    /// other disks have joined.
+    /// Whether a layout's moves wait for an operator: it is from before a recovery or restore, and no operator has
+    /// resumed the moves in the current epoch. The wait gives the other disks time to join.
     /// </summary>
     public bool AwaitsResume(TableLayout layout, int epoch) => layout.Epoch < epoch && ResumedIn < epoch;
 
-    /// <summary>A member as the planner sees it. One without a zone is alone in a zone of its name.</summary>
+    /// <summary>
+    /// A member's disk, zone and weight, for the planner that assigns partitions. A member without a zone forms a zone
+    /// of its own.
+    /// </summary>
     public Candidate CandidateOf(string node) =>
         new(new Disk(node, Of(node).Disk), Of(node).Zone ?? node, Of(node).Weight ?? MemberPlacement.DefaultWeight);
 
@@ -130,7 +133,7 @@ internal sealed record PlacementSettings(
         new(
             ulong.Parse(json.GetProperty("disk").GetString()!, NumberStyles.HexNumber, CultureInfo.InvariantCulture),
             json.GetProperty("zone").GetString(),
-            json.GetProperty("weight").GetInt32() is >= 0 and var weight ? weight : null,
+            Weight: json.GetProperty("weight").GetInt32() is >= 0 and var weight ? weight : null,
             json.GetProperty("leaving").GetBoolean()
         )
         {

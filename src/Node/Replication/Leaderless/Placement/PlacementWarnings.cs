@@ -30,6 +30,7 @@ internal static class PlacementWarnings
                 + "and then run 'raftctl placement resume'";
         }
 
+        // With fewer than MinOverlap owners left, a write that a majority acknowledged may be on none of them.
         var lost = layout.Partitions.Count(one =>
             PartitionMover.ExistingDisks(one.Owners, members).Count < one.MinOverlap
         );
@@ -46,13 +47,14 @@ internal static class PlacementWarnings
     /// </summary>
     public static IEnumerable<string> OfMembers(int n, Planner planner, List<Candidate> members, int waiting)
     {
+        // The planner gives a row fewer than n replicas if fewer members have a weight.
         if (planner.Replicas < n)
         {
             yield return $"n is {n}, and only {planner.Replicas} members have a weight, "
                 + "so a row has that many replicas";
         }
 
-        // The disk id 0 means that the member has never responded.
+        // The disk id 0 means that the member has never responded. If there is no such member, the name is null.
         var silentNode = members.Find(member => member is { Disk.Id: 0, Weight: > 0 }).Disk.Node;
         if (waiting > 0 && silentNode is not null)
         {

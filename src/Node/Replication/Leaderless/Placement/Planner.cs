@@ -45,7 +45,7 @@ internal sealed class Planner
     /// <param name="table">The table's name. Tables prefer different members, so that small ones spread too.</param>
     public Planner(IEnumerable<Candidate> members, int n, string table)
     {
-        _seed = unchecked((long)Rank(0, table));
+        _seed = unchecked((long)Rank(partition: 0, table));
         _members = [.. members.Where(one => one.Weight > 0).OrderBy(one => one.Disk.Node, StringComparer.Ordinal)];
         _partitionsOfMember = Array.ConvertAll(_members, _ => new SortedSet<int>());
         Replicas = Math.Min(n, _members.Length);
@@ -188,7 +188,7 @@ internal sealed class Planner
 
         var isTieWithEmptyReceiver =
             _partitionsOfMember[receiver].Count == 0 && LoadWithOneMore(receiver) <= Load(giver);
-        return IsSparse && isTieWithEmptyReceiver && RankOf(receiver, 0) < RankOf(giver, 0);
+        return IsSparse && isTieWithEmptyReceiver && RankOf(receiver, partition: 0) < RankOf(giver, partition: 0);
     }
 
     /// <summary>
@@ -222,6 +222,7 @@ internal sealed class Planner
             .Where(other => other != without)
             .Select(other => _members[other].Zone);
         var inZone = 1 + zones.Count(zone => zone == _members[member].Zone);
+        // Below the maximum the member always fits, and above it never. A maximum of 1 is open to every zone.
         if (inZone != MaxInZone || MaxInZone == 1)
         {
             return inZone <= MaxInZone;

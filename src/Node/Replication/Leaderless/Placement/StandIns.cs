@@ -41,11 +41,16 @@ internal sealed class StandIns(LeaderlessServices services)
         CancellationToken cancellation
     )
     {
+        // Query as many other stand-ins as the row has owners. The local replica is read below.
         var pending = Of(StorageKeys.PartitionOf(storageKey), replicaSet)
             .Where(node => node != services.Options.Node && !IsDown(node))
             .Take(replicaSet.Replicas)
             .Select(node =>
-                services.Peers.RequestAsync(node, ReplicaRequest.Read(storageKey, default), PeerChannel.CopyReads)
+                services.Peers.RequestAsync(
+                    node,
+                    ReplicaRequest.Read(storageKey, known: default),
+                    PeerChannel.CopyReads
+                )
             )
             .ToList();
         Task all = Task.WhenAll(pending);
@@ -87,7 +92,8 @@ internal sealed class StandIns(LeaderlessServices services)
         var others = Of(StorageKeys.PartitionOf(write.StorageKey), replicaSet)
             .Where(node => !IsDown(node))
             .Take(2 * replicaSet.Replicas);
-        // If this node is an owner, its disk already counts as one, and can't stand in too.
+        // This node is the last candidate, unless it is an owner (LocalIndex is not negative): then its disk already
+        // counts as one, and can't stand in too.
         var candidates = new Queue<string>(replicaSet.LocalIndex < 0 ? others.Union([services.Options.Node]) : others);
         var pending = new List<Task<bool>>();
         var acknowledged = 0;
@@ -116,6 +122,7 @@ internal sealed class StandIns(LeaderlessServices services)
         }
     }
 
+    /// <summary>Whether the connection for writes or the one for reads to another node has failed recently.</summary>
     private bool IsDown(string node) =>
         node != services.Options.Node
         && (
@@ -132,6 +139,8 @@ internal sealed class StandIns(LeaderlessServices services)
                 is { IsAccepted: true };
         }
 
+        // Merge the record into the local replica, as for another node's request. The merge may reject it, and sets its
+        // response before the callback runs.
         var merge = services.PrepareMerge(write);
         var stored = new TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously);
         services

@@ -16,15 +16,17 @@ internal sealed record TableLayout(long Version, ImmutableArray<PartitionLayout>
     private const byte Format = 1;
     private const int CountBits = 40;
 
-    /// <summary>Whether a restore has left the table's rows out, and they are not loaded yet.</summary>
+    /// <summary>
+    /// Whether the cluster was restored without this table's rows, and they are not loaded from the backup yet.
+    /// </summary>
     public bool IsLoading => AwaitedBackup != 0;
 
     /// <summary>When the backup with those rows was made, in ticks (UTC); 0 when none is awaited.</summary>
     public long AwaitedBackup { get; init; }
 
     /// <summary>
-    /// The greatest number of owners that a partition has or is about to have. A <c>with</c> expression does not update
-    /// it.
+    /// The greatest number of owners that a partition has, or will have after its move (<c>Next</c>). It is computed
+    /// once, so a <c>with</c> expression does not update it.
     /// </summary>
     public int MaxReplicas { get; } = Partitions.Max(layout => Math.Max(layout.Owners.Length, layout.Next.Length));
 
@@ -33,9 +35,12 @@ internal sealed record TableLayout(long Version, ImmutableArray<PartitionLayout>
 
     /// <summary>Builds the first layout of an epoch from the owners of each partition.</summary>
     public static TableLayout First(int epoch, IEnumerable<ImmutableArray<Disk>> owners) =>
-        new(FirstVersionOf(epoch), [.. owners.Select(disks => new PartitionLayout(FirstVersionOf(epoch), disks, []))]);
+        new(
+            FirstVersionOf(epoch),
+            [.. owners.Select(disks => new PartitionLayout(FirstVersionOf(epoch), disks, Next: []))]
+        );
 
-    /// <summary>Reads only the version from an encoded layout.</summary>
+    /// <summary>Reads only the version from an encoded layout, where it follows the format byte.</summary>
     public static long VersionOf(ReadOnlySpan<byte> encoded) => BitConverter.ToInt64(encoded[1..]);
 
     /// <summary>
@@ -111,10 +116,11 @@ internal sealed record TableLayout(long Version, ImmutableArray<PartitionLayout>
         var disks = ReadArray(reader.Read7BitEncodedInt(), () => new Disk(reader.ReadString(), reader.ReadUInt64()));
         var partitions = ReadArray(
             reader.Read7BitEncodedInt(),
-            () => new PartitionLayout(version - reader.Read7BitEncodedInt64(), ReadDisks(), ReadDisks())
+            () => new PartitionLayout(version - reader.Read7BitEncodedInt64(), Owners: ReadDisks(), Next: ReadDisks())
         );
         return new TableLayout(version, partitions) { AwaitedBackup = awaited };
 
+        // Unlike the indexer, ElementAt throws an ArgumentException for a bad index, which is reported as damage.
         ImmutableArray<Disk> ReadDisks() =>
             ReadArray(reader.ReadByte(), () => disks.AsEnumerable().ElementAt(reader.Read7BitEncodedInt()));
 

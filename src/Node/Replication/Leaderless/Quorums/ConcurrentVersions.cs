@@ -6,14 +6,15 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <summary>
 /// Builds a row's new record in a table that keeps concurrent versions: it decides which of the existing versions stay
 /// next to a new one. Besides those that the writer has read, it drops those that have expired or have the same value.
-/// Clients never see these, so they would pile up with each heartbeat write.
+/// Clients never see these, and so never replace them. They would pile up when a client rewrites a row periodically.
 /// </summary>
 internal static class ConcurrentVersions
 {
     /// <summary>Adds the version of a write to a row, or rejects the write if the row would exceed a limit.</summary>
     public static StampedWrite Add(in VersionedWrite write, RowVersions row, RowVersion version)
     {
-        // A delete without a context replaces every version that its read phase found.
+        // A write replaces the versions that its context covers. Without a context, a put replaces none, and a delete
+        // every version that its read phase found.
         var replaced = write.ReplacedVersions ?? (version.IsDelete ? row.Seen : VersionVector.Empty);
         var now = write.Clock.Now;
         var remaining = new List<RowVersion>();
@@ -57,6 +58,7 @@ internal static class ConcurrentVersions
     /// </summary>
     private static bool IsCertainlyExpired(in VersionedWrite write, RowVersion version, ulong localOrigin)
     {
+        // If this node wrote the version, the same clock has set its expiry, so it does not matter whether it is fast.
         var stampedHereAt = version.Stamp.Origin == localOrigin ? version.Stamp.Time : ReplicaClock.NotStampedHere;
         return write.Clock.IsCertainlyExpired(ExpiryOf(version), stampedHereAt, write.HasMajority);
     }
@@ -81,8 +83,13 @@ internal static class ConcurrentVersions
         }
 
         var others = RowView.Live(RowVersions.Of(row.Seen, remaining), now).Count;
-        return ReplicaRecord.EncodeWithinLimits(written, row, version.IsDelete) is { } record
-            ? new StampedWrite(null, version, record, others == 0 ? written.Seen : null) { OtherVersions = others }
-            : new StampedWrite(new RowOutcome.TooLarge());
+        if (ReplicaRecord.EncodeWithinLimits(written, row, version.IsDelete) is not { } record)
+        {
+            return new StampedWrite(new RowOutcome.TooLarge());
+        }
+
+        // The client gets a context only if no other version is live, or its next write would replace one unseen.
+        var context = others == 0 ? written.Seen : null;
+        return new StampedWrite(Rejection: null, version, record, context) { OtherVersions = others };
     }
 }

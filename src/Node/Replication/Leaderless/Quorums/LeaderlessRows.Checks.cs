@@ -17,7 +17,8 @@ internal sealed partial class LeaderlessRows
 
     /// <summary>
     /// Checks a write against what its read phase found. <paramref name="liveVersions"/> is the number of the row's
-    /// versions that are neither deleted nor expired.
+    /// versions that are neither deleted nor expired. A sloppy write that does not depend on the stored row may skip
+    /// the read quorum, because stand-ins can take it.
     /// </summary>
     private RowOutcome? CheckAfterRead(
         Table table,
@@ -89,7 +90,8 @@ internal sealed partial class LeaderlessRows
                 : null;
         }
 
-        // A context from the far future would replace writes that have not happened yet.
+        // A context from the far future would replace writes that have not happened yet. Latest is the time of the
+        // newest write in a version vector. A time that the row itself has is accepted.
         var latest = Tombstones.Latest(seen);
         if (latest > Tombstones.Latest(row.Seen) && services.Clock.IsFarAhead(latest))
         {
@@ -115,6 +117,7 @@ internal sealed partial class LeaderlessRows
     /// </summary>
     private bool MayUndo(RequestedWrite requested, RowVersions row, ReadOnlySpan<byte> record)
     {
+        // A first attempt is safe, and so is a retry if no other write can have changed the row since that attempt.
         if (requested.Retry?.MayBeOvertaken(row, record, services.Clock, services.Gossip.State.TimestampFloor) != true)
         {
             return false;

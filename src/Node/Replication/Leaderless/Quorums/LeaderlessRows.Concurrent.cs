@@ -27,32 +27,38 @@ internal sealed partial class LeaderlessRows
         RowOptions options
     )
     {
-        // The result is this error, unless StampAndStore replaces it.
-        var stamped = new StampedWrite(TooFew(0, options.QuorumOf(records.Quorum.ReplicaSet, isWrite: true)));
+        // The result is the error "too few replicas", unless StampAndStore replaces it.
+        var stamped = new StampedWrite(
+            TooFew(responded: 0, options.QuorumOf(records.Quorum.ReplicaSet, isWrite: true))
+        );
 
-        // A write with a context to a row with merged columns may have read all replicas after its quorum. Then readRow
-        // has more than the quorum's records, so it is encoded again.
+        // If the client sent a context (ClientRead) for a row with merged columns, the read phase may have continued
+        // beyond its quorum, to all replicas. Then readRow has more than the quorum's records, so it is encoded again.
         var mayHaveReadAllReplicas = write.ClientRead is not null && readRow.Merged is not null;
         var readRecord = mayHaveReadAllReplicas ? ReplicaRecord.Encode(readRow) : records.MergedRecord;
         await replica.WriteAsync([new ReplicaWrite(storageKey, StampAndStore)]).ConfigureAwait(false);
         return stamped;
 
-        // Runs on the replica's writer thread, maybe much later. Returns the record to store.
+        // Runs on the replica's writer thread, maybe much later. Returns the record to store; returning the stored one
+        // writes nothing.
         ReadOnlyMemory<byte> StampAndStore(ReadOnlyMemory<byte> stored)
         {
+            // The client has retried this write meanwhile, so this attempt must not take effect.
             if (RejectSuperseded(records, options) is { } superseded)
             {
                 stamped = new StampedWrite(superseded);
                 return stored;
             }
 
-            // Tombstones were removed since the read phase, so what it found could bring a deleted row back.
+            // Tombstones were removed since the read phase, so what it found could bring a deleted row back. The write
+            // fails with the error above.
             if (services.Gossip.IsOutdated(records.Generation))
             {
                 return stored;
             }
 
-            // Another write may have changed the local record since the read phase.
+            // Another write may have changed the local record since the read phase. Then the new version is added to
+            // the merge of both.
             var row = stored.Span.SequenceEqual(records.MergedRecord.Span)
                 ? readRow
                 : ReplicaRecord.TryRead(ReplicaRecord.Merge(stored, readRecord)) ?? RowVersions.None;

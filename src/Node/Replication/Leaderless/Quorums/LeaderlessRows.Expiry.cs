@@ -16,6 +16,7 @@ internal sealed partial class LeaderlessRows
     /// <param name="options">The quorum options.</param>
     /// <param name="retry">What the client reports about earlier attempts; null if it reports nothing.</param>
     /// <param name="cancellation">Cancels the wait.</param>
+    /// <returns>The outcome, which <c>Counted</c> has added to the metrics.</returns>
     public async ValueTask<RowOutcome> MoveExpiryAsync(
         Table table,
         byte[] key,
@@ -51,9 +52,11 @@ internal sealed partial class LeaderlessRows
             .ConfigureAwait(false);
         if (records is null)
         {
+            // The wait for memory for the row's records has timed out.
             return Counted(new RowOutcome.Busy());
         }
 
+        // The row is null if its record can't be decoded.
         var row = services.Metrics.DecodeOrCountUnreadable(records.MergedRecord);
         var now = services.Clock.Now;
         var rejection = services.RejectIfDropped(table) ?? RejectSuperseded(records, options);
@@ -66,6 +69,7 @@ internal sealed partial class LeaderlessRows
         if (row is null || RowView.Live(row, now).Count == 0)
         {
             // There is no row to change. Finish like a read, so that no later read can find an older version.
+            // The repair returns an error if too few replicas have stored the record, and otherwise null.
             var missing = row is null ? (RowOutcome)new RowOutcome.Unreadable() : new RowOutcome.Absent();
             return Counted(
                 await ReadRepairAsync(replica, storageKey, records, cancellation).ConfigureAwait(false) ?? missing
@@ -90,6 +94,8 @@ internal sealed partial class LeaderlessRows
         var record = ExpiryMove.BuildRecord(table.Definition.Conflicts, row, ttlMs, services.Clock, now);
         var written = await WriteQuorumAsync(table, storageKey, record, records, options, cancellation)
             .ConfigureAwait(false);
+
+        // The response shows the newest live version. Unconfirmed is the error if too few replicas have stored it.
         var changed = RowView.Live(ReplicaRecord.Read(record), now)[0];
         return Counted(
             written.Unconfirmed

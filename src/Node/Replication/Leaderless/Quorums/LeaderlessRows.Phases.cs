@@ -35,8 +35,8 @@ internal sealed partial class LeaderlessRows
     }
 
     /// <summary>
-    /// Reads the row from all reachable replicas, and merges that with <paramref name="records"/>; null if the result
-    /// is unreadable.
+    /// Reads the row from all reachable replicas, for a client that has seen writes which the quorum lacks. It returns
+    /// the merge of that with <paramref name="records"/>; null if the merge can't be decoded.
     /// </summary>
     private async ValueTask<RowVersions?> ReadAllReplicasAsync(
         LocalReplica replica,
@@ -69,6 +69,8 @@ internal sealed partial class LeaderlessRows
         CancellationToken cancellation
     )
     {
+        // The write names the generation of its read phase, so that replicas can reject a record which is older than
+        // the tombstones that they have removed since.
         var replica = services.Local.Open();
         var request = ReplicaRequest.Write(storageKey, record, records.Generation);
         var result = await quorums
@@ -78,20 +80,24 @@ internal sealed partial class LeaderlessRows
         if (MayBeOnlyOnDepartingVoter(result))
         {
             var acknowledged = await WriteToSecondReplicaAsync(replica, request, cancellation).ConfigureAwait(false);
-            result = new QuorumWriteResult(quorum, acknowledged, acknowledged >= quorum.Needed);
+            result = new QuorumWriteResult(quorum, acknowledged, IsReached: acknowledged >= quorum.Needed);
         }
 
         if (result.Acknowledged < quorum.ReplicaSet.Majority && services.Tables.IsDropped(table.Created))
         {
             // The table is dropped, and no majority has the write. The drop may have come first, and the replicas that
             // accepted the write may not have known of it yet. So report the write as unconfirmed.
-            result = new QuorumWriteResult(quorum, 0, IsReached: false);
+            result = new QuorumWriteResult(quorum, Acknowledged: 0, IsReached: false);
         }
 
         return Summarize(records, result);
     }
 
-    /// <summary>Whether only one disk has a write, maybe that of this voter, which is losing its vote.</summary>
+    /// <summary>
+    /// Whether only one disk has a write, and that may be the disk of this node, whose vote the leader is about to
+    /// remove. This concerns only tables that all voters store. <c>LocalIndex</c> is negative if this node is not among
+    /// the table's replicas.
+    /// </summary>
     private bool MayBeOnlyOnDepartingVoter(in QuorumWriteResult result) =>
         result.Acknowledged == 1
         && result.Quorum.ReplicaSet is { LocalIndex: >= 0, IsPlaced: false }
@@ -116,6 +122,7 @@ internal sealed partial class LeaderlessRows
             transition.Reset();
         }
 
+        // One replica has stored the first write, even if none has acknowledged this one.
         return Math.Max(acknowledged, 1);
     }
 
@@ -127,8 +134,9 @@ internal sealed partial class LeaderlessRows
         {
             StandIns = written.StandIns,
         };
+        // A write may be acknowledged if it has its quorum, or if it is sloppy and at least one disk has it.
         return new WritePhaseResult(
-            written.MayAcknowledge
+            Unconfirmed: written.MayAcknowledge
                 ? null
                 : new RowOutcome.Unconfirmed(written.Acknowledged, written.Quorum.Needed, total),
             replicas,
@@ -169,12 +177,12 @@ internal sealed partial class LeaderlessRows
         var options = new RowOptions(Sloppy: records.Quorum.IsSloppy);
         // A cancelled token ends only the wait, so the repair then continues in the background.
         var endOfWait = mustWait ? cancellation : new CancellationToken(canceled: true);
-        var result = await quorums.WriteAsync(replica, write, options, records, endOfWait).ConfigureAwait(false);
+        var result = await quorums.WriteAsync(replica, write, options, read: records, endOfWait).ConfigureAwait(false);
         if (mustWait && !result.MayAcknowledge && !cancellation.IsCancellationRequested)
         {
             // A replica with a low disk rejects repairs, unless it is told that a read waits for them.
             result = await quorums
-                .WriteAsync(replica, write.AwaitedByRead(), options, records, cancellation)
+                .WriteAsync(replica, write.AwaitedByRead(), options, read: records, cancellation)
                 .ConfigureAwait(false);
         }
 

@@ -11,6 +11,7 @@ internal sealed partial class LeaderlessRows
     /// Writes a row: checks the request, reads the row from a quorum, builds the new version from what it found, and
     /// writes that to a quorum.
     /// </summary>
+    /// <remarks>Every outcome passes through <c>Counted</c>, which records it in the metrics.</remarks>
     public async ValueTask<RowOutcome> WriteAsync(
         Table table,
         byte[] key,
@@ -48,12 +49,16 @@ internal sealed partial class LeaderlessRows
             .ConfigureAwait(false);
         if (records is null)
         {
+            // No memory for the records became free in time.
             return Counted(new RowOutcome.Busy());
         }
 
+        // A damaged record decodes to null, and is treated as an empty row, so that a put or a delete can replace it.
         var decoded = services.Metrics.DecodeOrCountUnreadable(records.MergedRecord);
         var isReadable = decoded is not null;
         var row = decoded ?? RowVersions.None;
+
+        // MayContinue means that the read has its quorum, or enough responses for a sloppy request.
         if (IsBehindContext(row, write.ClientRead) && records.MayContinue)
         {
             // The client has seen writes that this quorum lacks. Another replica may have them.
@@ -71,7 +76,8 @@ internal sealed partial class LeaderlessRows
 
         if (!isReadable && requested.Steps is not null)
         {
-            // Steps need the stored row. Starting from defaults instead would silently reset its sums.
+            // Steps need the stored row. Starting from defaults instead would silently reset its sums. So this ends
+            // like a read, whose repair returns an error if it reaches too few replicas.
             var tooFew = await ReadRepairAsync(replica, storageKey, records, cancellation).ConfigureAwait(false);
             return Counted(tooFew ?? new RowOutcome.Unreadable());
         }
@@ -101,6 +107,8 @@ internal sealed partial class LeaderlessRows
         var written = await WriteQuorumAsync(table, storageKey, stamped.Record, records, options, cancellation)
             .ConfigureAwait(false);
         _retries.WarnIfSuperseded(table.Name, options.Attempt);
+
+        // Too few replicas have acknowledged the write, so its outcome is unknown.
         if (written.Unconfirmed is not null)
         {
             return Counted(written.Unconfirmed);
@@ -123,6 +131,7 @@ internal sealed partial class LeaderlessRows
             return write;
         }
 
+        // The context of a merged row has a format of its own, which contains the version vector (Seen).
         var read = table.Conflicts == ConflictRule.Merge ? ReadContext.Read(context, storageKey) : null;
         return write with
         {
@@ -150,6 +159,7 @@ internal sealed partial class LeaderlessRows
         write with
         {
             HasMajority = Math.Min(records.Responded, records.Quorum.Needed) >= records.Quorum.ReplicaSet.Majority,
+            // A negative index means that this node is not among the row's replicas.
             IsStandIn = records.Quorum.ReplicaSet is { IsPlaced: true, LocalIndex: < 0 },
         };
 
@@ -187,6 +197,7 @@ internal sealed partial class LeaderlessRows
         in WritePhaseResult written
     )
     {
+        // The client gets a context for its next write only if the row has no other live version.
         var context = stamped.SoleVersionContext is { } seen ? ContextToken.Write(seen, storageKey) : null;
         var version = stamped.Version!;
         if (requested.IsDelete)

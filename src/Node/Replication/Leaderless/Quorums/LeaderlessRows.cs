@@ -51,9 +51,11 @@ internal sealed partial class LeaderlessRows(LeaderlessServices services, Quorum
             .ConfigureAwait(false);
         if (records is null)
         {
+            // The wait for memory to hold the records has timed out.
             return Counted(new RowOutcome.Busy());
         }
 
+        // Each of the first three steps returns an error, or null to continue.
         return Counted(
             services.RejectIfDropped(table)
                 ?? TooFewToRead(records)
@@ -71,7 +73,8 @@ internal sealed partial class LeaderlessRows(LeaderlessServices services, Quorum
     /// </summary>
     private RowOptions WidenIfLosingVote(Table table, RowOptions options, ReplicaNodes members)
     {
-        var readsOnlyLocally = options.R == 1 && !Partitions.IsPlaced(table) && members.LocalIndex >= 0;
+        var hasLocalReplica = members.LocalIndex >= 0;
+        var readsOnlyLocally = options.R == 1 && !Partitions.IsPlaced(table) && hasLocalReplica;
         return readsOnlyLocally && transition.IsPending(members) ? new RowOptions(R: 2, Sloppy: true) : options;
     }
 
@@ -86,7 +89,11 @@ internal sealed partial class LeaderlessRows(LeaderlessServices services, Quorum
         }
 
         var now = services.Clock.Now;
+
+        // The versions that are neither deleted nor expired, the newest first.
         var live = RowView.Live(row, now);
+
+        // In these tables a revision is a write's time. A missing row reports that of its delete or expired write.
         var latest = Tombstones.Latest(row.Seen);
         if (table.Definition.Conflicts == ConflictRule.Merge)
         {
@@ -103,6 +110,7 @@ internal sealed partial class LeaderlessRows(LeaderlessServices services, Quorum
             return new RowOutcome.Absent { Revision = latest };
         }
 
+        // A context is needed only where a write must say which concurrent versions it replaces.
         var token = table.Definition.Conflicts.KeepsConcurrentVersions()
             ? ContextToken.Write(row.Seen, storageKey)
             : "";

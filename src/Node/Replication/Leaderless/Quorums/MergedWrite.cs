@@ -45,17 +45,23 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
     /// </summary>
     private bool IsPossiblyRetriedPut => write.Request is { Retry.Kind: RetryKind.Maybe, Value: not null };
 
-    /// <summary>Whether the write has no context, and a majority has responded in its read phase.</summary>
+    /// <summary>
+    /// Whether the write has no context (<c>ClientRead</c>, what its client has read), and a majority has responded in
+    /// its read phase. Such a put replaces the row: two clients that both put 9 leave 9.
+    /// </summary>
     private bool IsPlainOverwrite => write.HasMajority && write.ClientRead is null;
 
-    /// <summary>Removes the writes that the context names (all, without one). Others keep the row alive.</summary>
+    /// <summary>
+    /// Removes the writes that the context names, or all of them if there is no context. A write that the client has
+    /// not seen survives, and keeps the row alive.
+    /// </summary>
     private StampedWrite Delete(MergedRow row)
     {
         // The older format has one head for the complete row, which a delete replaces. If a concurrent update survives
         // the delete, it is shown with this head: unknown creation time, one write, no expiry.
         var headOfSurvivor = new ReplicaValue(Created: 0, Writes: 1, TtlMs: 0, Value: default).Encode();
         var remaining = row.Remove(stamp, write.ClientRead?.Seen, headOfSurvivor, write.Request.MayUseBranches);
-        return Encode(remaining, new RowVersion(stamp, IsDelete: true, default)) with
+        return Encode(remaining, new RowVersion(stamp, IsDelete: true, Content: default)) with
         {
             OtherVersions = remaining.Exists ? 1 : 0,
         };
@@ -72,6 +78,7 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
         }
         else if (!row.Exists)
         {
+            // These are steps on a missing row. Check has rejected those that have no defaults to start from.
             edit.CreateFromDefaults(requested.Defaults!.Value);
         }
 
@@ -123,6 +130,7 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
     /// </summary>
     private long MaxItemsOf(MergedRow row) => Math.Max(write.MaxItems, row.Exists ? row.ItemCount : 0);
 
+    /// <summary>The length of a version's JSON value in bytes, without its head.</summary>
     private static int LengthOf(RowVersion version) => ReplicaValue.Read(version.Content).Value.Length;
 
     /// <summary>Applies a step, and returns the resulting sum; empty for a step that adds to no sum.</summary>
@@ -206,6 +214,6 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
     /// <summary>Encodes the new row as a record, or rejects it as too large.</summary>
     private StampedWrite Encode(MergedRow row, RowVersion version) =>
         ReplicaRecord.EncodeWithinLimits(RowVersions.Of(row), known, version.IsDelete) is { } record
-            ? new StampedWrite(null, version, record)
+            ? new StampedWrite(Rejection: null, version, record)
             : new StampedWrite(new RowOutcome.TooLarge());
 }

@@ -8,7 +8,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// </summary>
 /// <param name="ReplicaSet">The partition's replica set.</param>
 /// <param name="Needed">How many of the current owners must respond.</param>
-/// <param name="NeededNext">How many of the next owners must respond, while the partition moves.</param>
+/// <param name="NeededNext">How many of the next owners must respond; 0 unless the partition moves.</param>
 /// <param name="IsSloppy">Whether one is enough when the others seem down.</param>
 internal readonly record struct Quorum(ReplicaSet ReplicaSet, int Needed, int NeededNext, bool IsSloppy)
 {

@@ -8,6 +8,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 internal sealed class QuorumRecords
 {
     private readonly ReadOnlyMemory<byte>?[] _records;
+
+    // Bit i is set if the replica with index i has responded.
     private readonly ulong _respondedMask;
 
     /// <summary>Merges the records.</summary>
@@ -57,10 +59,10 @@ internal sealed class QuorumRecords
     /// Whether the request may continue: it has its quorum, or it is sloppy and has a stand-in's record or one owner's
     /// response.
     /// </summary>
-    public bool MayContinue =>
-        Responded >= Quorum.Needed
-        || HasStandInRecord
-        || (Quorum.IsSloppy && (_respondedMask & Quorum.ReplicaSet.Current) != 0);
+    public bool MayContinue => Responded >= Quorum.Needed || HasStandInRecord || (Quorum.IsSloppy && HasOwnerResponded);
+
+    /// <summary>Whether a current owner has responded. <c>Current</c> is the bit mask of those owners.</summary>
+    private bool HasOwnerResponded => (_respondedMask & Quorum.ReplicaSet.Current) != 0;
 
     /// <summary>Whether all responding replicas have <see cref="MergedRecord"/>.</summary>
     public bool AreAllUpToDate

@@ -36,10 +36,13 @@ internal abstract class QuorumRound(Quorum quorum, int requiredReplica = QuorumR
     /// <summary>The quorum that is required.</summary>
     protected Quorum Quorum => quorum;
 
-    /// <inheritdoc/>
+    /// <summary>Receives a replica's response; null when none will come.</summary>
     public abstract void OnResponse(int replicaIndex, ReplicaResponse? response);
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Reports that a replica is slow, or seems down. Only a sloppy request stops waiting for one that seems down. Its
+    /// response may still come.
+    /// </summary>
     public virtual void OnDelay(int replicaIndex, bool isDown)
     {
         if (isDown && quorum.IsSloppy)

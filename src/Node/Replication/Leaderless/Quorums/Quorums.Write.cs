@@ -52,10 +52,12 @@ internal sealed partial class Quorums
                 await round.Task.ConfigureAwait(false);
             }
 
-            // Responses count only for the owners under which they were requested. Repeating the write is safe, because
-            // merging is idempotent.
+            // These are bit masks by replica index. Current has the present owners, without those of a pending move.
             var succeeded = round.Succeeded;
             var unreachableOwners = BitOperations.PopCount(round.Unreachable & quorum.ReplicaSet.Current);
+
+            // Responses count only for the owners under which they were requested. If those have changed, repeat the
+            // write, which is safe because merging is idempotent.
             if (services.ReplicasOf(partition).Version != quorum.ReplicaSet.Version)
             {
                 continue;
@@ -84,6 +86,7 @@ internal sealed partial class Quorums
                 return result;
             }
 
+            // Each unreachable owner gets a stand-in, but the request waits only for as many as the quorum lacks.
             var standIns = await _standIns
                 .WriteAsync(write, quorum.ReplicaSet, unreachableOwners, quorum.Needed - acknowledged, cancellation)
                 .ConfigureAwait(false);

@@ -32,6 +32,7 @@ internal sealed partial class Quorums(LeaderlessServices services, HintedHandoff
         var partition = StorageKeys.PartitionOf(storageKey);
         while (true)
         {
+            // The generation is noted before the read, so that a tombstone sweep during it can be detected below.
             var generation = services.Gossip.State.Generation;
             var replicaSet = services.ReplicasOf(partition);
             var quorum = isWrite
@@ -45,15 +46,17 @@ internal sealed partial class Quorums(LeaderlessServices services, HintedHandoff
             var isSuperseded =
                 options.Attempt is { } attempt && !services.Local.Attempts.TryRecordRead(attempt, localRecord.Span);
             ReadOnlyMemory<byte>?[] records;
-            if (localCounts && quorum.IsReachedBy(1ul << replicaSet.LocalIndex))
+            if (localCounts && quorum.IsReachedBy(mask: 1ul << replicaSet.LocalIndex))
             {
-                // The local replica alone is the quorum.
+                // The local replica alone is the quorum. The array has one element for each replica, and null for one
+                // that gave no response.
                 records = new ReadOnlyMemory<byte>?[replicaSet.Nodes.Length];
                 records[replicaSet.LocalIndex] = localRecord;
             }
             else
             {
-                // The payload names the write's attempt, so that the other replicas record it too.
+                // A read has no record to send, so that field carries the write's attempt, which the other replicas
+                // then record too.
                 var read = ReplicaRequest.Read(storageKey, localRecord) with
                 {
                     Record = options.Attempt?.Encode(),
@@ -92,6 +95,7 @@ internal sealed partial class Quorums(LeaderlessServices services, HintedHandoff
     /// <summary>Whether the local replica is complete enough to count toward a quorum.</summary>
     private static bool CountsLocalReplica(LocalReplica replica, long partition, Quorum quorum, bool isWrite)
     {
+        // This node is not one of the row's replicas.
         if (quorum.ReplicaSet.LocalIndex < 0)
         {
             return false;
@@ -113,12 +117,15 @@ internal sealed partial class Quorums(LeaderlessServices services, HintedHandoff
         CancellationToken cancellation
     )
     {
-        // A write may need no record, and a read has enough with one owner. Neither then waits for slow stand-ins.
+        // A write can do without a record, and a sloppy read can do with one owner's (MayContinue). Neither then waits
+        // for slow stand-ins.
         var canContinue = isWrite || collected.MayContinue;
         var found = await _standIns
             .FindAsync(storageKey, collected.Quorum.ReplicaSet, canContinue, cancellation)
             .ConfigureAwait(false);
         found.ForEach(collected.AddStandInRecord);
+
+        // MayContinue is checked again, because a stand-in's record also makes it true.
         if (canContinue || collected.MayContinue)
         {
             return collected;

@@ -55,17 +55,21 @@ internal sealed class ReadRound(
     /// </summary>
     public void Start(bool localCounts)
     {
+        // If this node is one of the row's replicas, its own record is the first response.
         if (Quorum.ReplicaSet.LocalIndex >= 0)
         {
             _records![Quorum.ReplicaSet.LocalIndex] = localCounts ? _localRecord : default(ReadOnlyMemory<byte>?);
             Count(Quorum.ReplicaSet.LocalIndex, localCounts);
         }
 
-        // A moving partition needs a quorum among both the current and the next owners, so all are queried.
+        // Query as many replicas as the quorum still lacks. A moving partition needs a quorum among both the current
+        // and the next owners, so all are queried.
         RequestMore(Quorum.ReplicaSet.IsMoving ? _order.Length : Quorum.Needed - Quorum.Count(Succeeded));
     }
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Receives a replica's response; null if none will come. After a failure, all other replicas are queried.
+    /// </summary>
     public override void OnResponse(int replicaIndex, ReplicaResponse? response)
     {
         if (response is { IsAccepted: true } received && CountsTowardQuorum(replicaIndex, received))
@@ -83,7 +87,7 @@ internal sealed class ReadRound(
         RequestMore(_order.Length);
     }
 
-    /// <inheritdoc/>
+    /// <summary>Called when a replica is slow or seems down. All other replicas are then queried.</summary>
     public override void OnDelay(int replicaIndex, bool isDown)
     {
         base.OnDelay(replicaIndex, isDown);
@@ -97,8 +101,9 @@ internal sealed class ReadRound(
     /// <summary>Keeps a replica's record, and counts its response.</summary>
     private void OnRecord(int replicaIndex, in ReplicaResponse response)
     {
-        // Don't keep a large record that comes too late, or has no memory. In the second case, the round ends here, and
-        // the caller reserves more and reads again.
+        // Small records need no reserved memory. Don't keep a large one if the round (this.Task) has already ended, or
+        // if the reservation can't cover it. In the second case, the round ends here, and the caller reserves more and
+        // reads again.
         var isLarge = response.Record.Length > RecordReservation.SmallRecordBytes;
         if (isLarge && (Task.IsCompleted || reservation?.TryCover(response.Record.Length) == false))
         {

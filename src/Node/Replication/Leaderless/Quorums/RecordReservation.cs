@@ -32,8 +32,12 @@ internal sealed class RecordReservation(MemoryBudget pool, ConflictRule rule, lo
 
     private readonly Lock _gate = new();
     private Reservation? _memory;
+
+    // The length of the longest record that needs memory, and the record length that the reservation is sized for.
     private long _requiredLength = length;
     private long _coveredLength;
+
+    // False before AcquireAsync and after Dispose. A late response must then reserve nothing, because it would leak.
     private bool _isAcquired;
 
     /// <summary>
@@ -109,6 +113,8 @@ internal sealed class RecordReservation(MemoryBudget pool, ConflictRule rule, lo
             }
 
             _memory ??= pool.Open();
+            // OrAlone lets it exceed the budget if it is the only large reservation, so that one row always gets
+            // through.
             if (!_memory.TryResize(CostOf(recordLength), Admission.OrAlone))
             {
                 return false;
@@ -119,7 +125,7 @@ internal sealed class RecordReservation(MemoryBudget pool, ConflictRule rule, lo
         }
     }
 
-    /// <inheritdoc/>
+    /// <summary>Releases the memory. <see cref="AcquireAsync"/> may reserve again afterwards.</summary>
     public void Dispose()
     {
         lock (_gate)

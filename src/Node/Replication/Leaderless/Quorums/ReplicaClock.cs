@@ -46,6 +46,7 @@ internal sealed class ReplicaClock(TimeProvider time, TimeSpan skew)
             var next = wasClockCorrected ? now : Math.Max(now, last + 1);
             if (Interlocked.CompareExchange(ref _last, next, last) == last)
             {
+                // This is the first timestamp of this process.
                 if (last == 0)
                 {
                     Volatile.Write(ref _first, next);
@@ -66,6 +67,7 @@ internal sealed class ReplicaClock(TimeProvider time, TimeSpan skew)
     /// </remarks>
     public long TtlFrom(long stamp, long ttlMs)
     {
+        // A row without a TTL never expires.
         if (ttlMs == 0)
         {
             return 0;
@@ -74,7 +76,7 @@ internal sealed class ReplicaClock(TimeProvider time, TimeSpan skew)
         var aheadMs = Math.Max(0, stamp - Now) / TimeSpan.MicrosecondsPerMillisecond;
         var adjusted = ttlMs - aheadMs;
 
-        // A TTL of 0 would mean that the row never expires.
+        // A TTL of 0 would mean that the row never expires. A negative one is valid: it ends before the stamp.
         return adjusted == 0 ? 1 : adjusted;
     }
 
@@ -89,7 +91,7 @@ internal sealed class ReplicaClock(TimeProvider time, TimeSpan skew)
     /// <param name="hasMajority">Whether this node reaches a majority, whose clock it then follows.</param>
     public bool IsCertainlyExpired(long expiry, long localStamp, bool hasMajority)
     {
-        // This process stamped the version, so its expiry is by this very clock.
+        // A stamp from the first one of this process on was assigned here, so its expiry is by this very clock.
         if (localStamp >= Volatile.Read(ref _first))
         {
             return expiry <= Now;

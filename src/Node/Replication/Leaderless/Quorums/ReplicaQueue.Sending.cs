@@ -41,6 +41,8 @@ internal sealed partial class ReplicaQueue
 
         // The next frame goes out before this one's callers are woken.
         Send(Finish(batch, responses));
+
+        // Long records leave large arrays behind, so a node with little memory may collect garbage now.
         MemoryReturn.AfterRecord(responses?.Sum(static response => (long)response.Record.Length) ?? 0);
         NotifyWaiters(batch, responses);
     }
@@ -53,6 +55,7 @@ internal sealed partial class ReplicaQueue
             var response = responses?[at];
             if (response?.IsRejected(ReplicaRejection.TableDropped) == true)
             {
+                // The other node has applied a drop that this node's log may not have reached yet.
                 _tables.RecordDropped(StorageKeys.TableOf(batch[at].Request.StorageKey));
             }
 
@@ -93,7 +96,8 @@ internal sealed partial class ReplicaQueue
                         CancellationToken.None
                     )
                     .ConfigureAwait(false);
-                // Before any response is used, check the other node's folder, and learn of newer members and owners.
+                // Before any response is used, check the other node's folder for a rollback, and remember how far it
+                // has written. Then learn of newer owners, from the layout requests that follow the batch's own.
                 _guard.RememberMark(await _guard.ReceiveAsync(gossipState).ConfigureAwait(false));
                 _layouts.ReceiveLayouts(requests, responses, batch.Count);
             }
@@ -104,6 +108,7 @@ internal sealed partial class ReplicaQueue
             responses = null;
         }
 
+        // The node counts as down (IsDown) for some seconds after a failure. A success clears that with 0.
         Volatile.Write(ref _failedAt, responses is null ? _time.GetTimestamp() : 0);
         return responses;
     }
@@ -151,9 +156,11 @@ internal sealed partial class ReplicaQueue
     /// </summary>
     private void MoveExcessTo(List<Pending> failed)
     {
+        // The newest request always stays, even if it alone exceeds the size of a frame.
         while (_waiting.Count > 1 && (_waiting.Count > MaxRequestsPerFrame || _waitingBytes > MaxFrameBytes))
         {
             failed.Add(_waiting.Dequeue());
+            // Subtract its length from _waitingBytes.
             AddWaiting(-failed[^1].Request.Length);
         }
     }

@@ -24,8 +24,8 @@ internal sealed partial class ReplicaQueue
     private const int MemoryStep = 256 << 10;
 
     /// <summary>
-    /// After a failure, requests wait this long and are then tried together, because each attempt costs more than a
-    /// request.
+    /// After a failure, requests wait this long and are then tried together, so that each does not cost an attempt of
+    /// its own to reach the node.
     /// </summary>
     private static readonly TimeSpan _backoff = TimeSpan.FromMilliseconds(50);
 
@@ -130,10 +130,11 @@ internal sealed partial class ReplicaQueue
         // Waiters are called outside the lock. A full queue fails the request at once.
         if (!hasCapacity)
         {
-            waiter.OnResponse(replicaIndex, null);
+            waiter.OnResponse(replicaIndex, response: null);
         }
         else if (!isHealthy)
         {
+            // Let the waiter turn to other replicas now. The request stays queued.
             waiter.OnDelay(replicaIndex, IsDown);
         }
 

@@ -70,8 +70,8 @@ internal sealed record RequestedWrite
     public CancellationToken Abandoned { get; init; }
 
     /// <summary>
-    /// The timestamp at which the write reached this node, before it queued behind other writes; null for now. A retry
-    /// adds that wait to its age.
+    /// The monotonic timestamp at which the write reached this node, before it queued behind other writes; null if it
+    /// did not queue. A retry reports to the replicas how old its first attempt is, and that must include the wait.
     /// </summary>
     public long? ArrivedAt { get; init; }
 

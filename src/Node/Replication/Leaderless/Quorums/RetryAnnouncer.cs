@@ -38,6 +38,7 @@ internal sealed class RetryAnnouncer(LeaderlessServices services)
         CancellationToken cancellation
     )
     {
+        // Only a write that its client knows to be a retry is announced.
         if (retry is not { Kind: RetryKind.Repeat })
         {
             return retry;
@@ -84,9 +85,10 @@ internal sealed class RetryAnnouncer(LeaderlessServices services)
         var replicaSet = services.ReplicasOf(partition);
         var quorum = options.QuorumOf(replicaSet, isWrite: true).AtMostMajority;
         var payload = EncodeAnnouncement(attempt, arrivedAt);
-        var request = new ReplicaRequest(ReplicaRequestKind.AnnounceRetry, storageKey, 0, payload);
+        var request = new ReplicaRequest(ReplicaRequestKind.AnnounceRetry, storageKey, Argument: 0, payload);
 
         // With small quorums, the node that gets an earlier attempt may contact no other, so all owners are notified.
+        // If the write needs a majority, the quorums overlap, and a missed owner does no harm.
         var needsMajority = !quorum.IsSloppy && quorum.Needed >= replicaSet.Majority;
         foreach (var node in replicaSet.Nodes.Where(node => node != services.Options.Node))
         {
@@ -105,12 +107,13 @@ internal sealed class RetryAnnouncer(LeaderlessServices services)
         }
 
         var responses = round.TakeRecords();
+        // A bit for each replica that has responded, by its index.
         var responded = responses
             .Index()
             .Aggregate(0ul, (set, one) => one.Item is null ? set : set | (1ul << one.Index));
 
         // The responses prove something only if they overlap the quorum of every earlier attempt, and if the replicas
-        // can recognize those attempts by their idempotency key.
+        // can recognize those attempts by their idempotency key. The owners must not have changed meanwhile.
         var hasMajority = needsMajority && quorum.IsReachedBy(responded);
         var isConclusive =
             retry.HasSameKey && hasMajority && services.ReplicasOf(partition).Version == replicaSet.Version;
@@ -181,7 +184,8 @@ internal sealed class RetryAnnouncer(LeaderlessServices services)
     /// </summary>
     private static bool DependsOnAge(RetryInfo announced)
     {
-        // No replica remembers an earlier attempt, but the age decided whether their memory reaches back far enough.
+        // ApplyTraces has turned the retry into a first attempt, because no replica remembers an earlier one. But the
+        // age decided whether their memory reaches back far enough.
         if (announced.Kind == RetryKind.First)
         {
             return true;
@@ -200,7 +204,8 @@ internal sealed class RetryAnnouncer(LeaderlessServices services)
 
     /// <summary>
     /// Adds what the replicas know of earlier attempts. Each response is <c>trace:u8, state:i64</c>, from
-    /// <see cref="AttemptLog.Announce"/>.
+    /// <see cref="AttemptLog.Announce"/>. The trace says whether an earlier attempt has read the row at that replica,
+    /// and the state identifies the row as it was then.
     /// </summary>
     private static RetryInfo ApplyTraces(RetryInfo retry, List<ReadOnlyMemory<byte>> responses)
     {

@@ -92,6 +92,7 @@ internal sealed record RetryInfo(RetryKind Kind)
     {
         var now = clock.Now;
         var latest = Tombstones.Latest(row.Seen);
+        // The time of the last write is 0 if the row has neither a value nor a tombstone.
         var isMissing = latest == 0;
 
         // There are three kinds of evidence, the best first. One: the client knows the row's revision (the time of its
@@ -111,7 +112,7 @@ internal sealed record RetryInfo(RetryKind Kind)
 
             // The state is the same. That proves nothing for a missing row, because a tombstone may have been written
             // and forgotten meanwhile.
-            if (latest > 0)
+            if (!isMissing)
             {
                 return false;
             }
@@ -120,6 +121,7 @@ internal sealed record RetryInfo(RetryKind Kind)
         // Three: the client's age. It is the least reliable, because it excludes the retry's time in transit.
         if (FirstAttemptAt(now) is not { } first)
         {
+            // Without any evidence, the retry is let through.
             return false;
         }
 
@@ -128,8 +130,8 @@ internal sealed record RetryInfo(RetryKind Kind)
     }
 
     /// <summary>
-    /// Whether a row of a table with <c>newest</c> is known to have been written since the first attempt. This write
-    /// then counts as replaced by that one, whether or not an earlier attempt was applied.
+    /// Whether a row is known to have been written since the first attempt, in a table where the newest write wins.
+    /// This write then counts as replaced by that one, whether or not an earlier attempt was applied.
     /// </summary>
     public bool IsCertainlyOvertaken(RowVersions row, long now)
     {

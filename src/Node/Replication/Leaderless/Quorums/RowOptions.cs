@@ -49,12 +49,14 @@ internal readonly record struct RowOptions(int? W = null, int? R = null, bool? S
     }
 
     /// <summary>
-    /// Computes the quorum within a replica set. In a cluster that has shrunk below a table's number, that means all
-    /// replicas.
+    /// Computes the quorum within a replica set. A w or r above the number of replicas, as in a cluster that has
+    /// shrunk, means all of them.
     /// </summary>
     public Quorum QuorumOf(ReplicaSet replicaSet, bool isWrite)
     {
         var requested = isWrite ? W : R;
+
+        // While a partition moves, a request also needs a quorum of its future owners. Next has one bit for each.
         var neededNext = replicaSet.IsMoving ? Resolve(requested, BitOperations.PopCount(replicaSet.Next)) : 0;
 #if CHAOS
         neededNext = !isWrite && StateMachine.Mutant.Is(StateMachine.PlacementMutants.ReadOldOnly) ? 0 : neededNext;

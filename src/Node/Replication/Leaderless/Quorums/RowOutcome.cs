@@ -49,7 +49,7 @@ internal abstract record RowOutcome
     /// </param>
     public sealed record Written(RowView Row, ReplicaCount Replicas, bool HadFullQuorums, string? Context) : RowOutcome
     {
-        /// <inheritdoc cref="StampedWrite.Sums"/>
+        /// <summary>For each step of the write, the resulting sum; empty for a step that adds to no sum.</summary>
         public IReadOnlyList<ReadOnlyMemory<byte>>? Sums { get; init; }
 
         /// <summary>Whether only its expiry was changed.</summary>

@@ -27,7 +27,7 @@ internal sealed class RowPages(LeaderlessServices services, ReplicaServer server
 {
     private const int BytesPerKiB = 1024;
 
-    /// <summary>After this long, one more replica is queried.</summary>
+    /// <summary>If no replica has responded within this time, one more is queried.</summary>
     private static readonly TimeSpan _lateAfter = TimeSpan.FromMilliseconds(50);
 
     /// <summary>Reads a page.</summary>
@@ -52,8 +52,10 @@ internal sealed class RowPages(LeaderlessServices services, ReplicaServer server
             descending
         );
         var replica = await services.OpenAsync(table, cancellation).ConfigureAwait(false);
+        // Reserve for the length of the local page. For a placed table there is none to go by, so assume a full page.
         var length = Partitions.IsPlaced(table) ? ReplicaPage.MaxBytes : ReplicaPage.LengthOf(replica, range);
         using var reservation = new RecordReservation(services.Memory, table.Definition.Conflicts, length);
+
         // If a replica's page is larger than the reservation, wait for more memory and read again.
         while (await reservation.AcquireAsync(cancellation).ConfigureAwait(false))
         {
@@ -65,6 +67,7 @@ internal sealed class RowPages(LeaderlessServices services, ReplicaServer server
             }
         }
 
+        // The wait for memory was cancelled.
         return (null, new RowOutcome.Busy());
     }
 
@@ -122,6 +125,7 @@ internal sealed class RowPages(LeaderlessServices services, ReplicaServer server
         {
             var replicaSet = services.ReplicasOf(table.Created);
             var quorum = options.WithDefaultsOf(table).QuorumOf(replicaSet, isWrite: false);
+            // The local replica counts if this node is a voter, and its replica is complete enough for this quorum.
             var localCounts = replicaSet.LocalIndex >= 0 && quorum.Trusts(replica.Tables.CompletenessOf(table.Created));
 
             // If the local replica does not count, the others compare with an empty page, and so send all their rows.
@@ -221,7 +225,7 @@ internal sealed class RowPages(LeaderlessServices services, ReplicaServer server
         var records = await services
             .Peers.RequestAllAsync(
                 node,
-                differing.Select(storageKey => ReplicaRequest.Read(storageKey, default)),
+                differing.Select(storageKey => ReplicaRequest.Read(storageKey, known: default)),
                 CancellationToken.None,
                 PeerChannel.CopyReads
             )
@@ -244,6 +248,7 @@ internal sealed class RowPages(LeaderlessServices services, ReplicaServer server
         foreach (var (storageKey, record) in page.Rows)
         {
             var decoded = services.Metrics.DecodeOrCountUnreadable(record);
+            // Of several live versions, the page shows the newest, which comes first.
             if (decoded is not null && RowView.Live(decoded, now) is [var row, ..])
             {
                 // The value is a slice of the record. The page outlives its memory reservation, so a copy replaces a
@@ -258,6 +263,7 @@ internal sealed class RowPages(LeaderlessServices services, ReplicaServer server
             }
         }
 
+        // The rest starts where the page ended. Its bounds are row keys, without the table's id.
         var covered = page.Range;
         var rest = range.Descending
             ? keys with

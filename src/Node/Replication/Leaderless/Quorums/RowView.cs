@@ -34,7 +34,7 @@ internal sealed record RowView(
     {
         var value = ReplicaValue.Read(version.Content);
         var (time, origin, _) = version.Stamp;
-        // A creation time of 0 means unknown.
+        // A creation time of 0 means unknown, and the time of this write is shown instead.
         return new RowView(
             time,
             value.Created == 0 ? time : value.Created,
@@ -46,8 +46,8 @@ internal sealed record RowView(
     }
 
     /// <summary>
-    /// Returns the versions that are neither deleted nor expired at a time, the newest first. Versions with equal
-    /// values count as one: the newest, with the latest expiry among them.
+    /// Returns the versions that are neither deleted nor expired at a time (in microseconds since 1970), the newest
+    /// first. Versions with equal values count as one: the newest, with the latest expiry among them.
     /// </summary>
     public static List<RowView> Live(RowVersions row, long now)
     {
@@ -75,6 +75,7 @@ internal sealed record RowView(
             }
             else if ((view.Expires ?? long.MaxValue) > live[equalAt].Expires)
             {
+                // This older duplicate lasts longer. Null means never, and nothing compares as greater than null.
                 live[equalAt] = (live[equalAt] with { Expires = view.Expires, TtlMs = null }).WithTtlAt(now);
             }
         }

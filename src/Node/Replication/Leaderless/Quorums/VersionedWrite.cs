@@ -68,8 +68,11 @@ internal readonly record struct VersionedWrite(
     public bool MaySkipReadQuorum(Quorum quorum)
     {
         var hasStandIns = quorum is { IsSloppy: true, ReplicaSet.IsPlaced: true };
+
+        // A put has its value, and steps with defaults have a row to start from.
         var bringsCompleteRow = Request.Value is not null || Request.Defaults is not null;
-        // Such a delete wins by its time alone, or names the versions that it removes.
+
+        // A delete needs no read if it wins by its time alone, or its context names the versions that it removes.
         var deletesUnread = Request.IsDelete && (Table.Conflicts == ConflictRule.Newest || Request.Context is not null);
         return hasStandIns && (bringsCompleteRow || deletesUnread);
     }
@@ -82,7 +85,7 @@ internal readonly record struct VersionedWrite(
     /// <param name="hasChanged">Whether it was written or deleted since the context was read.</param>
     public bool MayRepeatEarlierAttempt(bool exists, bool hasChanged)
     {
-        // MergedWrite has its own check for steps.
+        // Steps (changes of single columns) are left out, because MergedWrite has its own check for them.
         if (Request is not { Retry.Kind: RetryKind.Maybe, Steps: null })
         {
             return false;
@@ -104,6 +107,7 @@ internal readonly record struct VersionedWrite(
     /// </summary>
     public StampedWrite Replace(RowVersions row, ulong origin, long floor)
     {
+        // row.Seen is the row's version vector, and Latest is the time of the newest write in it.
         var latest = Math.Max(floor, Tombstones.Latest(row.Seen));
 
         // A retry uses the time of its first attempt, so that it loses to a later write that this node has not seen.
@@ -124,7 +128,7 @@ internal readonly record struct VersionedWrite(
         time = StateMachine.Mutant.Is(StateMachine.Mutant.StampWithoutAsking) ? StateMachine.Mutant.LocalClock() : time;
 #endif
         var version = BuildVersion(row, Stamp.At(time, origin));
-        return new StampedWrite(null, version, ReplicaRecord.Encode(version));
+        return new StampedWrite(Rejection: null, version, ReplicaRecord.Encode(version));
     }
 
     /// <summary>
@@ -158,7 +162,7 @@ internal readonly record struct VersionedWrite(
         }
 
         var previous = RowView.Of(before);
-        var head = new ReplicaValue(previous.Created, unchecked((uint)previous.Version + 1), ttl, default);
+        var head = new ReplicaValue(previous.Created, unchecked((uint)previous.Version + 1), ttl, Value: default);
         // Steps that specify no TTL keep the row's expiry.
         return Request is { Steps: not null, TtlMs: null } ? head.WithExpiry(previous.Expires, stamp.Time) : head;
     }
@@ -186,7 +190,7 @@ internal readonly record struct VersionedWrite(
         }
     }
 
-    /// <summary>Whether the row has no space for <paramref name="origin"/> in its version vector.</summary>
+    /// <summary>Whether the row's version vector is full, and does not have <paramref name="origin"/> yet.</summary>
     private static bool HasNoSpaceFor(ulong origin, RowVersions row, int maxOrigins)
     {
         if (row.Seen.Origins.Length < maxOrigins)

@@ -24,6 +24,7 @@ internal readonly record struct WriteAttempt(ulong WriteId, long AgeMs)
             return null;
         }
 
+        // The id is a hash of the table's id, the row's key and the idempotency key. Each seeds the next hash.
         var row = (long)XxHash3.HashToUInt64(key, table);
         var write = XxHash3.HashToUInt64(Encoding.UTF8.GetBytes(idempotencyKey), row);
         // The age 0 is reserved for the first attempt.

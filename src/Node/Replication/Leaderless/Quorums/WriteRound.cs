@@ -20,19 +20,24 @@ internal sealed class WriteRound(
     bool isNewWrite
 ) : QuorumRound(quorum, quorum.Needed == 1 ? quorum.ReplicaSet.LocalIndex : QuorumRound.NoReplica)
 {
+    // In microseconds since 1970, like the times of stamps.
     private readonly long _startedAt = services.Clock.Now;
+
+    // A timestamp; 0 until the first acknowledgement.
     private long _firstAcknowledgedAt;
     private int _failed;
 
-    /// <inheritdoc/>
+    /// <summary>Receives a replica's response; null if none will come.</summary>
     public override void OnResponse(int replicaIndex, ReplicaResponse? response)
     {
         if (response is { IsAccepted: true } acknowledgement)
         {
+            // It counts only if the node still has the disk that owns the row.
             OnResult(replicaIndex, Quorum.ReplicaSet.IsFromExpectedDisk(replicaIndex, acknowledgement));
             return;
         }
 
+        // The hint is only a key. If this node is no replica of the row, it also stores the row, to send it later.
         handOff.AddHint(
             Quorum.ReplicaSet.Nodes[replicaIndex],
             write,
@@ -59,10 +64,12 @@ internal sealed class WriteRound(
             RecordFailure();
         }
 
+        // The number of successes so far, or 0 after a failure. So each branch below runs at most once.
         var succeeded = Count(replicaIndex, isStored);
         if (succeeded == Quorum.ReplicaSet.Majority)
         {
-            // A majority still has the table, so it was not dropped before this node's earlier isolated writes.
+            // A majority still has the table, so this node's earlier isolated writes came before any drop, and need no
+            // longer be tracked.
             services.Isolated.ConfirmTableExisted(StorageKeys.TableOf(write.StorageKey), _startedAt);
         }
 
@@ -85,6 +92,7 @@ internal sealed class WriteRound(
         var failuresThatPreventMajority = replicaSet.Nodes.Length - replicaSet.Majority + 1;
         if (!needsMajority && Interlocked.Increment(ref _failed) == failuresThatPreventMajority)
         {
+            // The tracked time must not be later than the write's stamp, which is the latest in its record's vector.
             var writtenAt = Tombstones.Latest(ReplicaRecord.TryRead(write.Record)?.Seen ?? VersionVector.Empty);
             services.Isolated.Track(StorageKeys.TableOf(write.StorageKey), Math.Min(writtenAt, _startedAt));
         }

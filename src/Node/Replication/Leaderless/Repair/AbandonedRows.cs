@@ -94,7 +94,7 @@ internal sealed class AbandonedRows(
 
     /// <summary>
     /// Whether this node has the layout that abandoned the disk, or a later one. A table that all voters store needs
-    /// none.
+    /// none, and its loss names the version 0.
     /// </summary>
     private bool KnowsLayoutOf(AcceptedLoss loss) => loss.Layout <= 0 || layouts.Of(loss.Table)?.Version >= loss.Layout;
 
@@ -110,6 +110,7 @@ internal sealed class AbandonedRows(
         }
 
         var replicaSet = layouts.ReplicasOf(partition);
+        // Current has one bit for each present owner. LocalIndex is this node's bit, or -1 if it is not in the set.
         var isOwner = replicaSet.LocalIndex >= 0 && (replicaSet.Current & (1ul << replicaSet.LocalIndex)) != 0;
         return !isOwner;
     }
@@ -118,9 +119,11 @@ internal sealed class AbandonedRows(
     private async Task SetAsideAsync(Table table, CancellationToken stop)
     {
         var replica = await local.OpenAsync(table.Created).ConfigureAwait(false);
+        // The gossip state has the loss. Store it, so that the table is still blocked after a crash.
         await gossip.PersistAsync().ConfigureAwait(false);
 
-        // First store that these rows no longer count, so that a crash can't bring them back into service.
+        // First store that these rows no longer count, so that a crash can't bring them back into service. For a placed
+        // table, the layout without this disk says so.
         if (Partitions.IsPlaced(table))
         {
             await layouts.PersistAsync(table.Created).ConfigureAwait(false);

@@ -4,13 +4,15 @@ namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
 /// What the finished comparisons prove about this node's replica of the tables that all voters store: its
-/// <see cref="Completeness"/>, and whether the voters may change. AntiEntropy.cs schedules the comparisons.
+/// <see cref="Completeness"/>, and whether the voters may change. AntiEntropy.cs schedules the comparisons. A table is
+/// identified by the revision that created it, and <c>members</c> are the voters, among which a learner has the
+/// <c>LocalIndex</c> -1.
 /// </content>
 internal sealed partial class AntiEntropy
 {
     /// <summary>
     /// Whether this replica has compared itself with a majority under the current members, and so has every write that
-    /// was acknowledged before they changed.
+    /// was acknowledged before they changed. A learner needs that before it gets a vote.
     /// </summary>
     public bool IsCaughtUp(ReplicaNodes members)
     {
@@ -27,7 +29,7 @@ internal sealed partial class AntiEntropy
 
     /// <summary>
     /// Whether a majority of the other voters have everything that this replica had at the timestamp
-    /// <paramref name="since"/>.
+    /// <paramref name="since"/>. A voter needs that before it loses its vote.
     /// </summary>
     public bool HasDelivered(ReplicaNodes members, long since)
     {
@@ -63,7 +65,8 @@ internal sealed partial class AntiEntropy
 
     /// <summary>
     /// Computes a table's completeness from its current one, and from how many complete replicas this one has been
-    /// compared with.
+    /// compared with. An incomplete replica may have lost writes. A newcomer has lost none, but received none as a
+    /// learner.
     /// </summary>
     private Completeness ComputeCompleteness(long table, Completeness current)
     {

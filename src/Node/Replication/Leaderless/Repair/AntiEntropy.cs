@@ -42,11 +42,13 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
     /// </summary>
     public IEnumerable<long> PartitionsSharedWith(string node)
     {
+        // The id of the other node's disk. Without placed tables it is not needed, and is not looked up.
         var disk = services.Tables.Placed.Count == 0 ? 0 : services.Layouts.Settings.Of(node).Disk;
         return services
             .Tables.Placed.SelectMany(Partitions.Of)
             .Where(partition =>
-                // The other node must still have the disk that the layout names.
+                // Both nodes must be owners (an index of -1 means none), and the other one must still have the disk
+                // that the layout names.
                 services.ReplicasOf(partition)
                     is { LocalIndex: >= 0, IsMoving: false } replicaSet
                 && replicaSet.Nodes.IndexOf(node) is >= 0 and var at
@@ -60,6 +62,7 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
     /// <param name="stop">Cancels the comparisons.</param>
     public async Task CompareDueAsync(string node, bool includeVoterTables, CancellationToken stop)
     {
+        // A table that all voters store has one partition, whose id is the revision that created the table.
         var voterTables = services.Tables.FullyReplicated.Where(_ => includeVoterTables).Select(table => table.Created);
         foreach (var partition in voterTables.Concat(PartitionsSharedWith(node)))
         {
@@ -86,10 +89,12 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
     {
         var startedAt = services.Time.GetTimestamp();
         var setVersion = services.ReplicasOf(partition).Version;
+        // A replica's origin is also the id of its disk.
         var disk = services.Local.Open().Origin;
         var clockAtStart = services.Clock.Now;
         var comparison = new ReplicaComparison(services, node, isRateLimited ? services.CompareRateLimit : null)
         {
+            // The comparison of a placed partition stops if its owners change meanwhile.
             SetVersion = StorageKeys.IsPlaced(partition) ? setVersion : null,
         };
         var result = await comparison.RunAsync(partition, stop).ConfigureAwait(false);
@@ -110,8 +115,8 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
                 Log.Repaired(logger, node, result.Rows, result.Fetched, result.Sent);
             }
 
-            // A table that all voters store has one partition, with the id of the table. A placed partition has no
-            // completeness, and is ignored.
+            // This replica may count for reads now. That concerns only tables that all voters store: a placed partition
+            // has no completeness, and is ignored.
             await UpdateCompletenessAsync(partition).ConfigureAwait(false);
         }
 

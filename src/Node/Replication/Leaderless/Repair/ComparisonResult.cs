@@ -7,7 +7,9 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <param name="IsFinished">
 /// Whether it reached the end. If not, the other node may have stopped responding. The default result is unfinished.
 /// </param>
-/// <param name="Completeness">The lowest completeness that the other replica reported meanwhile.</param>
+/// <param name="Completeness">
+/// The lowest completeness (how far reads can trust it) that the other replica reported during the comparison.
+/// </param>
 internal readonly record struct ComparisonResult(
     long Rows,
     long Fetched,
@@ -22,7 +24,10 @@ internal readonly record struct ComparisonResult(
     /// </summary>
     public bool IsOneWay { get; init; }
 
-    /// <summary>Adds another result's counts to this one's.</summary>
+    /// <summary>
+    /// Adds another result's counts to this one's. The sum is finished only if both are, and keeps this one's
+    /// completeness.
+    /// </summary>
     public ComparisonResult Plus(ComparisonResult other) =>
         new(Rows + other.Rows, Fetched + other.Fetched, Sent + other.Sent, IsFinished && other.IsFinished, Completeness)
         {

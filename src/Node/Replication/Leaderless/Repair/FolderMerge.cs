@@ -36,6 +36,7 @@ internal sealed partial class FolderMerge(LeaderlessServices services, Quorums q
         }
         catch (StorageException damaged) when (damaged.Folder.StartsWith(_folder, StringComparison.Ordinal))
         {
+            // The folder to merge is damaged, not this node's replica. Rename it, so that it is not tried again.
             var aside = services.Local.SetAside(_folder);
             LogUnreadable(logger, damaged.Message, aside);
         }
@@ -47,11 +48,12 @@ internal sealed partial class FolderMerge(LeaderlessServices services, Quorums q
         // A failure of this folder must not end the node, so its callback does nothing.
         await using var aside = LocalReplica.Open(
             services.Options.Data,
-            static _ => { },
+            failed: static _ => { },
             FolderName,
             services.Options.Environment
         );
-        // A folder from before a recovery may have later tables, whose ids this cluster has reused for others.
+        // A folder from before a recovery may have later tables, whose ids this cluster has reused for others. A
+        // table's id is the revision that created it, so merge only the tables from before the histories forked.
         var lastSharedRevision = services.Guard.LastSharedRevision(aside);
         var records = 0L;
         foreach (var table in services.Tables.Leaderless.Where(table => table.Created <= lastSharedRevision))
@@ -81,11 +83,15 @@ internal sealed partial class FolderMerge(LeaderlessServices services, Quorums q
     private async Task<bool> ReplicateAsync(Table table, ReplicaPage page, CancellationToken stop)
     {
         var replica = await services.Local.OpenAsync(table.Created).ConfigureAwait(false);
+
+        // The records name the current generation, because replicas reject a write from an old one.
         var writes = page.Rows.Select(row =>
             ReplicaRequest.Write(row.StorageKey, row.Record, services.Gossip.State.Generation)
         );
+
+        // The default options require a majority.
         var results = await Task.WhenAll(
-                writes.Select(write => quorums.WriteAsync(replica, write, default, read: null, stop).AsTask())
+                writes.Select(write => quorums.WriteAsync(replica, write, options: default, read: null, stop).AsTask())
             )
             .ConfigureAwait(false);
         return Array.TrueForAll(results, one => one.IsReached);

@@ -48,7 +48,10 @@ internal sealed class HintedHandoff(LeaderlessServices services, Action<string> 
 
         if (!isStoredLocally)
         {
-            services.Local.Open().Write(services.PrepareMerge(write).Write, static _ => { }, write.Length);
+            // Nothing waits for this write. The delivery drains the replica's queue before it reads the row.
+            services
+                .Local.Open()
+                .Write(services.PrepareMerge(write).Write, onCompleted: static _ => { }, write.Length);
         }
 
         lock (_gate)
@@ -108,7 +111,9 @@ internal sealed class HintedHandoff(LeaderlessServices services, Action<string> 
                 var storageKeys = hints.Take(isResponding ? RowsPerBatch : 1);
                 var delivered = await DeliverAsync(node, storageKeys).ConfigureAwait(false);
                 isResponding = delivered > 0;
-                if (!hints.Return(storageKeys[delivered..]))
+                // Put the undelivered hints back. New ones may have filled the queue meanwhile.
+                var haveAllFitted = hints.Return(storageKeys[delivered..]);
+                if (!haveAllFitted)
                 {
                     onOverflow(node);
                 }
@@ -164,6 +169,7 @@ internal sealed class HintedHandoff(LeaderlessServices services, Action<string> 
 
         if (await services.Peers.RequestAllAsync(node, writes, _stopping.Token).ConfigureAwait(false) is null)
         {
+            // A response is missing or is a rejection, so all hints stay.
             return 0;
         }
 

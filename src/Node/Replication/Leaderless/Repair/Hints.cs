@@ -15,6 +15,8 @@ internal sealed class Hints(long maxBytes = 16 << 20)
     private readonly HashSet<byte[]> _keys = new(StorageKeyComparer.Instance);
     private readonly Queue<byte[]> _order = new();
     private long _bytes;
+
+    // How many hints Take has removed for the delivery that is running. Only one runs at a time.
     private int _inFlight;
 
     /// <summary>The number of hints, including those in flight.</summary>
@@ -30,7 +32,7 @@ internal sealed class Hints(long maxBytes = 16 << 20)
     }
 
     /// <summary>Adds a hint for a row.</summary>
-    /// <returns>False when there are too many already.</returns>
+    /// <returns>Whether the row has a hint now; false if the memory limit is reached.</returns>
     public bool Add(byte[] storageKey)
     {
         lock (_gate)

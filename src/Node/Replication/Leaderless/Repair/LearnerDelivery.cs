@@ -18,7 +18,9 @@ internal sealed class LearnerDelivery(LeaderlessServices services)
     /// </summary>
     private readonly ConcurrentDictionary<(string Node, long Table), long> _deliveredInConfiguration = new();
 
-    /// <summary>Whether this node is a learner whose rows a majority of the voters may lack.</summary>
+    /// <summary>
+    /// Whether this node is a learner (it has no index among the voters) whose rows a majority of the voters may lack.
+    /// </summary>
     public bool IsPending(ReplicaNodes members) =>
         members.LocalIndex < 0
         && services.Tables.FullyReplicated.Any(table =>
@@ -33,6 +35,7 @@ internal sealed class LearnerDelivery(LeaderlessServices services)
         {
             var comparison = new ReplicaComparison(services, node, services.CompareRateLimit)
             {
+                // A learner only delivers its rows, and needs none of the voter's.
                 FetchesUnknownRows = false,
             };
             var result = await comparison.RunAsync(table.Created, stop).ConfigureAwait(false);

@@ -74,6 +74,7 @@ internal sealed partial class LostRows(LeaderlessOptions options, TimeProvider t
         {
             foreach (var (key, row) in rows)
             {
+                // Don't use up the disk's reserve for this file. Save then deletes the partial file.
                 if (options.IsDiskLow())
                 {
                     throw new IOException("the disk is low");
@@ -115,6 +116,8 @@ internal sealed partial class LostRows(LeaderlessOptions options, TimeProvider t
 
         json.WriteEndObject();
         json.Flush();
+
+        // A writer accepts only one top-level value, unless it is reset.
         json.Reset();
     }
 
@@ -122,13 +125,14 @@ internal sealed partial class LostRows(LeaderlessOptions options, TimeProvider t
     public static IEnumerable<StorageKeyRange> RangesOf(long table)
     {
         yield return StorageKeyRange.Of(table);
-        // The partitions of a placed table have consecutive ids, so one range covers all of them. A table with a higher
-        // id can't be placed.
+
+        // The partitions of a placed table have consecutive ids, so one range covers all of them: from its first
+        // partition to that of the next table id. A table whose id is not below the limit can't be placed.
         if (table < StorageKeys.PlacedTableIdLimit)
         {
             yield return new StorageKeyRange(
-                StorageKeys.Of(StorageKeys.Partition(table, 0), []),
-                StorageKeys.Of(StorageKeys.Partition(table + 1, 0), [])
+                StorageKeys.Of(StorageKeys.Partition(table, number: 0), []),
+                StorageKeys.Of(StorageKeys.Partition(table + 1, number: 0), [])
             );
         }
     }

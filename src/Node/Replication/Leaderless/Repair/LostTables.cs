@@ -3,14 +3,14 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// Finds and drops the tables that a recovery has lost, in a folder that version 0.3.0 ran afterwards. That version
-/// kept such tables, and did not record at which revision the recovered cluster continued. A table's id is the revision
-/// that created it, and any table that the folder had at startup was committed earlier. So if an up-to-date log has not
-/// reached that revision, the table is lost.
+/// Drops the tables without a leader that a recovery has removed from the log, but whose rows are still in this node's
+/// folder. Only a folder that ran under version 0.3.0 after the recovery has such tables: that version neither dropped
+/// them, nor recorded the revision at which the recovered cluster continued.
 /// </summary>
 /// <remarks>
-/// For example, the folder has a table from revision 110, and the recovered cluster is at revision 100. If it stayed, a
-/// table that is created at revision 110 would show its rows.
+/// A table's id is the revision that created it, and every table that the folder had at startup was once committed. So
+/// if an up-to-date log has not reached that revision, the table is lost. For example, the folder has the table 110,
+/// and the recovered cluster is at revision 100. If it stayed, a new table from revision 110 would show its rows.
 /// </remarks>
 internal sealed class LostTables(LeaderlessServices services, IStateMachine store)
 {
@@ -37,6 +37,7 @@ internal sealed class LostTables(LeaderlessServices services, IStateMachine stor
     {
         using var timeout = new CancellationTokenSource(_timeout, services.Time);
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(stop, timeout.Token);
+        // False means that this node has not applied all that is committed in time. IsDue then stays true.
         if (!await services.Options.CatchUp!(limit.Token).ConfigureAwait(false))
         {
             return;
@@ -45,6 +46,7 @@ internal sealed class LostTables(LeaderlessServices services, IStateMachine stor
         foreach (var table in TablesAheadOfLog)
         {
             await services.Local.DropLostAsync(table).ConfigureAwait(false);
+            // Clear the cached layouts, which depend on the folder's tables.
             services.Layouts.Reset();
         }
 

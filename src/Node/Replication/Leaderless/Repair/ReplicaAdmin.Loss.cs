@@ -12,6 +12,9 @@ internal sealed partial class ReplicaAdmin
     /// Makes the responding replicas equal, and declares them complete: an operator accepts that the writes on lost
     /// disks are gone.
     /// </summary>
+    /// <returns>
+    /// The comparison with each other replica. It counts as finished only if that one is now complete.
+    /// </returns>
     public async Task<(string Node, ComparisonResult Result)[]> AcceptLossAsync(Table table, CancellationToken stop)
     {
         // The lost disks may return with rows that no replica knows. So for a while, a delete leaves a tombstone even
@@ -22,7 +25,8 @@ internal sealed partial class ReplicaAdmin
         ReplicaRequest[] accept = [ReplicaRequest.ForTable(ReplicaRequestKind.AcceptLoss, table.Created)];
         foreach (var (at, (node, result)) in results.Index())
         {
-            // Only a replica that now has all rows may be declared complete.
+            // Only a replica that now has all rows may be declared complete. After a one-way comparison it has not,
+            // because it rejected the rows that it was sent. A request returns null if it fails.
             var isDone = false;
             if (result is { IsFinished: true, IsOneWay: false })
             {
@@ -32,6 +36,7 @@ internal sealed partial class ReplicaAdmin
             results[at].Result = result with { IsFinished = isDone };
         }
 
+        // This node has fetched the rows of all that responded, so its own replica is complete too.
         await server.RequestAsync(services.Options.Node, accept, stop).ConfigureAwait(false);
         return results;
     }
@@ -51,6 +56,7 @@ internal sealed partial class ReplicaAdmin
         var usableOthers = results.Count(one =>
             one.Result is { IsFinished: true, Completeness: not Completeness.Incomplete }
         );
+        // LocalIndex is -1 if this node is none of the members that store the table.
         var isLocalUsable = members.LocalIndex >= 0 && !services.Local.IsIncomplete(table.Created);
         var usable = usableOthers + (isLocalUsable ? 1 : 0);
 
@@ -66,6 +72,7 @@ internal sealed partial class ReplicaAdmin
         {
             if (await server.RequestAsync(node, probe, stop, PeerChannel.CopyReads).ConfigureAwait(false) is null)
             {
+                // This abandons the node's disk: the record of the loss spreads to all members by gossip.
                 services.Gossip.ExpectReturningRows(AcceptedLoss.Of(services.Options.Environment, table.Created, node));
             }
         }

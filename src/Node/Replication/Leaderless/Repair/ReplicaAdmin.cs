@@ -8,7 +8,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <summary>
 /// Runs the operators' commands on all replicas of a table without a leader. This file counts each node's rows, and
 /// compares and repairs the replicas. ReplicaAdmin.Loss.cs accepts the loss of disks, and ReplicaAdmin.Conflicts.cs
-/// finds open conflicts.
+/// finds open conflicts. <c>table.Created</c>, the revision that created a table, serves as its id.
 /// </summary>
 internal sealed partial class ReplicaAdmin(
     LeaderlessServices services,
@@ -59,6 +59,9 @@ internal sealed partial class ReplicaAdmin(
             stop
         );
 
+    /// <summary>
+    /// Runs an action with a permit. Writing to the bounded channel acquires one, and reading releases it.
+    /// </summary>
     private static async Task<T> WithPermitAsync<T>(Channel<bool> permits, Func<Task<T>> act, CancellationToken stop)
     {
         await permits.Writer.WriteAsync(true, stop).ConfigureAwait(false);
@@ -137,11 +140,11 @@ internal sealed partial class ReplicaAdmin(
     /// </summary>
     private async Task<ReplicaStatistics?> CountAsync(string node, long table, CancellationToken stop)
     {
-        var statistics = new ReplicaStatistics(0, 0, 0, IsComplete: true);
+        var statistics = new ReplicaStatistics(Rows: 0, Deleted: 0, Hash: 0, IsComplete: true);
         for (var remaining = StorageKeyRange.Of(table); !remaining.IsEmpty; )
         {
             stop.ThrowIfCancellationRequested();
-            ReplicaRequest[] request = [new ReplicaRequest(ReplicaRequestKind.Count, remaining.From, 0, default)];
+            ReplicaRequest[] request = [new(ReplicaRequestKind.Count, remaining.From, Argument: 0, Record: default)];
             var responses = await server.RequestAsync(node, request, stop, PeerChannel.CopyReads).ConfigureAwait(false);
             if (responses is not [var response])
             {

@@ -14,7 +14,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <param name="rateLimit">The rate limit; null for full speed.</param>
 internal sealed class ReplicaComparison(LeaderlessServices services, string node, TokenBucket? rateLimit)
 {
-    private ComparisonResult _total = new(0, 0, 0, IsFinished: false, Completeness.Complete);
+    private ComparisonResult _total = new(Rows: 0, Fetched: 0, Sent: 0, IsFinished: false, Completeness.Complete);
 
     /// <summary>
     /// Whether this replica fetches rows that it does not have at all. A learner that only delivers its rows does not.
@@ -37,8 +37,11 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
     public async Task<ComparisonResult> RunAsync(long partition, CancellationToken stop)
     {
         var replica = await services.Local.OpenAsync(StorageKeys.TableOf(partition)).ConfigureAwait(false);
+
+        // Storing the gossip state also waits for the local writes that were accepted under an older state.
         await services.Gossip.PersistAsync().ConfigureAwait(false);
-        // First ping the other node, which makes it finish its pending writes. This node may have acknowledged one of
+
+        // Then ping the other node, which makes it finish its pending writes. This node may have acknowledged one of
         // those on a disk that it has since lost, and the comparison must find that write there.
         ReplicaRequest[] ping = [ReplicaRequest.ForTable(ReplicaRequestKind.Ping, partition)];
         if (await RequestAsync(ping, stop).ConfigureAwait(false) is null)
@@ -107,7 +110,7 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
     private static StorageKeyRange SkipToNextLocalRow(LocalReplica replica, StorageKeyRange range) =>
         range with
         {
-            From = replica.Read(range.From, range.To, 1, 0) is [var next] ? next.StorageKey : range.To,
+            From = replica.Read(range.From, range.To, max: 1, maxBytes: 0) is [var next] ? next.StorageKey : range.To,
         };
 
     /// <summary>Counts the compared rows: the local ones, and those that only the other replica has.</summary>
@@ -169,6 +172,8 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
             Sent = _total.Sent + (sent ?? 0),
             IsOneWay = _total.IsOneWay || sent is null,
         };
+
+        // This replica rejects a fetched row if its generation is too old, or the disk is low.
         return merges.TrueForAll(merge => merge.Response.IsAccepted)
             ? remote.Sum(response => (long)response.Record.Length)
             : null;
@@ -184,8 +189,8 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
             : null;
 
     /// <summary>
-    /// Keeps the lowest completeness that the other replica reports: it may lose rows, or be filled, during the
-    /// comparison.
+    /// Keeps the lowest completeness (how far reads can trust a replica) that the other replica reports: it may lose
+    /// rows, or be filled, during the comparison.
     /// </summary>
     private void LowerCompleteness(Completeness completeness) =>
         _total = completeness < _total.Completeness ? _total with { Completeness = completeness } : _total;

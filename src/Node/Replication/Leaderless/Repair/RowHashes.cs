@@ -46,6 +46,7 @@ internal static class RowHashes
             hashes.Add(new RowHash(reader.Bytes(reader.UInt16()).ToArray(), reader.UInt64()));
         }
 
+        // The caller continues after the last row of a partial response, so it could make no progress without one.
         return isComplete || hashes.Count > 0
             ? hashes
             : throw new InvalidDataException("a replica's response is marked as partial, but has no rows");

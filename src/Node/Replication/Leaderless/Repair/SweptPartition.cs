@@ -23,17 +23,19 @@ internal sealed record SweptPartition(ReplicaNodes Members, long Partition, Repl
     {
         if (ReplicaSet.IsPlaced)
         {
-            // The first owner sweeps all of a placed partition.
+            // The first owner sweeps all of a placed partition. It waits while the partition moves, and while its table
+            // rejects requests.
             return ReplicaSet is { LocalIndex: 0, IsMoving: false } && !RejectsRequests;
         }
 
-        // The voters share the keys of a table that all of them store, by hash.
+        // All voters store this table. The hash of a key picks one of them, which spreads the work.
         return ReplicaRecord.HashOf(row.StorageKey) % (ulong)ReplicaSet.Nodes.Length == (ulong)ReplicaSet.LocalIndex;
     }
 
     /// <summary>
-    /// The hash by which the next pass recognizes a tombstone. For a placed partition, it also covers the versions of
-    /// the owners and of the members, so that the two passes start over when either changes.
+    /// The hash by which the next pass recognizes a tombstone. A tombstone is removed only if two passes in a row find
+    /// it on all replicas. For a placed partition, the hash also covers the versions of the owners and of the members,
+    /// so that the two passes start over when either changes.
     /// </summary>
     public ulong FingerprintOf(StoredReplicaRow row) =>
         ReplicaPage.HashOf(row)

@@ -30,6 +30,9 @@ internal sealed partial class TombstoneSweep
             : [];
         var responses = await Task.WhenAll(others.Select(node => server.RequestAsync(node, requests, stop)))
             .ConfigureAwait(false);
+
+        // The second response has the last generation in which the member had hinted rows. It must be below the one
+        // that began at the end of the last pass.
         return Array.TrueForAll(
             responses,
             reply => reply is not null && HintedRowDelivery.GenerationOf(reply[1]) < _lastPassGeneration
@@ -99,16 +102,15 @@ internal sealed partial class TombstoneSweep
             responses.Add(reply);
         }
 
-        return
+        var hasSameReplicas =
             services.ReplicasOf(partition).Version == replicaSet.Version
-            && services.Gossip.Membership.Configuration == members.Configuration
-            ? responses
-            : null;
+            && services.Gossip.Membership.Configuration == members.Configuration;
+        return hasSameReplicas ? responses : null;
     }
 
     /// <summary>
-    /// Sends requests to every member. This node comes last, so after a failure it still has the tombstones that remain
-    /// elsewhere.
+    /// Sends requests to every member; null if one fails, or the members have changed meanwhile. This node comes last,
+    /// so after a failure it still has the tombstones that remain elsewhere.
     /// </summary>
     private async Task<List<ReplicaResponse[]>?> SendToMembersAsync(
         ReplicaNodes members,

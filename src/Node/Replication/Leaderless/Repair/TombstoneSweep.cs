@@ -43,7 +43,7 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
     public async Task RunAsync(CancellationToken stop)
     {
         var members = services.Gossip.Membership;
-        // A learner stores only partitions of placed tables.
+        // A learner has no index among the voters, and stores only partitions of placed tables.
         var tables = members.LocalIndex < 0 ? services.Tables.Placed : services.Tables.Leaderless;
         if (tables.Count == 0)
         {
@@ -53,7 +53,8 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
         RejectRecordsFromBeforeLastPass();
 
         // The pings spread that minimum, and find the time by which rows count as expired. Removing tombstones needs
-        // every member to respond. Freeing the values of expired rows needs only a majority.
+        // every member to respond. Freeing the values of expired rows needs only a majority. A ping must name a table,
+        // and returns the time of the slowest clock, or null if too few members respond.
         var anyTable = tables.First().Created;
         var timeOfAll = AwaitsFormerDisks() ? null : await PingAllAsync(members, anyTable, stop).ConfigureAwait(false);
         var slowestClock = timeOfAll ?? await PingMajorityAsync(members, anyTable, stop).ConfigureAwait(false);
@@ -65,8 +66,9 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
         {
             var replica = await services.Local.OpenAsync(table.Created).ConfigureAwait(false);
             var replicaSet = services.ReplicasOf(partition);
-            var rejectsRequests = services.CheckRequest(table, default) is not null;
+            var rejectsRequests = services.CheckRequest(table, options: default) is not null;
             var swept = new SweptPartition(members, partition, replicaSet, rejectsRequests);
+            // Scan the partition page by page, if this node is one of its replicas.
             for (var unscanned = StorageKeyRange.Of(partition); !unscanned.IsEmpty && replicaSet.LocalIndex >= 0; )
             {
                 // Before the page is read, because the writes of its records must name the generation of that read.
@@ -80,6 +82,7 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
                 }
 
                 var countBeforePage = fingerprints.Count;
+                // This becomes null if the sweep of the page fails.
                 int? removed = 0;
                 if (areAllReachable)
                 {
@@ -113,8 +116,8 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
     }
 
     /// <summary>
-    /// Raises the minimum generation. A record that was read before the last pass ended may be older than the
-    /// tombstones which this pass removes.
+    /// Raises the minimum generation (merging gossip states keeps the greater of each value). A record that was read
+    /// before the last pass ended may be older than the tombstones which this pass removes.
     /// </summary>
     private void RejectRecordsFromBeforeLastPass()
     {
@@ -181,6 +184,8 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
             return 0;
         }
 
+        // Members that do not own the partition get no tombstones, so a hinted row on one of them could bring a deleted
+        // row back.
         var mayRemove = true;
         if (dead.Exists(row => WasSentByLastPass(swept, row)))
         {
@@ -242,5 +247,5 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
         responses.TrueForAll(replica => replica[at].Record.IsEmpty);
 
     private static ReplicaRequest RemoveIfUnchanged(StoredReplicaRow row) =>
-        new(ReplicaRequestKind.Forget, row.StorageKey, ReplicaRecord.HashOf(row.Record), default);
+        new(ReplicaRequestKind.Forget, row.StorageKey, ReplicaRecord.HashOf(row.Record), Record: default);
 }

@@ -16,14 +16,17 @@ internal sealed class VoterGate(LeaderlessServices services, ReplicaServer serve
 
     private static readonly TimeSpan _pollInterval = TimeSpan.FromMilliseconds(50);
 
-    /// <inheritdoc cref="IReplicaHandler.PrepareVoteChangeAsync"/>
+    /// <summary>Prepares the replicas for a node to gain or lose its vote, and waits briefly for that.</summary>
+    /// <returns>Why the change must wait; null when it may be made.</returns>
     public async ValueTask<string?> PrepareAsync(string node, bool isAlive, CancellationToken cancellation)
     {
+        // FullyReplicated has the tables without a leader that all voters store, that is, those that are not placed.
         if (services.Tables.FullyReplicated.Count == 0)
         {
             return null;
         }
 
+        // Nodes lists the voters. It has the node if that loses its vote, and lacks it if it gains one.
         var members = services.Gossip.Membership;
         var staying = members.Nodes.Remove(node);
 
@@ -73,6 +76,8 @@ internal sealed class VoterGate(LeaderlessServices services, ReplicaServer serve
 
         if (!isAlive && members.Nodes.Contains(node))
         {
+            // An unreachable voter does not learn that it has lost its vote, and may still acknowledge writes. Warn the
+            // operator.
             LossWarnings.SilentVoter(services.Logger, node);
         }
 
@@ -87,7 +92,8 @@ internal sealed class VoterGate(LeaderlessServices services, ReplicaServer serve
             ? $"{node} has yet to deliver its rows of the tables without a leader: {Advice}"
             : $"{node} has yet to be filled with the rows of the tables without a leader: {Advice}";
 
-    /// <inheritdoc cref="IReplicaHandler.PrepareRemovalAsync"/>
+    /// <summary>Waits briefly for a live learner to deliver its rows, before it is removed.</summary>
+    /// <returns>Why the removal must wait; null when it may be made.</returns>
     public async ValueTask<string?> PrepareRemovalAsync(string node, CancellationToken cancellation)
     {
         if (services.Tables.FullyReplicated is not [var table, ..])

@@ -34,6 +34,8 @@ internal sealed class AttemptLog(TimeProvider time)
     /// full, the older is discarded.
     /// </summary>
     private const int MaxReads = 32_768;
+
+    /// <summary>Beyond this many announced writes, the oldest is forgotten.</summary>
     private const int MaxRetries = 4096;
 
     private readonly Lock _gate = new();
@@ -107,15 +109,16 @@ internal sealed class AttemptLog(TimeProvider time)
         {
             Add(retry);
             _hasUnsavedRetries = true;
-            // The first attempt is older than what this log covers.
+
+            // The first attempt is older than what this log covers, so its read may have been forgotten.
             if (time.GetElapsedTime(_horizon).TotalMilliseconds < msSinceFirstAttempt)
             {
-                return Respond(AttemptTrace.Unknown, 0);
+                return Respond(AttemptTrace.Unknown, state: 0);
             }
 
             return _reads.TryGetValue(retry.WriteId, out var state) || _olderReads.TryGetValue(retry.WriteId, out state)
                 ? Respond(AttemptTrace.Read, state)
-                : Respond(AttemptTrace.None, 0);
+                : Respond(AttemptTrace.None, state: 0);
         }
     }
 
@@ -175,6 +178,7 @@ internal sealed class AttemptLog(TimeProvider time)
     /// <summary>Discards the older dictionary of reads, and moves the horizon past it.</summary>
     private void RotateReads()
     {
+        // At the first rotation the older dictionary is empty, so no read is forgotten and the horizon stays.
         if (_olderReads.Count > 0)
         {
             _horizon = Math.Max(_horizon, _readsSince);

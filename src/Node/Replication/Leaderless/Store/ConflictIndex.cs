@@ -31,6 +31,8 @@ internal sealed class ConflictIndex(long maxBytes = 16 << 20)
 
     /// <summary>How often <see cref="_overflowed"/> was cleared.</summary>
     private long _overflowResets;
+
+    // _keys.Count, for reading without the lock.
     private volatile int _count;
 
     /// <summary>How many rows are indexed.</summary>
@@ -57,7 +59,9 @@ internal sealed class ConflictIndex(long maxBytes = 16 << 20)
     /// <summary>Updates the index for a row's new record. Called once the store has it.</summary>
     public void Update(byte[] storageKey, ReadOnlyMemory<byte> record)
     {
+        // CountOf is the record's number of versions; 0 for an empty record.
         var hasConflict = ReplicaRecord.CountOf(record.Span) > 1;
+
         // The usual write has nothing to add or remove, and needs no lock.
         if (!hasConflict && _count == 0)
         {
@@ -93,7 +97,7 @@ internal sealed class ConflictIndex(long maxBytes = 16 << 20)
                 {
                     // A write has resolved the conflict since the page was read. Its own update may have come before
                     // the Add above, so remove the row here.
-                    Update(row.StorageKey, default);
+                    Update(row.StorageKey, record: default);
                 }
             }
 

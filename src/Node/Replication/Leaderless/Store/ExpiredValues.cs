@@ -5,13 +5,14 @@ using RaftCluster.StateMachine.Versions;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// Frees the values of expired rows in this node's replica, and leaves tombstones. Unlike removing a tombstone, this
-/// needs no other member.
+/// Frees the values of expired rows in this node's replica, and leaves tombstones. The tombstone sweep calls it once a
+/// majority has responded with its clocks. Removing a tombstone, in contrast, needs every member.
 /// </summary>
 internal static class ExpiredValues
 {
     /// <summary>
-    /// Replaces the records of dead rows by records without values, which win over the originals in every merge.
+    /// Replaces the records of dead rows by records without values. A merge of two copies of one version keeps the one
+    /// without a value, so another replica can't bring the value back.
     /// </summary>
     /// <param name="replica">The replica.</param>
     /// <param name="rule">The table's conflict rule.</param>

@@ -16,6 +16,7 @@ internal sealed partial class FolderGuard
     /// <summary>The fork of a folder that keeps none of its tables.</summary>
     private const long SharesNothing = 0;
 
+    /// <summary>Frames arrive concurrently, and only one at a time may save the lineage to disk.</summary>
     private readonly Lock _lineageGate = new();
 
     /// <summary>
@@ -24,7 +25,10 @@ internal sealed partial class FolderGuard
     private readonly ConcurrentDictionary<string, bool> _nodesWithoutLineage = new(StringComparer.Ordinal);
     private volatile ReplicaLineage? _lineage = ReplicaLineage.Load(options.Data);
 
-    /// <summary>Whether a node before 0.4.0 has sent a frame.</summary>
+    /// <summary>
+    /// Whether a node of a release before 0.4.0 has sent a frame. Those releases record no lineage, and don't keep a
+    /// folder's history id up to date. <c>IsHistoryReliable</c> is false for the metadata that they wrote.
+    /// </summary>
     private volatile bool _hasMetOlderNode;
 
     /// <summary>
@@ -45,6 +49,7 @@ internal sealed partial class FolderGuard
     /// <returns>Whether the folder now belongs to this history.</returns>
     public async Task<bool> AdoptAsync()
     {
+        // FormerHistory is the metadata of a folder that may be from another history. Null leaves nothing to adopt.
         if (gossip.FormerHistory is not { } former)
         {
             return true;
@@ -56,7 +61,8 @@ internal sealed partial class FolderGuard
         }
 
         var replica = local.Open();
-        // The two are equal if this node had an empty log, and has only now learned the id of its history.
+        // The ids are equal if the folder only seemed foreign, because this node had an empty log and has only now
+        // learned the id of its history. Then nothing is dropped.
         if (former.History != nodes.HistoryId)
         {
             await local.DropAfterAsync(fork, former.IsHistoryReliable).ConfigureAwait(false);
@@ -82,6 +88,7 @@ internal sealed partial class FolderGuard
             LogOlderRecovery(logger);
         }
 
+        // The stored progress of the tombstone sweeps still applies only if the folder has tables left.
         gossip.Adopt(keepsState: replica.Tables.States.Count > 0);
         await gossip.PersistAsync().ConfigureAwait(false);
         return true;
@@ -154,6 +161,7 @@ internal sealed partial class FolderGuard
             return;
         }
 
+        // Releases before 0.4.0 do not describe the sender in their frames.
         if (sender is null)
         {
             _hasMetOlderNode = true;

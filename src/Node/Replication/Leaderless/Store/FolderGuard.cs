@@ -29,7 +29,8 @@ internal sealed partial class FolderGuard(
 
     /// <summary>
     /// Encodes the prefix of a frame to a node: the gossip state, and this node's <see cref="FrameSender"/>. That has
-    /// two marks: how far this replica has written, and how far the receiver's had when it last reported.
+    /// two marks: how far this replica has written, and how far the receiver's had when it last reported. It also has
+    /// the cluster's lineage (the former epochs from which it was recovered).
     /// </summary>
     /// <param name="node">The receiver; null if it has not sent its name.</param>
     public byte[] EncodeFor(string? node) =>
@@ -42,7 +43,7 @@ internal sealed partial class FolderGuard(
         ).EncodeAfter(gossip.Encoded);
 
     /// <summary>Checks and applies what <see cref="EncodeFor"/> wrote on another node.</summary>
-    /// <returns>The sender, for <see cref="RememberMark"/>; null for a node before 0.4.0.</returns>
+    /// <returns>The sender, for <see cref="RememberMark"/>; null for a node before release 0.4.0.</returns>
     /// <exception cref="InvalidDataException">The frame must be ignored.</exception>
     public async ValueTask<FrameSender?> ReceiveAsync(ReadOnlyMemory<byte> encoded)
     {
@@ -52,17 +53,22 @@ internal sealed partial class FolderGuard(
             throw new InvalidDataException($"{sender.Node} knows another history of the cluster than this node");
         }
 
+        // After a recovery, the sender may know the former epochs, which this node needs in order to adopt its folder.
+        // FormerHistory is set until that adoption.
         LearnLineage(sender);
         if (gossip.FormerHistory is not null)
         {
             throw new InvalidDataException("this node has yet to sort out its replicas of a former history");
         }
 
+        // The folder was rolled back far, so end the node.
         if (gossip.HasMissedDeletes(gossipState))
         {
             local.FailAsRolledBack("was rolled back to an older state, and could bring deleted rows back");
         }
 
+        // If it was rolled back a little, continue as a new disk. Several frames may prove the same rollback, and only
+        // the first renews the disk.
         var replica = local.Open();
         if (sender is not null && ProvesRollback(replica, sender.ReceiverMark))
         {

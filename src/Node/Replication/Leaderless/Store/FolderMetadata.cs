@@ -7,9 +7,9 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <param name="History">The id of the history.</param>
 /// <param name="GossipState">The gossip state: the members, and the progress of tombstone sweeps.</param>
 /// <param name="IsHistoryReliable">
-/// Whether <paramref name="History"/> is reliable, because 0.4.0 or later wrote it. After a recovery, 0.3.0 may keep
-/// naming the former history indefinitely, with the configurations of the new one. So its folder may have run in any
-/// later history too.
+/// Whether release 0.4.0 or later wrote <paramref name="History"/>. Release 0.3.0 may fail to update that id after a
+/// recovery, even while it stores the members of the new history. So a folder that it wrote may also have run in any
+/// later history than the one that it names.
 /// </param>
 internal sealed record FolderMetadata(ulong History, GossipState GossipState, bool IsHistoryReliable)
 {
@@ -21,8 +21,8 @@ internal sealed record FolderMetadata(ulong History, GossipState GossipState, bo
             return null;
         }
 
-        // The stored bytes are the history id and the gossip state. Versions before 0.4.0 write a shorter state than
-        // this version encodes from the same values, which tells who wrote it.
+        // The stored bytes are the history id and the gossip state. Releases before 0.4.0 wrote fewer fields. So if
+        // encoding the state again gives more bytes than were stored, such a release wrote it.
         var encoded = stored.AsSpan(sizeof(ulong));
         var gossipState = GossipState.Read(encoded, self);
         return new FolderMetadata(

@@ -19,6 +19,7 @@ internal sealed class IncomingMerge(ReplicaRequest request, LeaderlessServices s
     /// <summary>The change to pass to the replica.</summary>
     public ReplicaWrite Write => new(request.StorageKey, Merge);
 
+    /// <summary>Returns the record to store. A rejection returns the stored one, which changes nothing.</summary>
     private ReadOnlyMemory<byte> Merge(ReadOnlyMemory<byte> stored)
     {
         var merged = ReplicaRecord.Merge(stored, request.Record);

@@ -30,8 +30,8 @@ internal sealed partial class IsolatedWrites(LocalReplicaManager local, ILogger 
     }
 
     /// <summary>
-    /// Stops tracking a table if other replicas still had it at a time after its earliest isolated write, which
-    /// therefore preceded any drop.
+    /// Called when other replicas still had a table at <paramref name="time"/>. If its earliest isolated write is
+    /// older, the table had not been dropped when that write was made, so the table is no longer tracked.
     /// </summary>
     public void ConfirmTableExisted(long table, long time)
     {
@@ -59,11 +59,13 @@ internal sealed partial class IsolatedWrites(LocalReplicaManager local, ILogger 
             + "to it that no majority accepted";
         try
         {
+            // This saves the table's rows that were written at or after the earliest isolated write.
             local.Lost.Save(local.Open(), table, LostRows.RangesOf(table), reason, since);
         }
         catch (IOException failed)
         {
-            // A drop is how a low disk frees space, so it must not wait for free space.
+            // The rows are given up. Dropping a table is how a low disk frees space, so the drop must not wait until
+            // there is space for the file.
             LogUnsaved(logger, reason, failed.Message);
         }
     }

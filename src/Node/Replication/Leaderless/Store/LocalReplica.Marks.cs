@@ -17,15 +17,15 @@ internal sealed partial class LocalReplica
     private const int MaxDrops = 64;
     private const int RandomBitsOfRunId = 20;
 
-    // The names below are part of the stored format, in which a metadata entry is called a note.
-    // docs/internals/formats/copies.md lists what each holds.
+    // The names below are part of the stored format, in which a metadata entry is called a note. "unheard" is one byte,
+    // 1 for true. docs/internals/formats/copies.md lists what the others hold.
     private static readonly byte[] _runsKey = "runs"u8.ToArray();
     private static readonly byte[] _firstRunKey = "born"u8.ToArray();
     private static readonly byte[] _marksKey = "marks"u8.ToArray();
     private static readonly byte[] _neverMetPeerKey = "unheard"u8.ToArray();
     private static readonly byte[] _droppedKey = "dropped"u8.ToArray();
 
-    /// <summary>The most recent runs, oldest first.</summary>
+    /// <summary>The most recent runs, oldest first. The last is the current one.</summary>
     private FolderRun[] _runs = [];
 
     /// <summary>The last log entry that changed rows in this run; 0 for none.</summary>
@@ -174,6 +174,7 @@ internal sealed partial class LocalReplica
     /// </summary>
     private void RenewPartitionOrigins(long table, ReplicaEntry entry)
     {
+        // A table without a layout is not placed, and is a single partition with the table's id.
         var partitions = LayoutOf(table) is null
             ? [table]
             : Enumerable.Range(0, StorageKeys.MaxPartitions).Select(number => StorageKeys.Partition(table, number));

@@ -49,6 +49,7 @@ internal sealed partial class LocalReplica
             store = OpenStore(folder, environment);
             Replay(folder, log, store);
             var replica = new LocalReplica(log, store, failed, environment);
+            // A run is one opening of the folder. Its id lets other nodes detect a rollback.
             replica.StartRun();
 #if CHAOS
             replica.Origin = StateMachine.Mutant.Is(StateMachine.Mutant.OriginOutlivesStore)
@@ -56,6 +57,7 @@ internal sealed partial class LocalReplica
                 : replica.Origin;
 #endif
             Volatile.Write(ref isOpen, true);
+            // Unless the environment schedules the writes itself, the replica gets its own writer thread.
             if (environment.ScheduleWrites is null)
             {
                 new Thread(replica.Run) { IsBackground = true, Name = "leaderless" }.Start();
@@ -91,6 +93,7 @@ internal sealed partial class LocalReplica
             WakeWriter();
         }
 
+        // Wait for the writer, and then for a truncation of the log that it may have started.
         await _stopped.Task;
         await _truncating;
         await _log.DisposeAsync();

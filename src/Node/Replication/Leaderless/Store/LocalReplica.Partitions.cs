@@ -11,12 +11,16 @@ namespace RaftCluster.Node.Replication.Leaderless;
 internal sealed partial class LocalReplica
 {
     private readonly ConcurrentDictionary<long, long> _writeCounts = new();
+
+    // The key ranges that range reads have found empty. An entry is valid until its partition's write count changes.
     private readonly KeyGaps _gaps;
 
     /// <summary>Whether the replica has any record of a partition.</summary>
     public bool HasRows(long partition)
     {
         var all = StorageKeyRange.Of(partition);
+
+        // This measures only the first row, which counts whatever the byte limit, and copies nothing.
         return LengthOf(all.From, all.To, max: 1, maxBytes: 0, descending: false) > 0;
     }
 
@@ -29,6 +33,8 @@ internal sealed partial class LocalReplica
         foreach (var (partition, _) in _writeCounts.Where(counted => isGone(StorageKeys.TableOf(counted.Key))))
         {
             _writeCounts.TryRemove(partition, out _);
+
+            // The cached gaps refer to write counts, so they go too.
             _gaps.Clear();
         }
     }
@@ -36,13 +42,14 @@ internal sealed partial class LocalReplica
     /// <summary>A table's stored layout; null for none.</summary>
     public byte[]? LayoutOf(long table) => _store.FindMetadata(LayoutKey(table));
 
-    /// <summary>Replaces a table's layout, on the disk.</summary>
+    /// <summary>Replaces a table's layout on the disk, through the writer's queue.</summary>
     public Task StoreLayoutAsync(long table, Func<byte[]> layout) =>
-        EnqueueAsync([], () => StoreMetadata(LayoutKey(table), layout()));
+        EnqueueAsync(writes: [], () => StoreMetadata(LayoutKey(table), layout()));
 
     /// <summary>
-    /// The origin with which the replica stamps versions in a partition. A stamp says that its origin has all its
-    /// earlier writes of the row, so a partition gets an origin of its own once rows of it were removed here.
+    /// The origin with which the replica stamps versions in a partition. A stamp claims that its writer has seen all
+    /// earlier writes of that origin to the row. That is no longer true once rows of the partition were removed here,
+    /// so it then gets a new origin, which <see cref="RecordRemovalAsync"/> stores.
     /// </summary>
     public ulong OriginOf(long partition)
     {
@@ -72,7 +79,7 @@ internal sealed partial class LocalReplica
     /// </summary>
     public Task RecordRemovalAsync(long partition, long generation) =>
         EnqueueAsync(
-            [],
+            writes: [],
             () =>
                 StoreMetadata(
                     StorageKeys.MetadataKeyOf(partition),
@@ -86,10 +93,15 @@ internal sealed partial class LocalReplica
         int maxRows,
         long maxBytes,
         bool descending
-    ) => ReadOrFail([], (store, _) => store.ReadByKey(ranges, maxRows, maxBytes, descending, _gaps.For(ranges)));
+    ) =>
+        ReadOrFail(
+            storageKey: [],
+            (store, _) => store.ReadByKey(ranges, maxRows, maxBytes, descending, _gaps.For(ranges))
+        );
 
+    /// <summary>A table's layout is stored with the metadata of its first partition.</summary>
     private static byte[] LayoutKey(long table) =>
-        [.. StorageKeys.MetadataKeyOf(StorageKeys.Partition(table, 0)), .. "layout"u8];
+        [.. StorageKeys.MetadataKeyOf(StorageKeys.Partition(table, number: 0)), .. "layout"u8];
 
     private void CountWrite(byte[] storageKey)
     {

@@ -54,6 +54,7 @@ internal sealed partial class LocalReplica
         }
     }
 
+    /// <summary>Starts a truncation in the background, unless one is still running.</summary>
     private void TruncateLogIfLong()
     {
         if (_truncating.IsCompleted && _log.BytesFrom(_log.FirstIndex) > MaxLogBytes)
@@ -66,6 +67,10 @@ internal sealed partial class LocalReplica
         }
     }
 
+    /// <summary>
+    /// Counts what a write leaves behind. <paramref name="stored"/> is empty for a new row, which leaves nothing, and
+    /// <paramref name="next"/> is empty for a removal.
+    /// </summary>
     private void CountGarbage(byte[] storageKey, ReadOnlyMemory<byte> stored, ReadOnlyMemory<byte> next)
     {
         if (!stored.IsEmpty)

@@ -14,7 +14,7 @@ internal sealed partial class LocalReplica
     private const long MaxEntryBytes = 4 << 20;
 
     /// <summary>
-    /// Wakes the writer thread, or schedules one iteration in an environment without that thread. Called under the
+    /// Wakes the writer thread. A simulation has no such thread, and schedules one iteration instead. Called under the
     /// lock.
     /// </summary>
     private void WakeWriter()
@@ -75,6 +75,7 @@ internal sealed partial class LocalReplica
                 _waiting.Clear();
             }
 
+            // False tells each caller that its changes are not known to be on disk.
             batches.ForEach(batch => batch.OnCompleted(false));
             _stopped.TrySetResult();
         }
@@ -105,7 +106,10 @@ internal sealed partial class LocalReplica
         }
     }
 
-    /// <summary>Writes and completes all batches, and empties the list.</summary>
+    /// <summary>
+    /// Writes all batches, tells their callers that they are on disk, and empties the list. Batches that change no
+    /// record are completed without a log entry.
+    /// </summary>
     private void Write(List<ReplicaWrites> batches)
     {
         while (batches.Count > 0)
@@ -159,6 +163,7 @@ internal sealed partial class LocalReplica
         }
 
         var entry = new ReplicaEntry();
+        // A note is metadata that is stored beside the rows.
         entry.Add(ReplicaChangeKind.Note, _tablesKey, tables.Encode());
         foreach (var gone in _tables.States.Keys.Where(table => !tables.Has(table)))
         {
@@ -168,6 +173,7 @@ internal sealed partial class LocalReplica
         AppendAndApply(entry);
         foreach (var gone in _tables.States.Keys.Where(table => !tables.Has(table)))
         {
+            // Update the index of rows with conflicts, and the count of drops that decides when space is reclaimed.
             Conflicts.Drop(gone);
             Interlocked.Increment(ref _drops);
         }
@@ -185,7 +191,7 @@ internal sealed partial class LocalReplica
         for (var at = 0; at < batch.Writes.Count; at++)
         {
             var (storageKey, change) = batch.Writes[at];
-            // The table was dropped.
+            // Skip a row whose table was dropped after the change was queued.
             if (!_tables.Has(StorageKeys.TableOf(storageKey)))
             {
                 continue;
@@ -230,6 +236,7 @@ internal sealed partial class LocalReplica
         }
 
         AppendAndApply(entry);
+        // This advances the replica's mark, by which other nodes can detect a rollback of its folder.
         Volatile.Write(ref _lastRowWrite, _log.LastIndex);
         foreach (var (storageKey, record) in changed)
         {
@@ -244,7 +251,11 @@ internal sealed partial class LocalReplica
         var bytes = entry.End();
         var index = _log.LastIndex + 1;
         // This log reuses the Raft log's format, but is local and has no elections, so the term is always 1.
-        var stored = _log.StoreAsync([new LogEntry(index, Term: 1, LogEntryKind.Command, bytes)], index, index);
+        var stored = _log.StoreAsync(
+            [new LogEntry(index, Term: 1, LogEntryKind.Command, bytes)],
+            last: index,
+            committed: index
+        );
         // Wait for the sync, and throw its failure. A finished ValueTask needs no Task for that.
         _ = stored.IsCompleted ? stored.Result : stored.AsTask().GetAwaiter().GetResult();
         _store.Apply(index, bytes);

@@ -91,7 +91,10 @@ internal sealed partial class LocalReplica : IAsyncDisposable
     public ReadOnlyMemory<byte> Find(byte[] storageKey) =>
         ReadOrFail(storageKey, static (store, storageKey) => store.Find(storageKey));
 
-    /// <inheritdoc cref="ReplicaStore.Read"/>
+    /// <summary>
+    /// Reads up to <paramref name="max"/> records of the storage keys [<paramref name="from"/>, <paramref name="to"/>),
+    /// and about <paramref name="maxBytes"/> at most, but always the first. An empty end means no bound.
+    /// </summary>
     public IReadOnlyList<StoredReplicaRow> Read(
         byte[] from,
         byte[] to,
@@ -200,9 +203,11 @@ internal sealed partial class LocalReplica : IAsyncDisposable
             }
         }
 
+        // The node is stopping, so report that nothing was written.
         batch.OnCompleted(false);
     }
 
+    /// <summary>Writes metadata, which the log calls a note. Only the writer thread may call it.</summary>
     private void StoreMetadata(byte[] name, byte[] value)
     {
         var entry = new ReplicaEntry();

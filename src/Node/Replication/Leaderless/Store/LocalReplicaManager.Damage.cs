@@ -16,8 +16,9 @@ internal sealed partial class LocalReplicaManager
     private const string DamagedName = "damaged";
 
     /// <summary>
-    /// The marker file that says the folder was rolled back, so that the next start sets it aside. Unlike a damaged
-    /// folder, that happens even if the node knows no other voters, as one that is still joining does not.
+    /// The marker file that says the folder was rolled back, so that the next start sets it aside. A damaged folder is
+    /// set aside only if the node knows other voters. This one always is, even on a node that is still joining and
+    /// knows none.
     /// </summary>
     private const string RolledBackName = "set-back";
 
@@ -26,6 +27,7 @@ internal sealed partial class LocalReplicaManager
     public void FailAsRolledBack(string why)
     {
         var folder = Path.Combine(options.Data, LocalReplica.FolderName);
+        // The lock keeps the folder from being opened while the marker is written.
         lock (_opening)
         {
             DurableFile.Replace(Path.Combine(folder, RolledBackName), "set back\n"u8);
@@ -35,6 +37,7 @@ internal sealed partial class LocalReplicaManager
             StorageFaults.ExitCodeOf(StorageFault.Corrupt),
             $"{folder} {why}. Start the node again: it then sets the folder aside, and the others fill a new one"
         );
+        // If Stop returns before the process has ended, the caller must not continue with this folder.
         throw new InvalidDataException($"{folder} {why}");
     }
 
@@ -78,6 +81,7 @@ internal sealed partial class LocalReplicaManager
         }
         catch (StorageException damaged) when (damaged.Fault == StorageFault.Corrupt && nodes.Current.Nodes.Length > 1)
         {
+            // There are other voters to refill the replica. A single node fails instead, because it has the only rows.
             return SetAsideAndRecreate(folder, damaged.Message);
         }
     }

@@ -5,7 +5,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <content>
 /// Drops the tables that a recovery has lost. A recovery starts a new history of the cluster, which reuses the
 /// revisions after the fork, the last one that both histories share. A table's id is the revision that created it, so
-/// the ids are reused too. <see cref="FolderGuard"/> finds the fork.
+/// the ids are reused too. <see cref="FolderGuard"/> finds the fork. The served tables are those for which this node
+/// may have acknowledged writes. Their list is stored outside the replica's folder, so it survives the folder's loss.
 /// </content>
 internal sealed partial class LocalReplicaManager
 {
@@ -75,6 +76,7 @@ internal sealed partial class LocalReplicaManager
         }
 
         _servedTables.Remove(table => table > fork && !stillServed.Contains(table));
+        // The removal may also have hit tables that a lost disk of this node had, so list those again.
         RecordLostTables();
     }
 

@@ -32,8 +32,8 @@ internal sealed partial class LocalReplicaManager
     }
 
     /// <summary>
-    /// The definitions decide which tables exist: the file lacks empty tables, and may have ones from after the
-    /// restored revision.
+    /// Adds each defined table to the replica, as complete. The definitions decide which tables exist, because the file
+    /// lacks empty tables, and may have ones from after the restored revision.
     /// </summary>
     private void AddAllDefinedTables(LocalReplica replica) =>
         replica
@@ -53,6 +53,8 @@ internal sealed partial class LocalReplicaManager
     private void BecomeOnlyOwner(LocalReplica replica)
     {
         var marker = Path.Combine(options.Data, RowsLaterName);
+
+        // With a backup's time in its layout, a table rejects requests until that backup is loaded. 0 awaits none.
         var awaitedBackup = File.Exists(marker) ? BitConverter.ToInt64(File.ReadAllBytes(marker)) : 0;
         foreach (var table in definitions.Placed)
         {

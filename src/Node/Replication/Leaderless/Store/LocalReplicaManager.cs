@@ -39,7 +39,9 @@ internal sealed partial class LocalReplicaManager(
     private LocalReplica? _replica;
     private bool _stopped;
 
-    /// <summary>Whether the replica is open, or exists on disk.</summary>
+    /// <summary>
+    /// Whether the replica is open, exists on disk, or has rows from a restore that it has yet to import.
+    /// </summary>
     public bool Exists =>
         Volatile.Read(ref _replica) is not null
         || Directory.Exists(Path.Combine(options.Data, LocalReplica.FolderName))
@@ -92,8 +94,8 @@ internal sealed partial class LocalReplicaManager(
             : MayHaveHadRowsOf(table);
 
     /// <summary>
-    /// Adds the tables that a lost disk of this node may have had to the list of served tables.
-    /// <see cref="IReplicaNodes.LostUpTo"/> identifies them, but only until the node restarts.
+    /// Adds the tables that a lost disk of this node may have had to the list of served tables, so that they are still
+    /// known as lost after a restart. <see cref="IReplicaNodes.LostUpTo"/> identifies them only until then.
     /// </summary>
     public void RecordLostTables() =>
         _servedTables.Add(
@@ -101,8 +103,9 @@ internal sealed partial class LocalReplicaManager(
         );
 
     /// <summary>
-    /// Completes when a table's drop is stored in the folder. The drop's caller relies on the table being rejected, and
-    /// after a crash the log may not show the drop until there is a leader. The id 0, which probes use, is no table.
+    /// Completes when a table's drop is stored in the folder. The client that dropped it relies on this replica
+    /// rejecting the table, but after a crash the Raft log may not show the drop until there is a leader. Requests that
+    /// only probe a node name the table 0, which needs no drop.
     /// </summary>
     public Task PersistDropAsync(long table) => table > 0 ? Open().RecordDropAsync(table) : Task.CompletedTask;
 
@@ -125,8 +128,9 @@ internal sealed partial class LocalReplicaManager(
     {
         var replica = OpenFolder();
 
-        // A former history is one from before a recovery or a restore. Version 0.4.0 and later record each history in
-        // which they run a folder, so one that was served without such a record ran under an older version.
+        // A former history is one from before a recovery or a restore. A folder that names one was either moved here,
+        // or has run here under a version before 0.4.0, which did not update that id. It has run here if this node has
+        // served its tables, although the list of served tables lacks the current history, which later versions record.
         var isOfFormerHistory =
             FolderMetadata.Of(replica, options.Node) is { } metadata && metadata.History != nodes.HistoryId;
         HasRunUnderOlderVersion = isOfFormerHistory && !_servedTables.HasHistory(nodes.HistoryId) && HasServed(replica);
@@ -137,6 +141,8 @@ internal sealed partial class LocalReplicaManager(
         // The tables of a former history don't count as served yet. Otherwise the next start would mistake a folder
         // that was only moved here for one that has run here.
         _servedTables.Add(isOfFormerHistory ? [] : replica.Tables.States.Keys);
+
+        // Delete the temporary files of backups that a crash has interrupted.
         Array.ForEach(Directory.GetFiles(options.Data, $"{BackupPrefix}*"), File.Delete);
         return replica;
     }
@@ -161,6 +167,7 @@ internal sealed partial class LocalReplicaManager(
             return Completeness.Incomplete;
         }
 
+        // A learner receives no writes, so its replica is marked as a newcomer.
         var isLearner = nodes.Current.LocalIndex < 0;
         return isLearner ? Completeness.Newcomer : Completeness.Complete;
     }

@@ -21,7 +21,10 @@ internal sealed class PeerMarks(LocalReplicaManager local)
         }
     }
 
-    /// <summary>Stores a mark if it is higher, or from another disk.</summary>
+    /// <summary>
+    /// Stores a mark if it is higher. A mark from another disk always replaces the old one, because positions on
+    /// different disks are not comparable.
+    /// </summary>
     public void Raise(string node, FolderMark mark)
     {
         lock (_gate)
@@ -35,7 +38,9 @@ internal sealed class PeerMarks(LocalReplicaManager local)
         }
     }
 
-    /// <summary>Writes the members' marks to the disk, if one has changed.</summary>
+    /// <summary>
+    /// Writes the marks to the disk, if one has changed. Those of nodes that are no longer members are left out.
+    /// </summary>
     public Task PersistAsync(IReadOnlyCollection<string> members)
     {
         using var bytes = new MemoryStream();

@@ -53,7 +53,7 @@ internal static class ReplicaDump
     /// <returns>Null if the bytes are truncated or malformed.</returns>
     public static StoredReplicaRow? ReadNext(ref ReadOnlySpan<byte> bytes)
     {
-        // A valid key has at least a partition's id.
+        // A valid key has at least a partition's id. If not even its length is there, 0 fails that check too.
         var keyEnd =
             bytes.Length < KeyLengthBytes ? 0 : KeyLengthBytes + BinaryPrimitives.ReadUInt16LittleEndian(bytes);
         var recordStart = keyEnd + RecordLengthBytes;
@@ -83,6 +83,7 @@ internal static class ReplicaDump
     {
         var batch = new List<ReplicaWrite>();
         var bytes = 0L;
+        // A table's id is the revision that created it.
         var tables = placed.ToDictionary(table => table.Created);
         foreach (var (storageKey, record) in Read(path))
         {

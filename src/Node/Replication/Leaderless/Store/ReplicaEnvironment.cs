@@ -14,7 +14,7 @@ internal sealed record ReplicaEnvironment
     public static ReplicaEnvironment Real { get; } = new();
 
     /// <summary>
-    /// Generates the ids of disks, of jobs, and of runs: each opening of a replica's folder is a run.
+    /// Generates random ids, such as those of disks, jobs and runs. Each opening of a replica's folder is a run.
     /// </summary>
     public Random Random { get; init; } = Random.Shared;
 

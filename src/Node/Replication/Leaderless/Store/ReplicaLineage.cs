@@ -33,7 +33,8 @@ internal sealed record ReplicaLineage(ulong History, ImmutableArray<Ancestor> An
     /// </summary>
     /// <param name="metadata">The folder's metadata.</param>
     /// <param name="hasRunHere">
-    /// Whether a version before 0.4.0 may have run the folder in this node's data folder.
+    /// Whether a release before 0.4.0 may have used the folder on this node. It matters only for the folders of such
+    /// releases, whose history id is not reliable (see <see cref="InferFork"/>).
     /// </param>
     public long LastSharedRevision(FolderMetadata metadata, bool hasRunHere)
     {
@@ -46,6 +47,7 @@ internal sealed record ReplicaLineage(ulong History, ImmutableArray<Ancestor> An
         var at = IndexOf(metadata.History);
         if (at < 0)
         {
+            // The folder may be from one of the histories that were never recorded.
             at = IndexOf(Unrecorded);
         }
 
@@ -60,6 +62,7 @@ internal sealed record ReplicaLineage(ulong History, ImmutableArray<Ancestor> An
             return 0;
         }
 
+        // The folder may have run in the history that it names, or in any later one.
         var possibleHistories = at < 0 ? Ancestors : Ancestors[..(at + 1)];
         return InferFork(possibleHistories, metadata.GossipState.Members.Configuration, hasRunHere);
     }
@@ -101,7 +104,7 @@ internal sealed record ReplicaLineage(ulong History, ImmutableArray<Ancestor> An
     {
         // The caller sets the fork's revision with ForkedAt.
         List<Ancestor> ancestors = [new Ancestor(parent, long.MaxValue, index)];
-        // The parent was itself recovered, and no lineage of that is known.
+        // If the parent was itself recovered and its lineage is unknown, one entry represents all its ancestors.
         if (parentEpoch > 1 && earlier?.History != parent)
         {
             ancestors.Add(new Ancestor(Unrecorded, long.MaxValue, Index: 0));

@@ -30,6 +30,8 @@ internal sealed class ReplicaMaintenance(
     private static readonly TimeSpan _sweepIntervalOnLowDisk = TimeSpan.FromSeconds(15);
 
     private readonly CancellationTokenSource _stopping = new();
+
+    // Holds at most one wake-up, so that those which arrive during a pass cause only one more.
     private readonly Channel<bool> _wakes = Channel.CreateBounded<bool>(1);
     private readonly Dictionary<string, Task> _jobs = new(StringComparer.Ordinal);
     private Task _running = Task.CompletedTask;
@@ -67,8 +69,9 @@ internal sealed class ReplicaMaintenance(
         {
             if (!await services.Guard.AdoptAsync().ConfigureAwait(false))
             {
-                // The folder is from before a recovery. The other members know which of its tables still belong to the
-                // cluster, and say so in any frame. The greeting exchanges one with them.
+                // The folder is from before a recovery, and can't be used (adopted) until this node knows which of its
+                // tables still belong to the cluster. The other members say so in any frame, and the greeting exchanges
+                // one with them.
                 StartJobIfIdle("greeting", services.Witnesses.GreetAsync);
                 continue;
             }
@@ -94,6 +97,7 @@ internal sealed class ReplicaMaintenance(
 
         if (services.Abandoned.Pending.Any())
         {
+            // The replica loses its rows of those tables, so their finished comparisons must be forgotten.
             StartJobIfIdle("abandoned rows", token => services.Abandoned.HandlePendingAsync(antiEntropy.Forget, token));
         }
     }
@@ -103,12 +107,14 @@ internal sealed class ReplicaMaintenance(
     /// </summary>
     private void StartComparisons()
     {
+        // Its Nodes are only the voters, while Gossip.Members includes the learners.
         var members = services.Gossip.Membership;
         var isVoter = members.LocalIndex >= 0;
         antiEntropy.Prune();
         foreach (var node in services.Gossip.Members.Where(node => node != services.Options.Node))
         {
             // Voters compare the tables that all voters store, and so does a learner that is about to get its vote.
+            // Placed tables may be on any member.
             var includeVoterTables = (isVoter || transition.IsPending(members)) && members.Nodes.Contains(node);
             if (includeVoterTables || services.Tables.Placed.Count > 0)
             {
@@ -143,6 +149,7 @@ internal sealed class ReplicaMaintenance(
             StartJobIfIdle("sweep", SweepAsync);
         }
 
+        // An operator has provided a folder that was set aside, so that its rows are merged back.
         if (services.Tables.Leaderless.Count > 0 && folderMerge.IsDue)
         {
             StartJobIfIdle("merge", folderMerge.RunAsync);
@@ -163,6 +170,7 @@ internal sealed class ReplicaMaintenance(
         var replica = services.Local.Open();
         foreach (var table in services.Tables.Leaderless)
         {
+            // A table's id is the revision that created it. Opening it adds it to the replica.
             await services.Local.OpenAsync(table.Created).ConfigureAwait(false);
             if (Partitions.IsPlaced(table))
             {
@@ -176,8 +184,8 @@ internal sealed class ReplicaMaintenance(
 
         foreach (var gone in replica.Tables.States.Keys.Where(services.Tables.IsGone))
         {
-            // Writes that this node acknowledged without a majority may have followed the drop, so their rows are saved
-            // first.
+            // Writes that this node acknowledged without a majority may have followed the drop. So wait until the
+            // queued writes are on disk, and save such rows to a file before the table is removed.
             await replica.DrainAsync().ConfigureAwait(false);
             services.Isolated.SaveDropped(gone);
             await replica.ChangeTablesAsync(tables => tables.Without(gone)).ConfigureAwait(false);
@@ -189,6 +197,8 @@ internal sealed class ReplicaMaintenance(
         await services.Gossip.PersistAsync().ConfigureAwait(false);
         await services.Guard.PersistAsync().ConfigureAwait(false);
         await services.Isolated.PersistAsync().ConfigureAwait(false);
+
+        // Store the known retries, so that their earlier attempts are still rejected after a restart.
         if (services.Local.Attempts.TakeUnsaved() is { } retries)
         {
             await replica.StoreMetadataAsync(MetadataKeys.Retries, retries).ConfigureAwait(false);

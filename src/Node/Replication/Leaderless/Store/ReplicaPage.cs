@@ -46,7 +46,7 @@ internal sealed record ReplicaPage(StorageKeyRange Range, IReadOnlyList<StoredRe
         }
     }
 
-    /// <summary>The length of the first page of a range.</summary>
+    /// <summary>The bytes of the first page of a range, so that a caller can reserve memory before it reads.</summary>
     public static long LengthOf(LocalReplica replica, StorageKeyRange range) =>
         range.IsEmpty ? 0 : replica.LengthOf(range.From, range.To, MaxRows, MaxBytes, range.Descending);
 
@@ -64,6 +64,7 @@ internal sealed record ReplicaPage(StorageKeyRange Range, IReadOnlyList<StoredRe
             request.Kind == ReplicaRequestKind.CompareDescending
         );
         var page = Read(replica, range);
+        // The range may have more rows here than fit one page. Then only those of the first page are listed.
         var isComplete = range.After(page.Range).IsEmpty;
         return isComplete && page.Hash() == request.Argument
             ? ReplicaResponse.Same
@@ -74,9 +75,9 @@ internal sealed record ReplicaPage(StorageKeyRange Range, IReadOnlyList<StoredRe
     public ReplicaRequest ToCompareRequest() =>
         new(
             Range.Descending ? ReplicaRequestKind.CompareDescending : ReplicaRequestKind.Compare,
-            Range.From,
-            Hash(),
-            Range.To
+            StorageKey: Range.From,
+            Argument: Hash(),
+            Record: Range.To
         );
 
     /// <summary>Evaluates another replica's response to <see cref="ToCompareRequest"/>.</summary>
@@ -113,6 +114,6 @@ internal sealed record ReplicaPage(StorageKeyRange Range, IReadOnlyList<StoredRe
     public static ulong HashOf(StoredReplicaRow row) =>
         XxHash3.HashToUInt64(row.StorageKey, (long)ReplicaRecord.HashOf(row.Record));
 
-    /// <summary>The sum of its rows' hashes.</summary>
+    /// <summary>The hash of the page: the sum of its rows' hashes, which is the same in either order.</summary>
     public ulong Hash() => Rows.Aggregate(0ul, static (sum, row) => unchecked(sum + HashOf(row)));
 }

@@ -17,7 +17,8 @@ internal sealed record ReplicaStatistics(long Rows, long Deleted, ulong Hash, bo
 
     /// <summary>
     /// Counts the first page of a range, and encodes the result: <c>rows:i64, deleted:i64, hash:u64, the key at which
-    /// the rest starts</c>.
+    /// the rest starts</c>. Rows that have expired by <paramref name="now"/>, in microseconds since 1970, count as
+    /// deleted.
     /// </summary>
     public static byte[] CountPage(LocalReplica replica, StorageKeyRange range, long now)
     {
@@ -41,10 +42,12 @@ internal sealed record ReplicaStatistics(long Rows, long Deleted, ulong Hash, bo
     /// </summary>
     public ReplicaStatistics AddPage(ReplicaResponse response, out byte[] next)
     {
+        // The response's Record holds the bytes that CountPage has encoded.
         var reader = new FrameReader(response.Record.Span);
         var sum = new ReplicaStatistics(
             Rows + reader.Int64(),
             Deleted + reader.Int64(),
+            // A page's hash is the sum of its rows' hashes, so the total does not depend on where pages end.
             unchecked(Hash + reader.UInt64()),
             IsComplete && response.Completeness != Completeness.Incomplete
         );

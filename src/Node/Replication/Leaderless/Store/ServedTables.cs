@@ -28,11 +28,12 @@ internal sealed class ServedTables(string dataFolder)
 
     /// <summary>
     /// Records that version 0.4.0 or later has stored this history's id in a folder here, so that the id is reliable
-    /// (see <see cref="FolderMetadata.IsHistoryReliable"/>). Older versions leave the line unchanged.
+    /// (see <see cref="FolderMetadata.IsHistoryReliable"/>). Version 0.3.0 could keep the former history's id after a
+    /// recovery. It leaves the line unchanged, so the line survives a downgrade.
     /// </summary>
     public void AddHistory(ulong history) => Change(lines => lines.Add(LineOfHistory(history)));
 
-    /// <summary>Removes some tables.</summary>
+    /// <summary>Removes the tables for which <paramref name="isLost"/> is true. The lines of histories stay.</summary>
     public void Remove(Func<long, bool> isLost) =>
         Change(lines =>
             lines.RemoveWhere(line => long.TryParse(line, CultureInfo.InvariantCulture, out var table) && isLost(table))

@@ -20,8 +20,9 @@ internal sealed class SpaceReclaimer
 
     private readonly LeaderlessServices _services;
 
-    // An earlier process may have left any amount of garbage, so the first check acts as if a table had been dropped.
-    private Garbage _garbageAtLastReclaim = new(0, 0, 0, Drops: -1);
+    // The replica's garbage counters, which only grow, as of the last rewrite. An earlier process may have left any
+    // amount of garbage. The count of drops is never -1, so the first check acts as if a table had been dropped.
+    private Garbage _garbageAtLastReclaim = new(Replaced: 0, Shrunk: 0, Removed: 0, Drops: -1);
     private long _checkedAt;
 
     /// <summary>
@@ -38,7 +39,7 @@ internal sealed class SpaceReclaimer
                 WhileOpen(files =>
                 {
                     files.SetAvailableSpace(freeBytes);
-                    return 0;
+                    return 0; // WhileOpen needs a result, which is ignored.
                 })
         );
     }
@@ -68,6 +69,8 @@ internal sealed class SpaceReclaimer
         var isLow = options.IsDiskLow();
         var shouldRewrite = IsWorthRewriting(replica, garbage, isLow);
         var removedKeys = garbage.Removed - _garbageAtLastReclaim.Removed;
+        // Each removed key leaves a deletion marker, which scans must skip. RocksDB itself rewrites a file with that
+        // many markers (DenseRemovals), but only a flush gets them into a file.
         if (!shouldRewrite && removedKeys < ReplicaStore.DenseRemovals)
         {
             return true;
@@ -97,7 +100,9 @@ internal sealed class SpaceReclaimer
             return true;
         }
 
-        // RocksDB eventually discards overwritten records by itself. Only a low disk can't wait for that.
+        // Replaced counts the bytes of all overwritten or removed records, and Shrunk only the bytes by which records
+        // became shorter or vanished. RocksDB eventually discards overwritten records by itself, so they count only on
+        // a low disk, which can't wait for that.
         var gainBytes = isLow
             ? garbage.Replaced - _garbageAtLastReclaim.Replaced
             : garbage.Shrunk - _garbageAtLastReclaim.Shrunk;

@@ -39,8 +39,9 @@ internal sealed record StoredTables(ImmutableSortedDictionary<long, Completeness
     public bool Has(long table) => States.ContainsKey(table);
 
     /// <summary>
-    /// How far reads can trust a partition. A placed partition is always complete here, because its layout names the
-    /// disks that count.
+    /// How far reads can trust a partition. A table that is not placed is a single partition with the table's id, and
+    /// is incomplete if it is not stored here. A partition of a placed table is always complete here, because its
+    /// layout already names the disks that count for reads.
     /// </summary>
     public Completeness CompletenessOf(long partition)
     {

@@ -89,7 +89,8 @@ internal sealed class Witnesses(
             }
         }
 
-        // A folder from before a recovery must be adopted before requests can use it.
+        // A folder from before a recovery must first be adopted, which drops the tables that the recovered cluster
+        // lacks. Requests keep waiting until the greeting that follows that.
         if (gossip.FormerHistory is null)
         {
             _greeted.TrySetResult();
@@ -104,7 +105,7 @@ internal sealed class Witnesses(
         // so nodes of every version reject the read at once.
         var mark = local.Open().Mark;
         var response = await peers
-            .RequestAsync(node, ReplicaRequest.ForTable(ReplicaRequestKind.Read, 0), PeerChannel.CopyComparisons)
+            .RequestAsync(node, ReplicaRequest.ForTable(ReplicaRequestKind.Read, table: 0), PeerChannel.CopyComparisons)
             .WaitAsync(stop)
             .ConfigureAwait(false);
         if (response is not null)
