@@ -16,6 +16,9 @@ internal sealed class SiteFaults(LinkedSites sites, SharedHistory history, SiteC
         site => site.Log.MaxApplied
     );
 
+    /// <summary>The length of each restored site's log when its operator had named it again.</summary>
+    private readonly Dictionary<SimulatedSite, int> _named = [];
+
     private Task _naming = Task.CompletedTask;
 
     /// <summary>Injects faults for some time. The time for which the sites settle in between does not count.</summary>
@@ -153,6 +156,11 @@ internal sealed class SiteFaults(LinkedSites sites, SharedHistory history, SiteC
         if (isRestore)
         {
             site.History = new History((ulong)_world.Random.NextInt64(), site.History.Epoch + 1);
+        }
+
+        // A restored site waits for its operator, and so does one that is set back to before the operator's command.
+        if (isRestore || length < _named.GetValueOrDefault(site))
+        {
             _naming = NameAsync(site);
         }
     }
@@ -161,5 +169,6 @@ internal sealed class SiteFaults(LinkedSites sites, SharedHistory history, SiteC
     {
         await _world.DelayAsync(1000, 15_000);
         await sites.InsistAsync(site, "PUT", $"/v1/sites/{site}", """{"own":true}""");
+        _named[site] = site.Log.MaxApplied;
     }
 }
