@@ -7,6 +7,8 @@ namespace RaftCluster.Tests.Simulation.Sites;
 /// <summary>A machine of a site. Its rows stay open through a crash, so it keeps all that it has applied.</summary>
 internal sealed class SiteNode(SimulatedSite site, string name, string data)
 {
+    private int _emptied;
+
     public SimulatedSite Site => site;
 
     public string Data => data;
@@ -37,7 +39,9 @@ internal sealed class SiteNode(SimulatedSite site, string name, string data)
     {
         Store.Abandon();
         Directory.Delete(data, recursive: true);
-        Store = Open(data);
+
+        // A killed process may still hold a view of the old store, and with it RocksDB's lock on that path.
+        Store = Open(Directory.CreateDirectory(Path.Combine(data, $"disk{++_emptied}")).FullName);
     }
 
     public override string ToString() => name;
