@@ -81,11 +81,13 @@ internal sealed class WritingSites(IRowReader rows)
 
         // Otherwise it is the latest write that the row had not seen before.
         var writes = StampsIn(after.Seen).Where(stamp => !before.Seen.Has(stamp));
-        if (!writes.Any() && after.Versions.Length < before.Versions.Length)
+        if (after.Merged is null && after.Versions.Length < before.Versions.Length)
         {
-            // No write has arrived: another site has dropped a version because a concurrent one had the same value.
-            // Reporting this site would make its subscriptions deliver one of its writes a second time.
-            writes = StampsIn(after.Seen).Where(stamp => !names.IsLocal(stamp.Origin));
+            // A version is gone and none has arrived. A local write always adds one, so another site has caused this:
+            // it has dropped a duplicate, or forgotten a tombstone. Reporting this site would make its subscriptions
+            // deliver the row's remaining version as a new write.
+            bool IsRemote(Stamp stamp) => !names.IsLocal(stamp.Origin);
+            writes = writes.Any(IsRemote) ? writes.Where(IsRemote) : StampsIn(after.Seen).Where(IsRemote);
         }
 
         return writes.DefaultIfEmpty(after.Newest!.Stamp).Max().Origin;
