@@ -213,6 +213,7 @@ internal sealed partial class NodeHost(
                     backups,
                     backupStore,
                     ScheduledBackups.ScheduleOf(options, folder.Path),
+                    folder.Path,
                     consensus,
                     audit,
                     consensus.Clock,

@@ -15,6 +15,7 @@ public sealed class HistoryReplay : IDisposable
     private readonly Generation _generation;
     private readonly RecordedApplication _application;
     private readonly ProgressReplay _progress;
+    private bool _isScratchCopy;
 
     private HistoryReplay(Generation generation)
     {
@@ -31,6 +32,21 @@ public sealed class HistoryReplay : IDisposable
     /// <exception cref="StorageException">It can't be used, or is damaged.</exception>
     public static HistoryReplay Open(string folder) =>
         new(Generation.Open(Path.GetFullPath(folder), new RowStoreOptions(), OpenMode.Existing));
+
+    /// <summary>
+    /// Opens a copy of the store at its current position, to try out transactions that this store must not get. The
+    /// copy consists of hard links in a subfolder, and is deleted when it is disposed.
+    /// </summary>
+    /// <exception cref="StorageException">The disk failed.</exception>
+    public HistoryReplay OpenScratchCopy()
+    {
+        var folder = Path.Combine(_generation.Database.Folder, "scratch");
+        Flush();
+        StoreCheckpoint.Create(_generation.Database, folder);
+        var copy = Open(folder);
+        copy._isScratchCopy = true;
+        return copy;
+    }
 
     /// <summary>Begins a transaction.</summary>
     /// <exception cref="HistoryMismatchException">It is not the next one.</exception>
@@ -192,7 +208,14 @@ public sealed class HistoryReplay : IDisposable
     /// <summary>
     /// Closes the store; without <see cref="Flush"/> it may be behind <see cref="Position"/>.
     /// </summary>
-    public void Dispose() => _generation.Dispose();
+    public void Dispose()
+    {
+        _generation.Dispose();
+        if (_isScratchCopy)
+        {
+            Directory.Delete(_generation.Database.Folder, recursive: true);
+        }
+    }
 
     /// <summary>
     /// Writes the pending changes in one batch, and then discards them, also after a failure. With the current

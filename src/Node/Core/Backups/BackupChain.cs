@@ -80,6 +80,7 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
             throw new BackupException($"{target} is not in them: they {span}", ExitCode.Usage);
         }
 
+        // The files that end before the target, and the one that has it.
         var needed = headers.TakeWhile(header => header.Revision < (target.Revision ?? long.MaxValue)).Count() + 1;
         return new BackupChain([.. files.Take(needed)], target) { _lastNamed = last };
     }
@@ -137,6 +138,7 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
         return RowStore.PositionOf(folder);
     }
 
+    /// <summary>Why a named file can't follow the one before it; null if it can.</summary>
     private static string? FindOrderError(
         string file,
         BackupHeader next,
@@ -226,7 +228,10 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
         }
     }
 
-    /// <summary>State hashes can't replace this check, because a restore that stops inside a file sees none.</summary>
+    /// <summary>
+    /// Rejects a file of another cluster by its header. <see cref="Assemble"/> would also find it by its state hash,
+    /// but <see cref="CheckBytes"/> computes none.
+    /// </summary>
     private void CheckHistoryId(ChainFile file)
     {
         if (file.Header.HistoryId is not { } id)
@@ -295,6 +300,7 @@ internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarg
         reader.OpenLeaderlessTarget = file => Open(folder, file, FileMode.Create);
         try
         {
+            // A broken invariant means a malformed file here, not a bug, so it must not end the process.
             using var tolerance = Invariant.Tolerate();
             new IncrementReplay(reader, store, target).Run();
         }

@@ -42,6 +42,13 @@ internal sealed record BackupHeader
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public string? HistoryId { get; init; }
 
+    /// <summary>
+    /// Tells this backup apart from those of another history in its folder that have the same history id, or none; null
+    /// if there are no such files.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public string? Branch { get; init; }
+
     /// <summary>The node that made it.</summary>
     public required string Node { get; init; }
 

@@ -46,6 +46,9 @@ public sealed class BackupSource(
             ? consensus.HistoryId.ToString("x16", CultureInfo.InvariantCulture)
             : null;
 
+    /// <summary>The <see cref="BackupHeader.Branch"/> of the backups from now on; null for none.</summary>
+    internal string? Branch { get; set; }
+
     /// <summary>Gathers the rows of tables without a leader; null where there can be none.</summary>
     internal Func<bool, CancellationToken, Task<IReplicaRows?>>? GatherLeaderlessRows { get; set; }
 
@@ -86,6 +89,19 @@ public sealed class BackupSource(
     {
         using var view = store.Read();
         return RejectionOf(since, view) is null;
+    }
+
+    /// <summary>When a revision was made, in microseconds since 1970; null if it is not in the history.</summary>
+    internal long? TimeOfRevision(long revision)
+    {
+        using var view = store.Read();
+        if (revision < Math.Max(1, view.OldestRevision) || revision > view.Position.Revision)
+        {
+            return null;
+        }
+
+        using var changes = view.Changes(new ChangePosition(revision));
+        return changes.NextTransaction() && changes.Revision == revision ? changes.Time : null;
     }
 
     /// <summary>Takes a view, and prepares a segment up to its revision. It needs no backup slot.</summary>
@@ -166,6 +182,7 @@ public sealed class BackupSource(
             return new IncrementRejection(view.Position.Revision, null);
         }
 
+        // There is no revision 0, so a history that begins with revision 1 is complete.
         return since < view.OldestRevision && (since > 0 || view.OldestRevision > 1)
             ? new IncrementRejection(view.Position.Revision, view.OldestRevision)
             : null;
@@ -248,6 +265,7 @@ public sealed class BackupSource(
             ClusterId = history.ClusterId.ToString("x16", CultureInfo.InvariantCulture),
             Epoch = history.Epoch,
             HistoryId = FinalHistoryId,
+            Branch = Branch,
             Node = options.Node,
             Product = Product.Version,
             CreatedAt = createdAt,

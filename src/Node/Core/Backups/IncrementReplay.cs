@@ -8,71 +8,90 @@ namespace RaftCluster.Node.Core.Backups;
 /// <summary>
 /// Reads what <see cref="IncrementEncoder"/> wrote, and applies it to a store, or only checks that it is complete.
 /// </summary>
+/// <remarks>
+/// The only proof that an increment continues a store is the state hash at its end, which covers every earlier
+/// revision. So the transactions after <paramref name="upTo"/> are replayed too, into a scratch copy of the store.
+/// </remarks>
+/// <param name="source">The increment or segment, of which only the header has been read.</param>
+/// <param name="target">The store; null to apply nothing.</param>
+/// <param name="upTo">The last revision or time that the store gets.</param>
 internal sealed class IncrementReplay(BackupReader source, HistoryReplay? target, RestoreTarget upTo = default)
 {
     private byte[] _piece = [];
     private int _at;
 
-    /// <summary>Some entries make no revision, so another node's file may end at an earlier entry.</summary>
-    private bool IsBehindTarget => source.Header.Index < target?.Position.Index;
+    /// <summary>
+    /// Whether the store already has later log entries than the increment. Some entries make no revision, so another
+    /// node's file may reach the same revision at an earlier entry.
+    /// </summary>
+    private bool IsOlderThanStore => source.Header.Index < target?.Position.Index;
+
+    /// <summary>
+    /// Whether the increment goes beyond the target. It may do so without a further revision, because settling a
+    /// subscription's events makes none.
+    /// </summary>
+    private bool EndsAfterTarget => upTo.Excludes(source.Header);
 
     /// <summary>Reads the whole increment, and applies it up to the target revision or time.</summary>
-    /// <exception cref="BackupException">
-    /// The increment is damaged, or does not continue the store's history.
-    /// </exception>
+    /// <exception cref="BackupException">The increment is damaged.</exception>
+    /// <exception cref="HistoryMismatchException">It does not continue the store's history.</exception>
     /// <exception cref="StorageException">The disk failed.</exception>
     public void Run()
     {
-        var header = source.Header;
-        var reached = header.Since!.Value;
-        var isWithinTarget = true;
-        while (true)
-        {
-            switch (Byte())
-            {
-                case IncrementEncoder.Transaction:
-                    var transaction = new RecordedTransaction(Int64(), Int64(), Int64(), Int64());
-                    if (transaction.Revision != reached + 1)
-                    {
-                        throw Malformed($"revision {transaction.Revision} where {reached + 1} should stand");
-                    }
+        var reached = source.Header.Since!.Value;
 
-                    reached++;
-                    isWithinTarget &= !upTo.Excludes(reached, transaction.Time);
-                    Transaction(
-                        transaction,
-                        applies: isWithinTarget && target is not null && reached > target.Position.Revision
-                    );
-                    break;
-                case IncrementEncoder.Outcome:
-                    var outcome = new StoredOutcomeRecord(Int64(), Key(), Bytes(UInt32()));
-                    target?.StoreOutcome(outcome);
-                    break;
-                case IncrementEncoder.Progress:
-                    var part = (ProgressPart)Byte();
-                    var name = Key();
-                    var record = Bytes(UInt32());
-                    target?.StoreProgress(
-                        name,
-                        part,
-                        ProgressRecord.Read(record),
-                        isAtEnd: isWithinTarget && !IsBehindTarget
-                    );
-                    break;
-                case IncrementEncoder.FirstOutcome:
-                    var first = new StoredOutcomeRecord(Int64(), Key(), default);
-                    End(reached, isWithinTarget, first);
-                    return;
-                case IncrementEncoder.NoOutcome:
-                    End(reached, isWithinTarget, first: null);
-                    return;
-                case var other:
-                    throw Malformed($"a record of kind {other}");
+        // Null until the first transaction after the revision or time at which the store stops.
+        HistoryReplay? scratchCopy = null;
+        try
+        {
+            while (true)
+            {
+                switch (Byte())
+                {
+                    case IncrementEncoder.Transaction:
+                        var transaction = ReadTransactionHead(expectedRevision: ++reached);
+                        if (upTo.Excludes(reached, transaction.Time))
+                        {
+                            scratchCopy ??= target?.OpenScratchCopy();
+                        }
+
+                        // Files may overlap, so the store may have this revision already.
+                        var store = scratchCopy ?? target;
+                        ReadChanges(transaction, reached > store?.Position.Revision ? store : null);
+                        break;
+                    case IncrementEncoder.Outcome:
+                        var outcome = new StoredOutcomeRecord(Int64(), Key(), Bytes(UInt32()));
+                        target?.StoreOutcome(outcome);
+                        break;
+                    case IncrementEncoder.Progress:
+                        var part = (ProgressPart)Byte();
+                        var name = Key();
+                        var record = Bytes(UInt32());
+                        var isAtEnd = !EndsAfterTarget && !IsOlderThanStore;
+                        target?.StoreProgress(name, part, ProgressRecord.Read(record), isAtEnd);
+                        break;
+                    case IncrementEncoder.FirstOutcome:
+                        End(reached, scratchCopy, firstOutcome: new StoredOutcomeRecord(Int64(), Key(), default));
+                        return;
+                    case IncrementEncoder.NoOutcome:
+                        End(reached, scratchCopy, firstOutcome: null);
+                        return;
+                    case var other:
+                        throw Malformed($"a record of kind {other}");
+                }
             }
+        }
+        finally
+        {
+            scratchCopy?.Dispose();
         }
     }
 
-    private void End(long reached, bool isWithinTarget, StoredOutcomeRecord? first)
+    /// <summary>Checks that the increment ends where its header says, and finishes the replay.</summary>
+    /// <param name="reached">The revision of the last transaction that was read.</param>
+    /// <param name="scratchCopy">Has the transactions that the store did not get; null if it got all.</param>
+    /// <param name="firstOutcome">The oldest outcome of an idempotency key that is retained; null for none.</param>
+    private void End(long reached, HistoryReplay? scratchCopy, StoredOutcomeRecord? firstOutcome)
     {
         var header = source.Header;
         if (reached != header.Revision || _at < _piece.Length || source.NextPiece() is not null)
@@ -85,30 +104,49 @@ internal sealed class IncrementReplay(BackupReader source, HistoryReplay? target
             return;
         }
 
-        if (!isWithinTarget)
+        if (scratchCopy is not null || EndsAfterTarget)
         {
+            RequireStateHash((scratchCopy ?? target).Position);
             target.Stop();
             return;
         }
 
         var current = target.Position;
-        if (IsBehindTarget && current.Revision == header.Revision && current.StateHash == header.Position.StateHash)
+        if (IsOlderThanStore && current.Revision == header.Revision && current.StateHash == header.Position.StateHash)
         {
+            // The increment agrees with the store and adds nothing, so the store keeps its later position.
             target.End(current, header.OldestRevision);
             return;
         }
 
-        target.ForgetBefore(first);
+        target.ForgetBefore(firstOutcome);
         target.End(header.Position, header.OldestRevision);
     }
 
-    private void Transaction(in RecordedTransaction transaction, bool applies)
+    private void RequireStateHash(AppliedPosition reached)
     {
-        if (applies)
+        var expected = source.Header.Position;
+        if (reached.StateHash != expected.StateHash)
         {
-            target!.Begin(transaction);
+            throw new HistoryMismatchException(
+                $"it ends at revision {reached.Revision} with state hash {reached.StateHash}, "
+                    + $"and should at revision {expected.Revision} with {expected.StateHash}"
+            );
         }
+    }
 
+    private RecordedTransaction ReadTransactionHead(long expectedRevision)
+    {
+        var transaction = new RecordedTransaction(Int64(), Int64(), Int64(), Int64());
+        return transaction.Revision == expectedRevision
+            ? transaction
+            : throw Malformed($"revision {transaction.Revision} where {expectedRevision} should stand");
+    }
+
+    /// <summary>Reads the changes of a transaction, and applies them to a store unless that is null.</summary>
+    private void ReadChanges(in RecordedTransaction transaction, HistoryReplay? store)
+    {
+        store?.Begin(transaction);
         for (var remaining = UInt32(); remaining > 0; remaining--)
         {
             var operation = (ChangeOperation)Byte();
@@ -117,49 +155,25 @@ internal sealed class IncrementReplay(BackupReader source, HistoryReplay? target
             switch (operation)
             {
                 case ChangeOperation.Insert or ChangeOperation.Update:
-                    var created = Int64();
-                    var version = Int64();
-                    var lease = Int64();
+                    var version = new RecordedVersion(Int64(), Int64(), Int64());
                     var contentType = Bytes(Byte());
                     var value = Bytes(UInt32());
-                    if (applies)
-                    {
-                        target!.Write(
-                            operation,
-                            table,
-                            key,
-                            new RecordedVersion(created, version, lease),
-                            contentType,
-                            value
-                        );
-                    }
-
+                    store?.Write(operation, table, key, version, contentType, value);
                     break;
                 case ChangeOperation.Delete:
-                    if (applies)
-                    {
-                        target!.Remove(table, key);
-                    }
-
+                    store?.Remove(table, key);
                     break;
                 case ChangeOperation.Clear:
                     var end = Key();
                     var size = new TableSize(Int64(), Int64());
-                    if (applies)
-                    {
-                        target!.Clear(table, new KeyRange(key, end), size);
-                    }
-
+                    store?.Clear(table, new KeyRange(key, end), size);
                     break;
                 default:
                     throw Malformed($"operation {(byte)operation}");
             }
         }
 
-        if (applies)
-        {
-            target!.Complete();
-        }
+        store?.Complete();
     }
 
     private BackupException Malformed(string what) =>
@@ -176,11 +190,10 @@ internal sealed class IncrementReplay(BackupReader source, HistoryReplay? target
     {
         Span<byte> length = stackalloc byte[sizeof(ushort)];
         Fill(length);
-        return Bytes(
-            BinaryPrimitives.ReadUInt16LittleEndian(length) is < ushort.MaxValue and var shortLength
-                ? shortLength
-                : UInt32()
-        );
+        var shortLength = BinaryPrimitives.ReadUInt16LittleEndian(length);
+
+        // The largest value says that the real length follows in 32 bits.
+        return Bytes(shortLength < ushort.MaxValue ? shortLength : UInt32());
     }
 
     private long UInt32()
@@ -199,6 +212,7 @@ internal sealed class IncrementReplay(BackupReader source, HistoryReplay? target
 
     private byte[] Bytes(long count)
     {
+        // No value is that large, and such an array might not fit into memory.
         if (count > int.MaxValue / 2)
         {
             throw Malformed($"a value of {count} bytes");

@@ -109,12 +109,22 @@ internal sealed class BackupLocation : IDisposable
             throw UsageError(Describe(histories) + (histories.Count > 1 ? "; choose one with --history NAME" : ""));
         }
 
-        var plan = history.PlanForKeys(
-            target,
-            full => target.Time is null || !target.Excludes(InputOf(full).ReadHeader()),
-            HasKeyFor
-        );
+        var plan = Plan(history);
+        if (target.Time is null)
+        {
+            // The target is a revision, so the newest backup of it is wanted, whatever the clocks said.
+            var ordered = history.OrderedByLogAt(plan.FindLast(file => !file.IsSegment)!, TryReadHeader);
+            plan = ordered == history ? plan : Plan(ordered);
+        }
+
         return new BackupChain(plan.ConvertAll(InputOf), target);
+
+        List<ArchivedFile> Plan(ArchivedHistory files) =>
+            files.PlanForKeys(
+                target,
+                full => target.Time is null || !target.Excludes(InputOf(full).ReadHeader()),
+                HasKeyFor
+            );
     }
 
     /// <inheritdoc/>
@@ -125,6 +135,19 @@ internal sealed class BackupLocation : IDisposable
     private static BackupException UsageError(string message) => new(message, ExitCode.Usage);
 
     private BackupInput InputOf(ArchivedFile file) => BackupInput.Of(_store!, file, _identities);
+
+    private BackupHeader? TryReadHeader(ArchivedFile file)
+    {
+        try
+        {
+            return InputOf(file).ReadHeader();
+        }
+        catch (BackupException)
+        {
+            // The restore reports the damage or the missing key, if it needs this file.
+            return null;
+        }
+    }
 
     private bool HasKeyFor(ArchivedFile file)
     {

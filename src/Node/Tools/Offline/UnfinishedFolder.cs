@@ -25,7 +25,7 @@ internal sealed class UnfinishedFolder : IDisposable
         _existed = existed;
         // The handler does not cancel the signal, so the process ends after it, even if a download hangs.
         _signals = Array.ConvertAll(
-            [PosixSignal.SIGINT, PosixSignal.SIGTERM, PosixSignal.SIGHUP],
+            [PosixSignal.SIGINT, PosixSignal.SIGTERM, PosixSignal.SIGHUP, PosixSignal.SIGQUIT],
             signal => PosixSignalRegistration.Create(signal, _ => Remove())
         );
     }

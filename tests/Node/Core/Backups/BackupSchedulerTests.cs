@@ -22,10 +22,12 @@ public sealed class BackupSchedulerTests : IDisposable
         follower.Consensus.IsCutOff = true;
         await leader.PutAsync("a", "1");
         var time = new Clock();
+        using var data = new TemporaryFolder();
         await using var keeper = new BackupScheduler(
             follower.Backups,
             new FolderStore(_folder.Path),
             new BackupSchedule(TimeSpan.FromHours(1), 7, 0),
+            data.Path,
             follower.Consensus,
             null,
             time,

@@ -114,15 +114,6 @@ internal sealed class ArchiveLedger
         }
     }
 
-    /// <summary>Whether this process has written a full backup or an increment.</summary>
-    public bool HasWritten(ArchivedFile file)
-    {
-        lock (_gate)
-        {
-            return _writtenBackups.Contains(file.Name);
-        }
-    }
-
     /// <summary>Called before a listing, which may miss the segments that are written from now on.</summary>
     public void BeginListing()
     {

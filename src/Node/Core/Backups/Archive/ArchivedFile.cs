@@ -41,6 +41,9 @@ internal sealed partial record ArchivedFile(
     /// <summary>Its history id, from <see cref="HistoryIds"/>; null in a bucket or a history's subfolder.</summary>
     public string? HistoryId { get; init; }
 
+    /// <summary>Its <see cref="BackupHeader.Time"/>; null unless the listing has read its header.</summary>
+    public long? HistoryTime { get; init; }
+
     /// <summary>Parses the name at the end of an address; null if it is not the name of a backup.</summary>
     public static ArchivedFile? Parse(string address, string history, long bytes)
     {
@@ -82,6 +85,14 @@ internal sealed partial record ArchivedFile(
                 .ThenBy(file => file.Address, StringComparer.Ordinal),
         ];
 
+    /// <summary>Whether its name has the cluster's name and the epoch that a history's name has.</summary>
+    public bool MayBeOf(string history)
+    {
+        var parts = HistoryPattern().Match(history).Groups;
+        return Prefix.StartsWith($"{parts["cluster"]}-", StringComparison.Ordinal)
+            && Prefix.EndsWith($"-e{parts["epoch"]}-", StringComparison.Ordinal);
+    }
+
     /// <summary>Whether a header is the one that this file's name and history promise.</summary>
     public bool Matches(BackupHeader header) =>
         BackupOwner.Of(header).History == History && Name == PreparedBackup.NameOf(header, IsEncrypted);
@@ -95,6 +106,6 @@ internal sealed partial record ArchivedFile(
     )]
     private static partial Regex NamePattern();
 
-    [GeneratedRegex(@"^[^/]+-[0-9a-f]{16}-e[0-9]+\z")]
+    [GeneratedRegex(@"^(?<cluster>[^/]+)-[0-9a-f]{16}-e(?<epoch>[0-9]+)\z")]
     private static partial Regex HistoryPattern();
 }

@@ -9,7 +9,10 @@ namespace RaftCluster.Node.Core.Backups.Archive;
 /// <param name="ToTime">The latest one.</param>
 internal sealed record RestorableRange(long From, long To, DateTimeOffset FromTime, DateTimeOffset ToTime)
 {
-    /// <summary>Formats a time as RFC 3339.</summary>
+    /// <summary>
+    /// Formats a time as RFC 3339, with its fraction of a second: the user passes it back as the target of a restore,
+    /// and a rounded time could lie outside the range.
+    /// </summary>
     public static string Format(DateTimeOffset time) =>
         time.UtcDateTime.ToString(
             time.Microsecond == 0 ? "yyyy-MM-dd'T'HH:mm:ss.fff'Z'" : "yyyy-MM-dd'T'HH:mm:ss.ffffff'Z'",
@@ -86,7 +89,8 @@ internal sealed class ArchivedHistory
                     : range.From <= revision && revision <= range.To
             ) ?? throw Unreachable(target);
         var end = target.Time is null ? revision : range.To;
-        bool IsWithinTarget(ArchivedFile file) => file.Revision <= end && !(file.CreatedAt > target.Time);
+        bool IsWithinTarget(ArchivedFile file) =>
+            file.Revision <= end && (target.Time is null || file.CreatedAt <= target.Time);
 
         var full =
             _files.FindLast(file => file.IsFull && file.Revision >= range.From && IsWithinTarget(file) && isBase(file))
@@ -140,12 +144,14 @@ internal sealed class ArchivedHistory
         bool IsReadable(List<ArchivedFile> plan) =>
             plan.DistinctBy(file => file.IsSegment ? file.Prefix : file.Address).All(hasKey);
 
+        // A full backup without a key can't be checked. It is accepted here, and makes the plan unreadable below.
         var mixed = Plan(target, full => !hasKey(full) || isBase(full));
         if (IsReadable(mixed))
         {
             return mixed;
         }
 
+        // "The newest" must mean the newest of all nodes, or one node's files could end early.
         var fixedTarget = target == default ? new RestoreTarget(_files[^1].Revision) : target;
         foreach (var node in nodes)
         {
@@ -163,7 +169,38 @@ internal sealed class ArchivedHistory
             }
         }
 
+        // The restore fails on this plan, and names the file whose key is missing.
         return mixed;
+    }
+
+    /// <summary>
+    /// Corrects the order of the backups that have the same revision as a given one. Names order them by a clock, which
+    /// may have been wrong, and they differ in their rows of tables without a leader. So a backup that stands at an
+    /// earlier log entry than another one is dated before that.
+    /// </summary>
+    /// <param name="backup">The full backup or increment from which a plan takes those rows.</param>
+    /// <param name="readHeader">Reads a file's header; null if it is damaged, or no key fits.</param>
+    /// <returns>This history itself if nothing had to be corrected.</returns>
+    public ArchivedHistory OrderedByLogAt(ArchivedFile backup, Func<ArchivedFile, BackupHeader?> readHeader)
+    {
+        var tied = _files.FindAll(file => !file.IsSegment && file.Revision == backup.Revision);
+        if (tied.Count == 1 || readHeader(backup) is not { HasReplicas: true })
+        {
+            return this;
+        }
+
+        var indexed = tied.ConvertAll(file => (File: file, readHeader(file)?.Index));
+        var corrected = new Dictionary<ArchivedFile, ArchivedFile>();
+        foreach (var (file, index) in indexed)
+        {
+            var firstLater = indexed.Where(other => other.Index > index).Select(other => other.File).FirstOrDefault();
+            if (firstLater is not null && firstLater.CreatedAt <= file.CreatedAt)
+            {
+                corrected[file] = file with { CreatedAt = firstLater.CreatedAt.AddMilliseconds(-1) };
+            }
+        }
+
+        return corrected.Count == 0 ? this : new(Name, _files.Select(file => corrected.GetValueOrDefault(file, file)));
     }
 
     /// <summary>The error for a target that the files don't reach.</summary>

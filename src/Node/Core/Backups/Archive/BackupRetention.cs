@@ -10,6 +10,7 @@ internal static class BackupRetention
     public static List<ArchivedFile> Expired(List<ArchivedFile> files, ArchivedFile made, BackupSchedule schedule)
     {
         // Full backups for gaps or new keys must not push out the time that the scheduled ones would cover.
+        // So in an archive the oldest retained one must also be as old as it would be with scheduled ones alone.
         var period = schedule.Every.TotalSeconds * (schedule.Increments + 1);
         var minAgeSeconds = period * (schedule.Keep - 1);
         var oldestRetained = files
@@ -39,7 +40,10 @@ internal static class BackupRetention
                 .Where(file =>
                     file.Prefix == made.Prefix || (schedule.IsArchive && file.Revision < oldestRetained.Revision)
                 )
-                .Where(file => !(file.Revision >= newestOfActive.GetValueOrDefault(file.Prefix))),
+                .Where(file => !IsInNewestSetOfActiveNode(file)),
         ];
+
+        bool IsInNewestSetOfActiveNode(ArchivedFile file) =>
+            newestOfActive.GetValueOrDefault(file.Prefix) is { } newestFull && file.Revision >= newestFull;
     }
 }

@@ -19,6 +19,12 @@ internal sealed record BackupSchedule(TimeSpan Every, int Keep, int Increments)
 
     /// <summary>The encryption; null to write in clear.</summary>
     public BackupEncryption? Encryption { get; init; }
+
+    /// <summary>
+    /// Whether the place is reserved for one history by an <see cref="OwnerMarker"/>. That holds for an archive, and
+    /// for an encrypted folder, because the node can't read the history id in an encrypted file.
+    /// </summary>
+    public bool IsExclusive => IsArchive || Encryption is not null;
 }
 
 /// <summary>The keys that a node encrypts its backups to.</summary>

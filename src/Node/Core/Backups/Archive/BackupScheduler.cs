@@ -13,12 +13,17 @@ namespace RaftCluster.Node.Core.Backups.Archive;
 /// </summary>
 internal sealed partial class BackupScheduler : IAsyncDisposable
 {
+    /// <summary>A small archive is listed at least once for so many intervals of segments.</summary>
+    private const int SegmentsPerListing = 30;
+
     /// <summary>The maximum delay before a failed backup is retried.</summary>
     private static readonly TimeSpan _maxRetryDelay = TimeSpan.FromMinutes(1);
 
+    /// <summary>How often a node without segments looks for new recipients, or for its final history id.</summary>
     private static readonly TimeSpan _pollInterval = TimeSpan.FromSeconds(5);
 
-    private static readonly TimeSpan _minListingInterval = TimeSpan.FromMinutes(1);
+    /// <summary>How often an archive is listed, unless it is large or its segments come very often.</summary>
+    private static readonly TimeSpan _listingInterval = TimeSpan.FromMinutes(1);
 
     /// <summary>A request lists 1,000 files, so a large archive costs two requests a minute.</summary>
     private static readonly TimeSpan _listingIntervalPerFile = TimeSpan.FromMilliseconds(30);
@@ -37,12 +42,14 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
     private int _listedFiles;
 
     /// <summary>
-    /// Starts the tasks, and records each full backup and increment in the audit log, unless that is null.
+    /// Starts the tasks, and records each full backup and increment in the audit log, unless that is null. The data
+    /// folder gets the <see cref="BackupJournal"/>.
     /// </summary>
     public BackupScheduler(
         BackupSource source,
         IBackupStore store,
         BackupSchedule schedule,
+        string dataFolder,
         IConsensus consensus,
         AuditLog? audit,
         TimeProvider time,
@@ -50,14 +57,13 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
     )
     {
         _source = source;
-        // The node can't read the history id in an encrypted file.
-        var recordsOwner = schedule.IsArchive || schedule.Encryption is not null;
-        _archive = new NodeArchive(source, store, recordsOwner, consensus, time, log);
+        var ownership = new FileOwnership(source, store, schedule, new BackupJournal(dataFolder), consensus, log);
+        _archive = new NodeArchive(source, store, schedule, ownership, consensus, time, log);
         _schedule = schedule;
         _audit = audit;
         _time = time;
         _log = log;
-        source.Report = new BackupReport(store.Location, null, null, null)
+        source.Report = new BackupReport(store.Location, Newest: null, Next: null, Error: null)
         {
             IsEncrypted = schedule.Encryption is not null,
             Segments = schedule.ArchiveEvery is { } every ? new SegmentReport(every, time, time.GetTimestamp()) : null,
@@ -91,7 +97,7 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
         {
             try
             {
-                needsListing |= TimeUntilListing() == TimeSpan.Zero || _archive.CanRecordOwner;
+                needsListing |= TimeUntilListing() == TimeSpan.Zero || _archive.CanWriteMarker;
                 if (_wakeUps.Reader.TryRead(out _) || needsListing)
                 {
                     _listedFiles = (await _archive.RefreshAsync(token).ConfigureAwait(false)).Count;
@@ -114,7 +120,7 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
     private async Task WaitAsync(TimeSpan pause, CancellationToken token)
     {
         // Without segments, only this loop can notice new recipients, or that the history id has become final.
-        var isWatching = _schedule.Encryption is not null || _archive.LacksOwner;
+        var isWatching = _schedule.Encryption is not null || _archive.LacksMarker;
         var polls = isWatching && _schedule.ArchiveEvery is null && pause > _pollInterval;
         using var limit = new TimeLimit(polls ? _pollInterval : pause, _time, token);
         try
@@ -138,6 +144,7 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
             return;
         }
 
+        // The attempt counts as failed until it has ended, because any step below may throw.
         _failedBackups++;
         var made = await MakeAuditedAsync(needsFull, recipients, token).ConfigureAwait(false);
         if (made.IsFull && recipients is not null)
@@ -165,7 +172,9 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
         _failedBackups = 0;
     }
 
-    /// <summary>Whether a full backup can't wait: none has the current keys, or segments have a gap.</summary>
+    /// <summary>
+    /// Whether a full backup can't wait: there is none with the current keys and branch, or segments have a gap.
+    /// </summary>
     private bool NeedsFullNow(AgeRecipients? recipients)
     {
         var ledger = _archive.Ledger;
@@ -174,6 +183,13 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
             || ledger.Newest!.IsEncrypted != (recipients is not null)
             || (recipients is not null && !_schedule.Encryption!.HasFullBackupFor(recipients))
         )
+        {
+            return true;
+        }
+
+        // A restore does not combine files of different branches, so an increment on the old one would have no base.
+        var newestId = ledger.Newest.HistoryId;
+        if (HistoryIds.IsBranch(newestId) && newestId != HistoryIds.OfBranch(_source.Branch))
         {
             return true;
         }
@@ -281,9 +297,13 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
             return TimeUntilNext();
         }
 
-        var interval =
-            _schedule.ArchiveEvery * 30 is { } often && often < _minListingInterval ? often : _minListingInterval;
-        var left = new[] { interval, _listingIntervalPerFile * _listedFiles }.Max() - _time.GetElapsedTime(_listedAt);
+        var interval = new[]
+        {
+            _schedule.ArchiveEvery * SegmentsPerListing ?? _listingInterval,
+            _listingInterval,
+        }.Min();
+        interval = new[] { interval, _listingIntervalPerFile * _listedFiles }.Max();
+        var left = interval - _time.GetElapsedTime(_listedAt);
         return left < TimeSpan.Zero ? TimeSpan.Zero : new[] { left, TimeUntilNext() }.Min();
     }
 
@@ -309,6 +329,8 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
         // checkpoint and two audit lines, so those double the pause.
         var pause = (_schedule.ArchiveEvery ?? _maxRetryDelay) * (1 << Math.Clamp(_failedBackups - 1, 0, 6));
         pause = new[] { pause, _schedule.Every, _maxRetryDelay }.Min();
+
+        // Quick retries with the same reason would flood the log.
         if (pause == _maxRetryDelay || reason != _source.Report!.Error)
         {
             LogFailed(_log, _archive.Location, Duration.Format(pause), reason);

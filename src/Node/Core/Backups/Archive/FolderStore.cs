@@ -14,6 +14,11 @@ namespace RaftCluster.Node.Core.Backups.Archive;
 /// </param>
 internal sealed class FolderStore(string folder, AgeIdentities? identities = null) : IBackupStore
 {
+    /// <summary>The history of a file whose header was not read, or could not be.</summary>
+    private const string UnknownHistory = "";
+
+    private const int MaxListings = 3;
+
     /// <inheritdoc/>
     public string Location => folder;
 
@@ -26,33 +31,16 @@ internal sealed class FolderStore(string folder, AgeIdentities? identities = nul
     /// <inheritdoc/>
     public Task<List<ArchivedFile>> ListAsync(string? history, CancellationToken token)
     {
-        var root = new DirectoryInfo(folder);
-        // In a history's own folder, an encrypted file needs no header.
-        var unplaced = FilesIn(root, history: "")
-            .Where(file => !file.IsEncrypted || (identities is not null && !ArchivedFile.IsHistoryName(root.Name)))
-            .ToList();
-        var files = root.EnumerateDirectories()
-            .Append(root)
-            .Where(each => ArchivedFile.IsHistoryName(each.Name) && (history is null || each.Name == history))
-            .SelectMany(each => FilesIn(each, each.Name).Where(file => each != root || file.IsEncrypted))
-            .Concat(
-                unplaced
-                    .GroupBy(file => file.Prefix)
-                    .SelectMany(WithHistories)
-                    .GroupBy(file => file.History)
-                    .SelectMany(same => HistoryIds.Assign([.. same], file => WithHistoryOfHeader(file).HistoryId))
-            )
-            .ToList();
-        if (files.Count == 0 && unplaced.Find(file => file.IsEncrypted) is { } unread)
+        // A node may remove old files while their headers are read. Without those headers, histories could be confused.
+        var files = ListOnce(history);
+        for (var attempt = 1; attempt < MaxListings && files.Exists(HasVanished); attempt++)
         {
-            throw new BackupException(
-                $"{unread.Address} is encrypted and not in its history's subfolder, so only its key shows what it "
-                    + "restores: run verify or restore with that key as --identity",
-                ExitCode.Usage
-            );
+            files = ListOnce(history);
         }
 
         return Task.FromResult(files.FindAll(file => history is null || file.History == history));
+
+        static bool HasVanished(ArchivedFile file) => file.IsUnreadable && !File.Exists(file.Address);
     }
 
     /// <inheritdoc/>
@@ -161,6 +149,53 @@ internal sealed class FolderStore(string folder, AgeIdentities? identities = nul
     /// <inheritdoc/>
     public void Dispose() { }
 
+    /// <summary>Lists the folder itself, and the subfolder of a history, or of each if that is null.</summary>
+    private List<ArchivedFile> ListOnce(string? history)
+    {
+        var root = new DirectoryInfo(folder);
+        // Files directly in the folder need their headers read to know their history. Encrypted ones don't if the
+        // folder is itself named after a history, as when the user names one subfolder.
+        var unplaced = FilesIn(root, UnknownHistory)
+            .Where(file => !file.IsEncrypted || (identities is not null && !ArchivedFile.IsHistoryName(root.Name)))
+            .ToList();
+        var files = root.EnumerateDirectories()
+            .Append(root)
+            .Where(each => ArchivedFile.IsHistoryName(each.Name) && (history is null || each.Name == history))
+            .SelectMany(each => FilesIn(each, each.Name).Where(file => each != root || file.IsEncrypted))
+            .ToList();
+        var read = unplaced.GroupBy(file => file.Prefix).SelectMany(WithHistories).ToList();
+
+        // A file with an unreadable header may be of any history that fits its name. Each of those gets it, so that a
+        // restore reports the damage or the missing key, and does not end before that file.
+        var histories = files
+            .Concat(read)
+            .Select(file => file.History)
+            .Where(name => name != UnknownHistory)
+            .ToHashSet();
+        var placed = read.SelectMany(file =>
+            file.History == UnknownHistory
+                ? histories.Where(file.MayBeOf).Select(name => file with { History = name })
+                : [file]
+        );
+        files.AddRange(
+            placed
+                .GroupBy(file => file.History)
+                .SelectMany(same => HistoryIds.Assign([.. same], file => WithHistoryOfHeader(file).HistoryId))
+        );
+
+        // Otherwise a folder of encrypted files would seem to have no backups.
+        if (files.Count == 0 && unplaced.Find(file => file.IsEncrypted) is { } unread)
+        {
+            throw new BackupException(
+                $"{unread.Address} is encrypted and not in its history's subfolder, so only its key shows what it "
+                    + "restores: run verify or restore with that key as --identity",
+                ExitCode.Usage
+            );
+        }
+
+        return files;
+    }
+
     private void CreateSubfolder(string path)
     {
         // Only PrepareAsync creates the folder itself, so that the node notices when it is removed.
@@ -196,11 +231,7 @@ internal sealed class FolderStore(string folder, AgeIdentities? identities = nul
             return backups.Concat(segments).Select(file => file with { History = histories.First() });
         }
 
-        var all = backups.Concat(segments.Select(WithHistoryOfHeader)).ToList();
-        histories.UnionWith(all.Where(file => !file.IsUnreadable).Select(file => file.History));
-        return all.SelectMany(file =>
-            file.IsUnreadable ? histories.Select(history => file with { History = history }) : [file]
-        );
+        return backups.Concat(segments.Select(WithHistoryOfHeader));
     }
 
     private ArchivedFile WithHistoryOfHeader(ArchivedFile file)
@@ -212,6 +243,7 @@ internal sealed class FolderStore(string folder, AgeIdentities? identities = nul
             {
                 History = BackupOwner.Of(reader.Header).History,
                 HistoryId = HistoryIds.Of(reader.Header),
+                HistoryTime = reader.Header.Time,
             };
         }
         catch (Exception unreadable)

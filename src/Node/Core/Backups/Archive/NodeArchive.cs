@@ -11,10 +11,18 @@ namespace RaftCluster.Node.Core.Backups.Archive;
 /// One node's access to its folder or bucket, shared by <see cref="BackupScheduler"/> and
 /// <see cref="SegmentArchiver"/>. It lists, encrypts, stores and removes files, and maintains the ledger.
 /// </summary>
+/// <param name="source">Has the node's name and its history.</param>
+/// <param name="store">The folder or bucket.</param>
+/// <param name="schedule">Says whether the store is reserved for this history.</param>
+/// <param name="ownership">Decides which of the listed files the node may build on and remove.</param>
+/// <param name="consensus">Confirms that the replica is up to date.</param>
+/// <param name="time">The clock.</param>
+/// <param name="log">The log.</param>
 internal sealed partial class NodeArchive(
     BackupSource source,
     IBackupStore store,
-    bool recordsOwner,
+    BackupSchedule schedule,
+    FileOwnership ownership,
     IConsensus consensus,
     TimeProvider time,
     ILogger log
@@ -25,6 +33,7 @@ internal sealed partial class NodeArchive(
     /// <summary>A locked bucket rejects every delete, so the node stops trying after this many.</summary>
     private const int MaxFailedDeletes = 16;
 
+    /// <summary>How many names of failed uploads are remembered, so that a long outage does not fill memory.</summary>
     private const int MaxFailedUploads = 1000;
 
     /// <summary>
@@ -35,9 +44,7 @@ internal sealed partial class NodeArchive(
     private readonly BackupOwner _owner = source.Owner;
     private readonly ConcurrentDictionary<string, bool> _beingWritten = [];
     private readonly ConcurrentQueue<string> _failedUploads = [];
-    private readonly HashSet<string> _foreignFiles = [];
-    private volatile bool _isWritable;
-    private volatile bool _hasMarker;
+    private volatile bool _wasListed;
 
     /// <summary>The folder's path, or the bucket's URL.</summary>
     public string Location => store.Location;
@@ -46,15 +53,15 @@ internal sealed partial class NodeArchive(
     public ArchiveLedger Ledger { get; } = new();
 
     /// <summary>Whether the store was listed, and is not the archive of another cluster.</summary>
-    public bool IsWritable => _isWritable;
+    public bool IsWritable => _wasListed && !ownership.IsRefused;
 
     /// <summary>Whether the store should have this cluster's <see cref="OwnerMarker"/>, and has none yet.</summary>
-    public bool LacksOwner => recordsOwner && !_hasMarker;
+    public bool LacksMarker => ownership.LacksMarker;
 
     /// <summary>
     /// Whether <see cref="RefreshAsync"/> would write the marker. That waits until the history id is final.
     /// </summary>
-    public bool CanRecordOwner => LacksOwner && source.FinalHistoryId is not null;
+    public bool CanWriteMarker => ownership.CanWriteMarker;
 
     /// <summary>
     /// Whether a later attempt may succeed after this failure. A failure of the node's own store ends the node.
@@ -71,7 +78,7 @@ internal sealed partial class NodeArchive(
     }
 
     /// <summary>Removes unfinished files, lists the history, and updates the ledger.</summary>
-    /// <returns>The files of all nodes of this cluster, from the oldest to the newest.</returns>
+    /// <returns>The files that the node may build on or remove, from the oldest to the newest.</returns>
     /// <exception cref="IOException">The store failed, or is the archive of another cluster.</exception>
     public async Task<List<ArchivedFile>> RefreshAsync(CancellationToken token)
     {
@@ -86,17 +93,17 @@ internal sealed partial class NodeArchive(
             listed.Where(file => !file.IsUnreadable && !_beingWritten.ContainsKey(file.Name))
         );
         var failedUploads = _failedUploads.ToHashSet();
-        var doubtful = files.FindAll(file => failedUploads.Contains(file.Name));
+        var partial = files.FindAll(file => failedUploads.Contains(file.Name));
         files.RemoveAll(file => failedUploads.Contains(file.Name));
-        await ExcludeForeignAsync(files, token).ConfigureAwait(false);
+        files = await ownership.SelectOwnAsync(files, WaitForReadIndexAsync, token).ConfigureAwait(false);
         Ledger.EndListing(files.FindAll(file => file.Prefix == _owner.Prefix));
-        _isWritable = true;
-        if (recordsOwner && archived > (Ledger.ArchivedRevision ?? -1))
+        _wasListed = true;
+        if (schedule.IsExclusive && archived is { } before && (Ledger.ArchivedRevision is not { } now || now < before))
         {
-            LogLost(log, Location, archived.Value);
+            LogLost(log, Location, before);
         }
 
-        await RemoveAsync(doubtful, token).ConfigureAwait(false);
+        await RemoveAsync(partial, token).ConfigureAwait(false);
         return files;
     }
 
@@ -106,6 +113,7 @@ internal sealed partial class NodeArchive(
     {
         var name = PreparedBackup.NameOf(backup.Header, isEncrypted: recipients is not null);
         var address = store.AddressOf(_owner.History, name);
+        ownership.Claim(name);
         _beingWritten[name] = true;
         try
         {
@@ -201,92 +209,6 @@ internal sealed partial class NodeArchive(
         {
             throw new IOException("this replica lacks what the leader has, and did not catch up in time");
         }
-    }
-
-    /// <summary>
-    /// A cluster that starts again on empty disks has the same cluster id as before. It must neither build on the
-    /// earlier cluster's files, nor remove them, because they may be all that is left. It works beside them where
-    /// headers tell the two apart. A store that records its owner has only names for that, and is refused.
-    /// </summary>
-    private async Task ExcludeForeignAsync(List<ArchivedFile> files, CancellationToken token)
-    {
-        var markers = await store.ListMarkersAsync(_owner.History, token).ConfigureAwait(false);
-        _hasMarker = markers.Contains(OwnerMarker.NameOf(consensus.HistoryId));
-        var mustWrite = CanRecordOwner;
-        if (
-            mustWrite
-            || markers.Count > (_hasMarker ? 1 : 0)
-            || files.Exists(file => IsAhead(file) || HasOtherId(file))
-        )
-        {
-            // The history id and the revisions come with the log, so this replica may not have them yet.
-            await WaitForReadIndexAsync(token).ConfigureAwait(false);
-        }
-
-        var own = OwnerMarker.NameOf(consensus.HistoryId);
-        foreach (var other in markers.Where(marker => marker != own))
-        {
-            if (!recordsOwner)
-            {
-                files.RemoveAll(file => file.HistoryId is null);
-                break;
-            }
-
-            if (files.Count > 0)
-            {
-                throw Refuse(files[^1]);
-            }
-
-            // The earlier cluster's backups were moved away.
-            await store.DeleteMarkerAsync(_owner.History, other, token).ConfigureAwait(false);
-        }
-
-        files.RemoveAll(HasOtherId);
-        ExcludeByRevision(files);
-        if (mustWrite)
-        {
-            await store.WriteMarkerAsync(_owner.History, own, token).ConfigureAwait(false);
-            _hasMarker = true;
-        }
-    }
-
-    /// <summary>If the ids are equal or unknown, only a revision that is not reached yet shows foreign files.</summary>
-    private void ExcludeByRevision(List<ArchivedFile> files)
-    {
-        // The verdict stays while the files do, also after the new cluster has passed their revisions.
-        var lastAhead = files
-            .Where(file => IsAhead(file) && !_foreignFiles.Contains(file.Address))
-            .MaxBy(file => file.CreatedAt);
-        _foreignFiles.UnionWith(
-            files.Where(file => file.CreatedAt <= lastAhead?.CreatedAt).Select(file => file.Address)
-        );
-        if (recordsOwner && files.FindLast(file => _foreignFiles.Contains(file.Address)) is { } foreign)
-        {
-            throw Refuse(foreign);
-        }
-
-        files.RemoveAll(file => _foreignFiles.Contains(file.Address));
-    }
-
-    private bool IsAhead(ArchivedFile file) => file.Revision > source.Revision;
-
-    /// <summary>
-    /// A file from before the cluster drew its id has another one. It still counts if the cluster owns the store, or if
-    /// this process wrote it.
-    /// </summary>
-    private bool HasOtherId(ArchivedFile file) =>
-        file.HistoryId is { } id
-        && !(recordsOwner && id == _owner.ClusterId)
-        && id != (source.FinalHistoryId ?? _owner.ClusterId)
-        && !Ledger.HasWritten(file);
-
-    private IOException Refuse(ArchivedFile foreign)
-    {
-        _isWritable = false;
-        return new IOException(
-            $"{foreign.Address} is of an earlier cluster with the same name and id: restore that cluster, "
-                + "move its files away, or choose another place for the backups"
-        );
     }
 
     [LoggerMessage(1703, LogLevel.Warning, "{Count} old backups stay in {Location} until the next full one: {Reason}")]

@@ -28,6 +28,7 @@ internal sealed class RevisionSpans
     public void Add(RevisionSpans other) => other._spans.ForEach(span => Add(span.Since, span.Revision));
 
     /// <summary>The newest revision to which the files can bring a store that is at a revision.</summary>
+    /// <remarks>If no span has the revision, the search gives 0, so the result is the revision itself.</remarks>
     public long ReachFrom(long revision) =>
         Math.Max(revision, _spans.Find(span => span.Since <= revision && revision <= span.Revision).Revision);
 

@@ -28,7 +28,7 @@ internal sealed partial class SegmentArchiver(
         using var timer = new PeriodicTimer(schedule.ArchiveEvery!.Value, time);
         while (await timer.WaitForNextTickAsync(token).ConfigureAwait(false))
         {
-            if (archive.IsWritable && archive.CanRecordOwner)
+            if (archive.IsWritable && archive.CanWriteMarker)
             {
                 wakeScheduler();
             }
@@ -63,7 +63,8 @@ internal sealed partial class SegmentArchiver(
             Error = error,
         };
         source.UpdateReport(report => report with { Segments = after });
-        if ((error is null) == (before.Error is null))
+        var hasFailedOrRecovered = (error is null) != (before.Error is null);
+        if (!hasFailedOrRecovered)
         {
             return;
         }
@@ -89,6 +90,7 @@ internal sealed partial class SegmentArchiver(
         var revision = source.Revision;
         if (archive.Ledger.NextSegmentBase(source.HasHistorySince) is not { } since)
         {
+            // There is nothing to build on, so the scheduler must make a full backup first.
             wakeScheduler();
             return revision;
         }

@@ -75,14 +75,18 @@ internal sealed class S3Connection : IDisposable
             using var limit = new TimeLimit(timeout, _time, token);
             try
             {
-                return await send(_client.Value, () => limit.CancelAfter(timeout), limit.Token).ConfigureAwait(false);
+                var response = await send(_client.Value, () => limit.CancelAfter(timeout), limit.Token)
+                    .ConfigureAwait(false);
+                S3Responses.Check(response);
+                return response;
             }
             catch (Exception failure) when (failure is not OutOfMemoryException)
             {
                 // The SDK throws many types for a broken response, also those of XML and of number formats.
                 token.ThrowIfCancellationRequested();
                 var isTimeout = limit.IsCancellationRequested;
-                if (attempt == MaxAttempts || (isTimeout ? !isPiece : IsPermanent(failure)))
+                var mayRetry = isTimeout ? isPiece : !IsPermanent(failure);
+                if (attempt == MaxAttempts || !mayRetry)
                 {
                     throw isTimeout
                         ? new IOException($"{address}: no progress for {Duration.Format(timeout)}")
@@ -103,6 +107,7 @@ internal sealed class S3Connection : IDisposable
         }
     }
 
+    /// <summary>Whether a retry would fail again: a status from 300 to 499, except those that ask for one.</summary>
     private static bool IsPermanent(Exception failure) =>
         failure
             is AmazonServiceException
@@ -131,6 +136,7 @@ internal sealed class S3Connection : IDisposable
         if (credentials is not null)
         {
             // Even with credentials and a region, the SDK would read ~/.aws for further settings.
+            // Windows has no path of an empty file, so it gets the file that the user has named.
             var emptyFile = OperatingSystem.IsWindows() ? options.Credentials : "/dev/null";
             Environment.SetEnvironmentVariable("AWS_CONFIG_FILE", emptyFile);
             Environment.SetEnvironmentVariable("AWS_SHARED_CREDENTIALS_FILE", emptyFile);

@@ -125,6 +125,13 @@ internal sealed class S3DownloadStream : Stream
             ByteRange = new ByteRange(offset, offset + count - 1),
         };
         using var response = await client.GetObjectAsync(request, token).ConfigureAwait(false);
+        // The connection sees only the bytes that this method returns, so the response is checked here.
+        S3Responses.Check(response);
+        if (response.ContentLength > count)
+        {
+            throw new IOException($"the response has {response.ContentLength} bytes for a range of {count}");
+        }
+
         var bytes = new byte[count];
         for (var at = 0; at < count; )
         {

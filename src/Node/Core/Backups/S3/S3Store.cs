@@ -30,12 +30,6 @@ internal sealed class S3Store(S3Url url, S3Connection connection) : IBackupStore
                 .SendAsync(Location, (client, stop) => client.ListObjectsV2Async(request, stop), token)
                 .ConfigureAwait(false);
             files.AddRange((page.S3Objects ?? []).Select(each => Parse(each.Key, each.Size)).OfType<ArchivedFile>());
-            if (page.IsTruncated == true && string.IsNullOrEmpty(page.NextContinuationToken))
-            {
-                // A restore from a part of the list would end early.
-                throw new IOException($"{Location}: the server's list is incomplete, and can't be continued");
-            }
-
             request.ContinuationToken = page.IsTruncated == true ? page.NextContinuationToken : null;
         } while (request.ContinuationToken is not null);
 

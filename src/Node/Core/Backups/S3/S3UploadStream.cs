@@ -11,6 +11,8 @@ namespace RaftCluster.Node.Core.Backups.S3;
 /// </summary>
 internal sealed class S3UploadStream(S3Connection connection, S3Url target, long expectedBytes) : Stream
 {
+    private const int MaxPartBytes = 1 << 30;
+
     private readonly MemoryStream _buffer = new();
     private readonly List<PartETag> _parts = [];
     private string? _uploadId;
@@ -44,7 +46,8 @@ internal sealed class S3UploadStream(S3Connection connection, S3Url target, long
     public static int PartBytes(long expectedBytes, int earlierParts)
     {
         var first = Math.Max(S3Connection.PartBytes, (expectedBytes / 5000) + 1);
-        return (int)Math.Min(1 << 30, first << Math.Max(0, (earlierParts / 1000) - 4));
+        var doublings = Math.Max(0, (earlierParts / 1000) - 4);
+        return (int)Math.Min(MaxPartBytes, first << doublings);
     }
 
     /// <inheritdoc/>
@@ -78,7 +81,7 @@ internal sealed class S3UploadStream(S3Connection connection, S3Url target, long
     {
         if (_uploadId is null)
         {
-            RequireETag((await SendWholeAsync(token).ConfigureAwait(false)).ETag);
+            await SendWholeAsync(token).ConfigureAwait(false);
             return;
         }
 
@@ -193,15 +196,9 @@ internal sealed class S3UploadStream(S3Connection connection, S3Url target, long
                 token
             )
             .ConfigureAwait(false);
-        _parts.Add(new PartETag(number, RequireETag(part.ETag)));
+        _parts.Add(new PartETag(number, part.ETag));
         _buffer.SetLength(0);
     }
-
-    /// <summary>A proxy may respond with 200 and a page of its own.</summary>
-    private string RequireETag(string? tag) =>
-        string.IsNullOrEmpty(tag)
-            ? throw new IOException($"{target}: the response has no ETag, so it is not from a server of S3")
-            : tag;
 
     private async Task<bool> ExistsAsync(CancellationToken token)
     {

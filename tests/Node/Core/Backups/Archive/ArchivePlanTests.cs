@@ -57,6 +57,21 @@ public sealed class ArchivePlanTests
     }
 
     [Theory]
+    [InlineData("a1 a2 a1+2", 7, "a2 a1+2")]
+    [InlineData("a1 a2 a1+2", 6, "a2")]
+    [InlineData("a1 a2+2 a2", 7, "a2")]
+    [InlineData("a1 a2+2 a2", 6, "a2 a2+2")]
+    public void Log_orders_the_backups_of_one_revision(string files, long lastIndex, string plan)
+    {
+        // All other files stand at entry 7.
+        var last = Parse(files).Last();
+        var header = BackupFiles.Header with { Leaderless = [1] };
+        var history = HistoryOf(files)
+            .OrderedByLogAt(last, file => header with { Index = file == last ? lastIndex : 7 });
+        Assert.Equal(plan, Describe(history.Plan(default, _ => true)));
+    }
+
+    [Theory]
     [InlineData("a1 a1-3 a4 a3-5 a7", 2, true, "a1 a1-3")]
     [InlineData("b1 b1-3 b3-5 a4 a7", 2, true, "b1 b1-3")]
     [InlineData("b1 b1-3 a4 a7", 2, false, "")]

@@ -8,6 +8,7 @@ using RaftCluster.StateMachine;
 using RaftCluster.Tests.EndToEnd.Cluster;
 using RaftCluster.Tests.Node.Http;
 using RaftCluster.Tests.Node.Platform.Security;
+using RaftCluster.Tests.StateMachine;
 
 namespace RaftCluster.Tests.Node.Core.Backups.Archive;
 
@@ -21,7 +22,11 @@ internal sealed class ArchivingNode(TestNode node) : IAsyncDisposable
         IsArchive = true,
     };
 
+    private readonly TemporaryFolder _data = new();
     private BackupScheduler? _scheduler;
+
+    /// <summary>The file in which the node records which backups are its own.</summary>
+    public string Journal => _data.Sub(BackupJournal.FileName);
 
     public TestNode Node => node;
 
@@ -33,7 +38,11 @@ internal sealed class ArchivingNode(TestNode node) : IAsyncDisposable
         new(
             await TestNode.LeaderAsync(
                 history: history,
-                prepare: made => made.Consensus.EntryTime = () => UnixTime.ToMicroseconds(DateTimeOffset.UtcNow)
+                prepare: made =>
+                {
+                    made.Consensus.EntryTime = () => UnixTime.ToMicroseconds(DateTimeOffset.UtcNow);
+                    made.Consensus.HistoryId = (history ?? TestNode.History).ClusterId;
+                }
             )
         );
 
@@ -51,7 +60,16 @@ internal sealed class ArchivingNode(TestNode node) : IAsyncDisposable
         (node.Consensus.HistoryId, node.Consensus.StateVersion) = (id, ClusterConfiguration.FirstWithOrigin);
 
     public void Start(IBackupStore store, BackupSchedule? schedule = null) =>
-        _scheduler = new(node.Backups, store, schedule ?? Continuous, node.Consensus, null, TimeProvider.System, Log);
+        _scheduler = new(
+            node.Backups,
+            store,
+            schedule ?? Continuous,
+            _data.Path,
+            node.Consensus,
+            null,
+            TimeProvider.System,
+            Log
+        );
 
     /// <summary>Writes a row, and waits until the archive has it.</summary>
     public async Task<AppliedPosition> ArchiveAsync(string key, string value = "value")
@@ -85,6 +103,7 @@ internal sealed class ArchivingNode(TestNode node) : IAsyncDisposable
     {
         await StopAsync();
         await node.DisposeAsync();
+        _data.Dispose();
     }
 }
 

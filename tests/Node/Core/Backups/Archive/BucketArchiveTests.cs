@@ -246,6 +246,29 @@ public sealed class BucketArchiveTests(S3Servers servers) : IClassFixture<S3Serv
     }
 
     [Fact]
+    public async Task Page_of_a_proxy_is_no_list_no_content_and_no_deletion()
+    {
+        await ConnectAsync(S3Server.Rclone);
+        var store = Store();
+        await store.WriteAsync(Address(store, 1), 0, to => to.WriteAsync(new byte[1], Token).AsTask(), Token);
+        var file = Assert.Single(await store.ListAsync(null, Token));
+        Proxy.Fault = _ => ProxyFault.LoginPage;
+        await using var content = store.OpenRead(file);
+        Task[] requests =
+        [
+            store.ListAsync(null, Token),
+            store.ListMarkersAsync(_owner.History, Token),
+            store.DeleteAsync(file, Token),
+            Task.Run(content.ReadByte, Token),
+        ];
+        foreach (var request in requests)
+        {
+            var failure = await Assert.ThrowsAsync<IOException>(() => request);
+            Assert.Contains("not from a server of S3", failure.Message, StringComparison.Ordinal);
+        }
+    }
+
+    [Fact]
     public async Task Object_whose_upload_failed_is_replaced()
     {
         await ConnectAsync(S3Server.Rclone);

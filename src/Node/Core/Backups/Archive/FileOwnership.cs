@@ -1,0 +1,240 @@
+using System.Globalization;
+using System.Security.Cryptography;
+using System.Text;
+using RaftCluster.Node.Consensus;
+
+namespace RaftCluster.Node.Core.Backups.Archive;
+
+/// <summary>
+/// Decides which files a node may build on and remove: only those that are proven to be of its own history.
+/// </summary>
+/// <remarks>
+/// A name is no proof. A cluster that starts again on empty disks, or on old copies of its disks, writes files with the
+/// same kind of names as before, and the earlier files may be all that is left of the earlier writes. So a file with
+/// this node's name counts only if the <see cref="BackupJournal"/> has it. A file of another node, which this node only
+/// ever removes, counts if it has the cluster's history id.
+/// </remarks>
+/// <param name="source">Has the node's name and its revision.</param>
+/// <param name="store">The folder or bucket.</param>
+/// <param name="schedule">Says whether the store is an archive, and whether it is encrypted.</param>
+/// <param name="journal">Remembers each decision across restarts.</param>
+/// <param name="consensus">Has the history id.</param>
+/// <param name="log">The log.</param>
+internal sealed partial class FileOwnership(
+    BackupSource source,
+    IBackupStore store,
+    BackupSchedule schedule,
+    BackupJournal journal,
+    IConsensus consensus,
+    ILogger log
+)
+{
+    private readonly BackupOwner _owner = source.Owner;
+    private volatile bool _hasMarker;
+    private volatile bool _isRefused;
+
+    /// <summary>Whether the store has files of another history, beside which this node must not write.</summary>
+    public bool IsRefused => _isRefused;
+
+    /// <summary>Whether the store should have this cluster's <see cref="OwnerMarker"/>, and has none yet.</summary>
+    public bool LacksMarker => schedule.IsExclusive && !_hasMarker;
+
+    /// <summary>Whether <see cref="SelectOwnAsync"/> would write the marker. It needs the final history id.</summary>
+    public bool CanWriteMarker => LacksMarker && source.FinalHistoryId is not null;
+
+    private string HistoryId => consensus.HistoryId.ToString("x16", CultureInfo.InvariantCulture);
+
+    /// <summary>Records a file as this node's. That comes before the write, so no crash leaves it unproven.</summary>
+    public void Claim(string name) => journal.Append(name, FileOrigin.Own);
+
+    /// <summary>Selects the files of a listing that are proven to be of this node's history.</summary>
+    /// <param name="files">The listing, from the oldest to the newest.</param>
+    /// <param name="catchUpAsync">Waits until this replica has every write that was acknowledged so far.</param>
+    /// <param name="token">Cancels it.</param>
+    /// <exception cref="IOException">The store failed, or is the archive of another history.</exception>
+    public async Task<List<ArchivedFile>> SelectOwnAsync(
+        List<ArchivedFile> files,
+        Func<CancellationToken, Task> catchUpAsync,
+        CancellationToken token
+    )
+    {
+        // In a plain folder, each node minds only its own set.
+        files = schedule.IsExclusive ? files : files.FindAll(HasNodeName);
+        var markers = await store.ListMarkersAsync(_owner.History, token).ConfigureAwait(false);
+        _hasMarker = markers.Contains(OwnerMarker.NameOf(consensus.HistoryId));
+        var mustWriteMarker = CanWriteMarker;
+        var hasOtherMarker = markers.Count > (_hasMarker ? 1 : 0);
+        if (
+            mustWriteMarker
+            || hasOtherMarker
+            || files.Exists(file => OriginOf(file) is null || IsNewlyProvenForeign(file))
+        )
+        {
+            // The history id and the revisions come with the log, so a replica that is behind would misjudge the files.
+            await catchUpAsync(token).ConfigureAwait(false);
+        }
+
+        var ownMarker = OwnerMarker.NameOf(consensus.HistoryId);
+        _hasMarker = markers.Contains(ownMarker);
+        var otherMarkers = markers.FindAll(marker => marker != ownMarker);
+        if (schedule.IsExclusive)
+        {
+            await RemoveOtherMarkersAsync(otherMarkers, files, token).ConfigureAwait(false);
+        }
+
+        // If the header was not read, the marker has the id. A cluster that has drawn an id has also written a marker.
+        var isStoreOfThisHistory = otherMarkers.Count == 0 && (_hasMarker || HistoryId == _owner.ClusterId);
+        bool HasHistoryId(ArchivedFile file) => file.HistoryId is { } id ? id == HistoryId : isStoreOfThisHistory;
+
+        var lookalikes = LookalikesIn(files);
+        RecordOrigins(files, lookalikes, HasHistoryId);
+        KeepApartFrom(lookalikes.FindLast(file => OriginOf(file) == FileOrigin.Foreign));
+        if (mustWriteMarker && !_hasMarker)
+        {
+            await store.WriteMarkerAsync(_owner.History, ownMarker, token).ConfigureAwait(false);
+            _hasMarker = true;
+        }
+
+        _isRefused = false;
+        // The files that are still unrecorded are other nodes', and have the history id.
+        return files.FindAll(file => OriginOf(file) is FileOrigin.Own or null);
+    }
+
+    private FileOrigin? OriginOf(ArchivedFile file) => journal.OriginOf(file.Name);
+
+    private bool HasNodeName(ArchivedFile file) => file.Prefix == _owner.Prefix;
+
+    private bool IsAhead(ArchivedFile file) => file.Revision > source.Revision;
+
+    /// <summary>
+    /// Whether a file had its revision before this cluster did. Both times are from the log, in which time never runs
+    /// backwards, so a wrong clock can't make a file of this history seem earlier.
+    /// </summary>
+    private bool PredatesItsRevision(ArchivedFile file) =>
+        file.HistoryTime is { } time && time < source.TimeOfRevision(file.Revision);
+
+    private bool IsNewlyProvenForeign(ArchivedFile file) =>
+        OriginOf(file) switch
+        {
+            null => IsAhead(file) || PredatesItsRevision(file),
+            FileOrigin.Own => IsAhead(file),
+            _ => false,
+        };
+
+    /// <summary>Takes over the store of another cluster, but only after its backups have been moved away.</summary>
+    private async Task RemoveOtherMarkersAsync(List<string> markers, List<ArchivedFile> files, CancellationToken token)
+    {
+        if (markers.Count > 0 && files.Count > 0)
+        {
+            throw Refuse(files[^1]);
+        }
+
+        foreach (var marker in markers)
+        {
+            await store.DeleteMarkerAsync(_owner.History, marker, token).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>
+    /// The files that a restore would put into one history with this node's. It separates clear files in a folder by
+    /// the history ids in their headers, but has only names for all others.
+    /// </summary>
+    private List<ArchivedFile> LookalikesIn(List<ArchivedFile> files)
+    {
+        // This node's files may have another id than the cluster, because they are from before it drew one.
+        var ownIds = files
+            .Where(file => OriginOf(file) == FileOrigin.Own)
+            .Select(file => file.HistoryId)
+            .Append(HistoryId)
+            .ToHashSet();
+        return files.FindAll(file =>
+            schedule.Encryption is not null || file.HistoryId is null || ownIds.Contains(file.HistoryId)
+        );
+    }
+
+    /// <summary>Gives an origin to the files that the journal lacks, and corrects those that were wrong.</summary>
+    private void RecordOrigins(
+        List<ArchivedFile> files,
+        List<ArchivedFile> lookalikes,
+        Func<ArchivedFile, bool> hasHistoryId
+    )
+    {
+        var changes = new Dictionary<string, FileOrigin>();
+
+        // A node that was just upgraded, or rebuilt on an empty disk, has no journal. Only then an id is proof enough.
+        var adopts = !journal.Exists;
+        foreach (var file in files.Where(file => OriginOf(file) is null))
+        {
+            if (!hasHistoryId(file))
+            {
+                changes[file.Name] = FileOrigin.Unproven;
+            }
+            else if (HasNodeName(file))
+            {
+                changes[file.Name] = adopts ? FileOrigin.Own : FileOrigin.Unproven;
+            }
+        }
+
+        // Unknown files with this node's name that are newer than all it remembers mean that its data folder was
+        // replaced by an old copy.
+        var newestOwn = files.FindLast(file => OriginOf(file) == FileOrigin.Own)?.Revision;
+        var wasSetBack =
+            !adopts
+            && lookalikes.Exists(file => HasNodeName(file) && OriginOf(file) is null && file.Revision >= newestOwn);
+        var foreign = lookalikes.FindAll(IsNewlyProvenForeign);
+        if (wasSetBack || foreign.Count > 0)
+        {
+            // The other history builds on the earlier files, so those stay too, and this node begins a new set.
+            foreach (var file in files.Where(file => OriginOf(file) is FileOrigin.Own or null))
+            {
+                changes[file.Name] = FileOrigin.Unproven;
+            }
+
+            foreign.ForEach(file => changes[file.Name] = FileOrigin.Foreign);
+        }
+
+        journal.Update(changes, files.Select(file => file.Name).ToHashSet());
+        var leftAlone = files.FindAll(file =>
+            HasNodeName(file) && changes.GetValueOrDefault(file.Name, FileOrigin.Own) != FileOrigin.Own
+        );
+        if (leftAlone.Count > 0)
+        {
+            LogLeftAlone(log, leftAlone.Count, leftAlone[^1].Address);
+        }
+    }
+
+    /// <summary>
+    /// Makes sure that no restore takes this node's next files and a foreign one for one history. A plain folder gets
+    /// headers with a branch name for that. Any other store is refused.
+    /// </summary>
+    /// <param name="foreign">The newest foreign file that looks like this node's; null for none.</param>
+    private void KeepApartFrom(ArchivedFile? foreign)
+    {
+        if (foreign is not null && schedule.IsExclusive)
+        {
+            throw Refuse(foreign);
+        }
+
+        // The name is derived from the foreign file's, so it is the same after a restart.
+        source.Branch = foreign is null
+            ? null
+            : Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(foreign.Name)).AsSpan(0, 4));
+    }
+
+    private IOException Refuse(ArchivedFile foreign)
+    {
+        _isRefused = true;
+        return new IOException(
+            $"{foreign.Address} is of an earlier cluster with the same name and id, or has writes that this one has "
+                + "lost: restore it, move those files away, or choose another place for the backups"
+        );
+    }
+
+    [LoggerMessage(
+        1709,
+        LogLevel.Warning,
+        "{Count} backups with this node's name, up to {File}, may be of another history: the node neither builds on "
+            + "them nor removes them, so remove them yourself when they are no longer needed"
+    )]
+    private static partial void LogLeftAlone(ILogger log, int count, string file);
+}
