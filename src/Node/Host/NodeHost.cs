@@ -239,6 +239,7 @@ internal sealed partial class NodeHost(
             await watchdog.DisposeAsync();
             supervisor.Stopping(removed is null ? "hands over, and finishes what is under way" : removed);
             await StopAsync(api, consensus);
+            await (backupScheduler?.StopAsync() ?? Task.CompletedTask);
             return removed is null ? null : new StartFault(ExitCode.Removed, removed);
         }
         catch (Exception bindError)

@@ -38,6 +38,9 @@ public sealed class BackupSource(
     /// <summary>The index of the last log entry that this replica has applied.</summary>
     internal long Index => store.Applied.Index;
 
+    /// <summary>The leader's time in that entry.</summary>
+    internal DateTimeOffset AppliedTime => UnixTime.FromMicroseconds(store.Applied.Time);
+
     /// <summary>The history id; null while it may still change, as in a cluster that has just begun.</summary>
     /// <remarks>It is remembered, so that a later change of members does not hide it.</remarks>
     internal string? FinalHistoryId =>

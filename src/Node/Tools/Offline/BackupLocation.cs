@@ -52,11 +52,7 @@ internal sealed class BackupLocation : IDisposable
             url = url with { Key = string.Join('/', prefix) };
         }
 
-        var options = S3Options.Read(
-            name => arguments["--" + name],
-            arguments.Has("--insecure"),
-            (name, problem) => throw UsageError($"--{name} {problem}")
-        );
+        var options = ReadS3Options(arguments, Environment.GetEnvironmentVariable);
         _store = new S3Store(url, new S3Connection(options, TimeProvider.System, NullLogger.Instance));
     }
 
@@ -66,6 +62,20 @@ internal sealed class BackupLocation : IDisposable
 
     /// <summary>Whether the command chooses the files itself.</summary>
     public bool IsArchive => _store is not null && _object is null;
+
+    /// <summary>Reads the <c>--s3-</c> options, or else the variables that a node reads for them.</summary>
+    /// <exception cref="BackupException">One is invalid.</exception>
+    public static S3Options ReadS3Options(OfflineArguments arguments, Func<string, string?> readVariable)
+    {
+        return S3Options.Read(
+            name => arguments["--" + name] ?? FromVariable(name),
+            arguments.Has("--insecure"),
+            (name, problem) => throw UsageError($"--{name} {problem}")
+        );
+
+        string? FromVariable(string option) =>
+            readVariable("RAFT_" + option.Replace('-', '_').ToUpperInvariant()) is { Length: > 0 } text ? text : null;
+    }
 
     /// <summary>The histories in the archive, or the one that <c>--history</c> names.</summary>
     public async Task<List<ArchivedHistory>> ListAsync()

@@ -30,6 +30,7 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
 
     private readonly BackupSource _source;
     private readonly NodeArchive _archive;
+    private readonly SegmentArchiver _segments;
     private readonly BackupSchedule _schedule;
     private readonly AuditLog? _audit;
     private readonly TimeProvider _time;
@@ -68,7 +69,7 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
             IsEncrypted = schedule.Encryption is not null,
             Segments = schedule.ArchiveEvery is { } every ? new SegmentReport(every, time, time.GetTimestamp()) : null,
         };
-        var segments = new SegmentArchiver(source, _archive, schedule, () => _wakeUps.Writer.TryWrite(true), time, log);
+        _segments = new SegmentArchiver(source, _archive, schedule, () => _wakeUps.Writer.TryWrite(true), time, log);
         _running = Task.WhenAll(
             BackgroundTasks.RunAsync(
                 "scheduled backups",
@@ -78,8 +79,19 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
             ),
             schedule.ArchiveEvery is null
                 ? Task.CompletedTask
-                : BackgroundTasks.RunAsync("archived segments", OnFailure.Restart, segments.RunAsync, _stopping.Token)
+                : BackgroundTasks.RunAsync("archived segments", OnFailure.Restart, _segments.RunAsync, _stopping.Token)
         );
+    }
+
+    /// <summary>Ends the tasks at a clean stop, and saves a last segment if the node makes segments.</summary>
+    public async Task StopAsync()
+    {
+        await _stopping.CancelAsync().ConfigureAwait(false);
+        await _running.ConfigureAwait(false);
+        if (_schedule.ArchiveEvery is not null)
+        {
+            await _segments.SaveLastAsync().ConfigureAwait(false);
+        }
     }
 
     /// <inheritdoc/>

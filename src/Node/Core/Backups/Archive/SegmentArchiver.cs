@@ -22,6 +22,9 @@ internal sealed partial class SegmentArchiver(
     ILogger log
 )
 {
+    /// <summary>How long a bucket that hangs may delay the node's stop.</summary>
+    private static readonly TimeSpan _lastSegmentTimeout = TimeSpan.FromSeconds(5);
+
     /// <summary>Makes segments until it is cancelled.</summary>
     public async Task RunAsync(CancellationToken token)
     {
@@ -37,6 +40,28 @@ internal sealed partial class SegmentArchiver(
             {
                 await StepAsync(token).ConfigureAwait(false);
             }
+        }
+    }
+
+    /// <summary>
+    /// Saves what this replica has applied since the last segment, after <see cref="RunAsync"/> has ended. A failure is
+    /// only logged.
+    /// </summary>
+    public async Task SaveLastAsync()
+    {
+        using var limit = new CancellationTokenSource(_lastSegmentTimeout, time);
+        try
+        {
+            if (archive.IsWritable)
+            {
+                // A stopping node can confirm no leader. It knows only that it has every write up to its last entry.
+                var createdAt = new[] { source.AppliedTime, time.GetUtcNow() }.Min();
+                await SaveChangesAsync(createdAt, limit.Token).ConfigureAwait(false);
+            }
+        }
+        catch (Exception failed) when (failed is OperationCanceledException || archive.CanRetry(failed))
+        {
+            LogLastFailed(log, archive.Location, OneLine.Of(failed));
         }
     }
 
@@ -87,6 +112,12 @@ internal sealed partial class SegmentArchiver(
         // The segment is dated before the read index, so it has every write that was acknowledged by its time.
         var createdAt = time.GetUtcNow();
         await archive.WaitForReadIndexAsync(token).ConfigureAwait(false);
+        return await SaveChangesAsync(createdAt, token).ConfigureAwait(false);
+    }
+
+    /// <returns>The revision that this replica had at the call.</returns>
+    private async Task<long> SaveChangesAsync(DateTimeOffset createdAt, CancellationToken token)
+    {
         var revision = source.Revision;
         if (archive.Ledger.NextSegmentBase(source.HasHistorySince) is not { } since)
         {
@@ -121,6 +152,9 @@ internal sealed partial class SegmentArchiver(
 
     [LoggerMessage(1704, LogLevel.Error, "archiving into {Location} FAILED, and is retried until it works: {Reason}")]
     private static partial void LogFailed(ILogger log, string location, string reason);
+
+    [LoggerMessage(1710, LogLevel.Warning, "the last writes before the stop were not saved in {Location}: {Reason}")]
+    private static partial void LogLastFailed(ILogger log, string location, string reason);
 
     [LoggerMessage(1705, LogLevel.Information, "archiving into {Location} works again")]
     private static partial void LogRecovered(ILogger log, string location);

@@ -31,6 +31,9 @@ internal sealed class S3Connection : IDisposable
     private readonly Lazy<AmazonS3Client> _client;
     private readonly TimeProvider _time;
 
+    /// <summary>Names the server in error messages, because a wrong one is a likely cause.</summary>
+    private readonly string _server;
+
     /// <summary>Reads the credentials. The client is created at the first request.</summary>
     /// <exception cref="BackupException">The credentials file is missing or invalid.</exception>
     public S3Connection(S3Options options, TimeProvider time, ILogger log)
@@ -38,6 +41,7 @@ internal sealed class S3Connection : IDisposable
         var credentials = options.IsAmbient ? null : new S3Credentials(options.Credentials, time, log);
         _client = new(() => CreateClient(options, credentials), LazyThreadSafetyMode.PublicationOnly);
         _time = time;
+        _server = options.Endpoint?.GetLeftPart(UriPartial.Authority) ?? $"Amazon's S3 in {options.Region}";
     }
 
     /// <summary>Sends a request, and retries it after a transient failure.</summary>
@@ -89,7 +93,7 @@ internal sealed class S3Connection : IDisposable
                 if (attempt == MaxAttempts || !mayRetry)
                 {
                     throw isTimeout
-                        ? new IOException($"{address}: no progress for {Duration.Format(timeout)}")
+                        ? new IOException($"{address}: no progress for {Duration.Format(timeout)} (at {_server})")
                         : Translate(address, failure);
                 }
             }
@@ -118,7 +122,7 @@ internal sealed class S3Connection : IDisposable
                 ErrorCode: not ("RequestTimeout" or "RequestTimeTooSkewed" or "BadDigest")
             };
 
-    private static IOException Translate(string address, Exception failure) =>
+    private IOException Translate(string address, Exception failure) =>
         failure switch
         {
             AmazonServiceException { ErrorCode: "NoSuchKey" } => new FileNotFoundException(
@@ -126,9 +130,9 @@ internal sealed class S3Connection : IDisposable
                 address
             ),
             AmazonServiceException { StatusCode: > 0 } rejection => new S3RejectedException(
-                $"{address}: {(int)rejection.StatusCode} {rejection.ErrorCode}: {rejection.Message}"
+                $"{address}: {(int)rejection.StatusCode} {rejection.ErrorCode}: {rejection.Message} (at {_server})"
             ),
-            _ => new IOException($"{address}: {failure.GetBaseException().Message}"),
+            _ => new IOException($"{address}: {failure.GetBaseException().Message} (at {_server})"),
         };
 
     private static AmazonS3Client CreateClient(S3Options options, S3Credentials? credentials)

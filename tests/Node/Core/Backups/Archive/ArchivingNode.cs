@@ -93,6 +93,9 @@ internal sealed class ArchivingNode(TestNode node) : IAsyncDisposable
             () => $"{Report}"
         );
 
+    /// <summary>Stops as a node does on a signal. <see cref="StopAsync"/> is more like a crash.</summary>
+    public Task StopCleanlyAsync() => _scheduler!.StopAsync();
+
     public async Task StopAsync()
     {
         await (_scheduler?.DisposeAsync() ?? default);

@@ -50,6 +50,18 @@ public sealed class RestoreEndTests : IDisposable
     }
 
     [Fact]
+    public async Task Clean_stop_saves_the_last_writes()
+    {
+        using var store = new FolderStore(Backups);
+        await using var node = await CreateAsync();
+        node.Start(store, Continuous with { ArchiveEvery = TimeSpan.FromHours(1) });
+        await node.CatchUpAsync();
+        await node.Node.PutAsync("a", "1");
+        await node.StopCleanlyAsync();
+        (await RunAsync(Restore)).Reaches(node.Node.Store.Applied);
+    }
+
+    [Fact]
     public async Task Newer_file_of_a_node_whose_headers_are_all_unreadable_counts()
     {
         using var store = new FolderStore(Backups);

@@ -2,6 +2,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 using RaftCluster.Node.Core.Backups;
 using RaftCluster.Node.Core.Backups.S3;
 using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Node.Tools.Offline;
 using RaftCluster.Tests.Node.Core.Leases;
 using RaftCluster.Tests.StateMachine;
 
@@ -50,6 +51,22 @@ public sealed class S3ConnectionTests : IDisposable
             Assert.Throws<BackupException>(() => Connect("id:SECRET")).Message,
             StringComparison.Ordinal
         );
+
+    [Fact]
+    public void Offline_command_takes_missing_options_from_the_variables()
+    {
+        var variables = new Dictionary<string, string?>
+        {
+            ["RAFT_S3_ENDPOINT"] = "http://127.0.0.1:1",
+            ["RAFT_S3_REGION"] = "overridden",
+            ["RAFT_S3_CREDENTIALS"] = "file",
+        };
+        var arguments = OfflineArguments.Read(["--s3-region", "named"], BackupLocation.Options, [], out _);
+        Assert.Equal(
+            new S3Options(new Uri("http://127.0.0.1:1"), "named", "file"),
+            BackupLocation.ReadS3Options(arguments, variables.GetValueOrDefault)
+        );
+    }
 
     private S3Connection Connect(string credentials) =>
         new(
