@@ -20,6 +20,12 @@ public interface IRowReader : IDisposable
     /// </summary>
     long SkippedTombstones => 0;
 
+    /// <summary>
+    /// Charges the rows that are read from now on to a meter, at the latest when the view is disposed. Single rows of
+    /// system tables are free, because most requests look some up.
+    /// </summary>
+    void ChargeTo(IRowMeter meter) { }
+
     /// <summary>Reads one row as it stood at a revision.</summary>
     /// <param name="table">The table's name.</param>
     /// <param name="key">The key.</param>

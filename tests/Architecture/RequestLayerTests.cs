@@ -21,4 +21,18 @@ public sealed class RequestLayerTests
         Assert.NotEmpty(sources);
         Assert.Empty(sources.Where(source => Regex.IsMatch(source.Code, use)).Select(source => source.Path));
     }
+
+    /// <summary>Any other view would let a caller read rows without being charged.</summary>
+    [Fact]
+    public void Requests_take_their_views_by_ReadRows()
+    {
+        var sources = Repository
+            .Sources("src/Node")
+            .Where(source =>
+                Regex.IsMatch(source.Code, @"(request|call)\.(Node|Api)\.Store\.Read\b")
+                || (Regex.IsMatch(source.Path, "/Etcd/Rows/") && Regex.IsMatch(source.Code, @"(reads|Session)\.Read\("))
+            );
+
+        Assert.Empty(sources.Select(source => source.Path));
+    }
 }

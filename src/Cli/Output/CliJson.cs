@@ -196,11 +196,11 @@ internal sealed record LayoutFile(int Format, string Cluster, IReadOnlyList<Layo
 
 internal sealed record LayoutNode(string Id, string Http, string Peer);
 
+/// <summary>The generated JSON serializers for the output and the files of <c>raftctl</c>.</summary>
 [JsonSourceGenerationOptions(
     PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
     DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull
 )]
-/// <summary>The generated JSON serializers for the output and the files of <c>raftctl</c>.</summary>
 [JsonSerializable(typeof(FailureLine))]
 [JsonSerializable(typeof(RowLine))]
 [JsonSerializable(typeof(PutLine))]

@@ -70,6 +70,10 @@ internal static partial class JsonHeuristics
     private static partial Regex QuotedName();
 
     /// <summary>Matches an unquoted property name, but not a format item or route constraint.</summary>
+    /// <summary>
+    /// Matches an unquoted property name, as in <c>{Port:25}</c> or <c>{Host:"x"}</c>, but not a format item or route
+    /// constraint, as in <c>{Sum:0.00}</c> or <c>{id:int}</c>.
+    /// </summary>
     [GeneratedRegex(
         """
             ^\{ \s* [^\W\d][\w.-]*
@@ -78,16 +82,16 @@ internal static partial class JsonHeuristics
             """,
         Options
     )]
-    /// <summary>
-    /// Matches an unquoted property name, as in <c>{Port:25}</c> or <c>{Host:"x"}</c>, but not a format item or route
-    /// constraint, as in <c>{Sum:0.00}</c> or <c>{id:int}</c>.
-    /// </summary>
     private static partial Regex BareName();
 
     /// <summary>Matches a placeholder with more text after it: <c>{Time: HH} {Message}</c>.</summary>
     [GeneratedRegex("""^\{ [^{}"\n]* \} \s* [^\s,;\]]""", Options)]
     private static partial Regex Template();
 
+    /// <summary>
+    /// Matches the start of an array's items. Its lines are: a double quote or nothing; a single-quoted string; a
+    /// number, boolean or null, as in <c>80, 443</c>; a list of bare words, as in <c>a, b]</c>.
+    /// </summary>
     [GeneratedRegex(
         """
             ^( ["\u201c\u201d\u201e\u2018] | \z
@@ -97,10 +101,6 @@ internal static partial class JsonHeuristics
             """,
         Options
     )]
-    /// <summary>
-    /// Matches the start of an array's items. Its lines are: a double quote or nothing; a single-quoted string; a
-    /// number, boolean or null, as in <c>80, 443</c>; a list of bare words, as in <c>a, b]</c>.
-    /// </summary>
     private static partial Regex FirstItem();
 
     /// <summary>Matches a range of numbers or versions, as NuGet and Maven write them: <c>[1.0,2.0)</c>.</summary>

@@ -11,8 +11,10 @@ namespace RaftCluster.Node.Api;
 /// The state of one request, as the protocol-independent handlers see it: the caller, the options, and how to respond
 /// or forward. Each protocol derives its call type from this class, so a request costs one object.
 /// </summary>
-internal abstract class RequestContext
+internal abstract class RequestContext : IRowMeter
 {
+    private long _accessCheckedAt;
+
     /// <summary>The node that serves the request.</summary>
     public abstract NodeServices Node { get; }
 
@@ -46,6 +48,16 @@ internal abstract class RequestContext
 
     /// <summary>The <see cref="TransactionWork"/> of its write in bytes to commit, if that was measured.</summary>
     public long Work { get; set; }
+
+    /// <summary>Whether <see cref="WriteWorkLimits"/> has charged the caller for the rows of its write.</summary>
+    public bool IsWriteCharged { get; set; }
+
+    /// <summary>
+    /// Whether a stream must check its token before it reads more events. Only the clock decides that, because a stream
+    /// may have waited anywhere.
+    /// </summary>
+    public bool IsAccessCheckDue =>
+        Caller is not null && Node.Time.GetElapsedTime(_accessCheckedAt) >= CallerAccount.RefreshInterval;
 
     /// <summary>
     /// Whether its token is still valid for it. A request that has waited checks this before it returns anything.
@@ -139,12 +151,22 @@ internal abstract class RequestContext
         return hasWaited;
     }
 
-    /// <summary>Charges the caller for the bytes of rows that its write compares and rewrites.</summary>
-    public virtual void ChargeRows(long compared, long rewritten)
+    /// <summary>
+    /// Takes a view of this node's rows, and charges the caller for all that is read from it. Requests take their views
+    /// only here, so that no handler has to charge.
+    /// </summary>
+    public IRowReader ReadRows()
     {
-        Account?.Charge(Limit.ReadBytes, compared);
-        Account?.Charge(Limit.WriteBytes, rewritten);
+        var rows = Node.Store.Read();
+        rows.ChargeTo(this);
+        return rows;
     }
+
+    /// <inheritdoc/>
+    public virtual void ChargeRows(long read, long rewritten) { }
+
+    /// <summary>Records that a stream checks its token now. See <see cref="IsAccessCheckDue"/>.</summary>
+    public void RecordAccessCheck() => _accessCheckedAt = Node.Time.GetTimestamp();
 
     /// <summary>Sends an error to the caller.</summary>
     public virtual ValueTask RejectAsync(Problem problem) => RespondAsync(new Result.Rejected(problem));

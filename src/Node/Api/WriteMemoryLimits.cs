@@ -51,7 +51,7 @@ internal sealed class WriteMemoryLimits
     public Problem? RejectLease(RequestContext request, string? lockName = null)
     {
         var max = request.Caller is { IsLimited: true } ? MaxLeases - (MaxLeases / 4) : MaxLeases;
-        using var rows = request.Node.Store.Read();
+        using var rows = request.ReadRows();
         if (
             rows.SizeOf(SystemTables.Leases).Rows < max
             || (
@@ -202,7 +202,7 @@ internal sealed class WriteMemoryLimits
         // A client that keeps its row alive by rewriting it must still be able to, so rows that have a lease already
         // are exempt. Their old lease ends only if no other rows are on it, so the count can still grow. The exemption
         // therefore ends at a quarter above the limit.
-        using var rows = request.Node.Store.Read();
+        using var rows = request.ReadRows();
         var mayRenew = rows.SizeOf(SystemTables.Leases).Rows <= MaxLeases + (MaxLeases / 4);
         return Growth.PutsWithTtl(transaction).All(put => mayRenew && HasLease(put)) ? null : problem;
 

@@ -45,12 +45,13 @@ internal static class WriteWorkLimits
         Deadline deadline
     )
     {
+        request.IsWriteCharged = true;
         if (!TransactionWork.MayTakeLong(transactions))
         {
             return null;
         }
 
-        using var rows = request.Node.Store.Read();
+        using var rows = ReadWithoutCharge(request.Node);
         var work = new TransactionWork(rows);
         var pace = request.BeginRead(checksWrite: true);
         if (transactions.Any(TransactionWork.ScansRanges))
@@ -77,9 +78,28 @@ internal static class WriteWorkLimits
         }
 
         await pace.EndAsync();
-        request.Work = (work.Total * BytesPerRow) + work.RewrittenBytes + (work.ReadBytes / ReadBytesPerByte);
-        request.ChargeRows(work.ComparedBytes, problem is null ? work.RewrittenBytes : 0);
+        Record(request, work, isRejected: problem is not null);
         return problem;
+    }
+
+    /// <summary>
+    /// Charges a caller with limits for the rows of a write that <see cref="CheckAsync"/> has not seen. Every proposal
+    /// passes here, so that no kind of write is free. It rejects nothing.
+    /// </summary>
+    /// <param name="request">The request.</param>
+    /// <param name="transaction">The transaction, encoded and without a frame.</param>
+    /// <param name="deadline">When the measurement ends at the latest.</param>
+    public static ValueTask ChargeAsync(RequestContext request, ReadOnlyMemory<byte> transaction, Deadline deadline)
+    {
+        if (request.IsWriteCharged || request.Caller is not { Limits.IsEmpty: false })
+        {
+            return default;
+        }
+
+        request.IsWriteCharged = true;
+        return TransactionWork.Decode(transaction.Span) is { } decoded && TransactionWork.MayTakeLong([decoded])
+            ? MeasureAsync(request, decoded, deadline)
+            : default;
     }
 
     /// <summary>
@@ -111,11 +131,12 @@ internal static class WriteWorkLimits
         // Unconditional puts and deletes are quick, and need no measurement.
         if (inputs.All(static input => IsPlain(input) && !input.Then.Any(static one => one.Parsed is Operation.Get)))
         {
+            request.IsWriteCharged = true;
             return default;
         }
 
         var transactions = new List<Transaction>();
-        using (var rows = request.Node.Store.Read())
+        using (var rows = request.ReadRows())
         {
             foreach (var input in inputs)
             {
@@ -132,6 +153,35 @@ internal static class WriteWorkLimits
         }
 
         return CheckAsync(request, transactions, deadline);
+    }
+
+    private static async ValueTask MeasureAsync(RequestContext request, Transaction transaction, Deadline deadline)
+    {
+        using var rows = ReadWithoutCharge(request.Node);
+        var work = new TransactionWork(rows);
+        var pace = request.BeginRead(checksWrite: true);
+        foreach (var _ in work.Add(transaction).TakeWhile(_ => !deadline.IsExpired))
+        {
+            if (pace.IsLate)
+            {
+                await pace.YieldAsync(request.Aborted);
+            }
+        }
+
+        await pace.EndAsync();
+        Record(request, work, isRejected: false);
+    }
+
+    /// <summary>The caller pays for what applying its write reads, and not again for the measurement.</summary>
+    private static IRowReader ReadWithoutCharge(NodeServices node) => node.Store.Read();
+
+    private static void Record(RequestContext request, TransactionWork work, bool isRejected)
+    {
+        var bytes = (work.Total * BytesPerRow) + work.RewrittenBytes + (work.ReadBytes / ReadBytesPerByte);
+        request.Work = Math.Max(request.Work, bytes);
+
+        // A rejected write changes nothing, but the measurement has read each of its rows once.
+        request.ChargeRows(work.ExaminedBytes, isRejected ? work.RewrittenBytes : work.ChangedBytes);
     }
 
     private static bool IsPlain(TransactionInput input) =>

@@ -11,11 +11,21 @@ internal sealed partial class Call
     private RequestKind _kind;
     private bool _isBodyCharged;
 
-    // The cost that the response reports to the node that forwarded the request; null unless that node charges it.
-    private (long Compared, long Rewritten)? _reportedCost;
+    // Whether the response reports the rows to the node or site that forwarded the request, and that charges them.
+    private bool _reportsCost;
+    private long _readBytes;
+    private long _rewrittenBytes;
+    private long _sentBytes;
 
     /// <inheritdoc/>
     public override CallerAccount? Account => _account;
+
+    /// <summary>What <see cref="Route.Readmit"/> found. It is kept, because a body may be read several times.</summary>
+    public Problem? RejectionAfterBody { get; set; }
+
+    /// <summary>Whether another node has forwarded it. Any client can send the header, so this needs proof.</summary>
+    public bool IsForwardedByNode =>
+        Request.Headers.ContainsKey(HeaderNames.ForwardedBy) && api.Options.Security.IsFromNode(Request);
 
     /// <inheritdoc/>
     protected override Caller? CurrentCaller =>
@@ -25,14 +35,15 @@ internal sealed partial class Call
     /// <returns>Why it may not pass; null if it may.</returns>
     public Problem? EnterAccount(Caller caller, RequestKind kind)
     {
-        // The node that the client reached has charged it. Any client can send the header, so it needs proof.
-        if (Request.Headers.ContainsKey(HeaderNames.ForwardedBy) && api.Options.Security.IsFromNode(Request))
+        // The node that the client reached has charged it.
+        if (IsForwardedByNode)
         {
-            _reportedCost = (0, 0);
+            _reportsCost = true;
             return null;
         }
 
         _kind = kind;
+        _reportsCost = Request.Headers.ContainsKey(HeaderNames.FromSite);
         return api.Accounts.Enter(caller, kind, out _account);
     }
 
@@ -56,21 +67,46 @@ internal sealed partial class Call
     }
 
     /// <inheritdoc/>
-    /// <remarks>A forwarded write's account is at the node that forwarded it, so the response reports this.</remarks>
-    public override void ChargeRows(long compared, long rewritten)
+    /// <remarks>A request pays for the rows that it reads or for its response, whichever is longer.</remarks>
+    public override void ChargeRows(long read, long rewritten)
     {
-        base.ChargeRows(compared, rewritten);
-        _reportedCost = _reportedCost is { } sum ? (sum.Compared + compared, sum.Rewritten + rewritten) : null;
-    }
-
-    /// <summary>Charges what the leader reports in <see cref="HeaderNames.Cost"/>.</summary>
-    public void ChargeReportedCost(string cost)
-    {
-        if (cost.Split(' ') is [var compared, var rewritten])
+        var total = Interlocked.Add(ref _readBytes, read);
+        _account?.Charge(Limit.ReadBytes, Math.Min(read, total - _sentBytes));
+        if (rewritten > 0)
         {
-            ChargeRows(Numbers.Read(compared, 0, long.MaxValue) ?? 0, Numbers.Read(rewritten, 0, long.MaxValue) ?? 0);
+            _ = Interlocked.Add(ref _rewrittenBytes, rewritten);
+            _account?.Charge(Limit.WriteBytes, rewritten);
         }
     }
+
+    /// <summary>Charges bytes of the response, as far as they exceed the rows that were charged.</summary>
+    public void ChargeResponse(long length)
+    {
+        _sentBytes += length;
+        _account?.Charge(Limit.ReadBytes, Math.Min(length, _sentBytes - _readBytes));
+    }
+
+    /// <summary>Charges what another node or site reports in <see cref="HeaderNames.Cost"/>.</summary>
+    public void ChargeReportedCost(string cost)
+    {
+        if (cost.Split(' ') is [var read, var rewritten])
+        {
+            ChargeRows(Numbers.Read(read, 0, long.MaxValue) ?? 0, Numbers.Read(rewritten, 0, long.MaxValue) ?? 0);
+            SetCostHeader();
+        }
+    }
+
+    /// <summary>
+    /// Rejects a request that returns rows, if its JWT has expired while its body arrived. Writes may finish then.
+    /// </summary>
+    public Problem? RejectIfExpired() =>
+        Caller is { Issuer: not null } && !IsForwardedByNode && api.Consensus.Clock.GetUtcNow() >= Caller.Expires
+            ? Authenticator.NoLongerAuthorized
+            : null;
+
+    /// <summary>Admits a write that compares or returns rows, and so counts as a read too.</summary>
+    /// <returns>Why it may not pass; null if it may.</returns>
+    public Problem? AdmitRead() => _account?.AdmitTransaction(operations: 1, writeBytes: 0, reads: true);
 
     /// <summary>Admits a transaction, now that it is known whether it reads and writes.</summary>
     /// <returns>Why it may not pass; null if it may.</returns>
@@ -82,8 +118,8 @@ internal sealed partial class Call
         );
 
     /// <summary>
-    /// Ends the request in its caller's account. A read whose response has a known length is charged for that here;
-    /// lists and feeds charge their slices as they go.
+    /// Ends the request in its caller's account. A read whose response has a known length is charged for that here.
+    /// Lists pay for their rows as they read them, and feeds for their slices.
     /// </summary>
     public void LeaveAccount()
     {
@@ -95,7 +131,7 @@ internal sealed partial class Call
         var isRead = _kind == RequestKind.Read || (_kind == RequestKind.Transaction && ForwardedTo is not null);
         if (isRead && Route is not null && Response.StatusCode == StatusCodes.Status200OK)
         {
-            account.Charge(Limit.ReadBytes, Response.ContentLength ?? 0);
+            ChargeResponse(Response.ContentLength ?? 0);
         }
 
         _account = null;
@@ -104,9 +140,10 @@ internal sealed partial class Call
 
     private void SetCostHeader()
     {
-        if (_reportedCost is var (compared, rewritten) && compared + rewritten > 0)
+        if (_reportsCost && _readBytes + _rewrittenBytes > 0)
         {
-            Response.Headers[HeaderNames.Cost] = string.Create(CultureInfo.InvariantCulture, $"{compared} {rewritten}");
+            var cost = string.Create(CultureInfo.InvariantCulture, $"{_readBytes} {_rewrittenBytes}");
+            Response.Headers[HeaderNames.Cost] = cost;
         }
     }
 }

@@ -91,7 +91,11 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
     // rejects one.
     private ValueTask AdmitAsync(Call call, Authenticator authenticator, Right right)
     {
-        var credentials = HttpCredentials.Of(call.Request, call.Api.Options.Security);
+        // A node has admitted a request before it forwards it. The JWT may have expired while the body arrived there.
+        var credentials = HttpCredentials.Of(call.Request, call.Api.Options.Security) with
+        {
+            WasAdmitted = call.IsForwardedByNode,
+        };
         return authenticator.Find(credentials) is { } caller ? AdmitAsync(call, caller, right) : CatchUpAndAdmitAsync();
 
         async ValueTask CatchUpAndAdmitAsync()
@@ -105,13 +109,7 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
     private ValueTask AdmitAsync(Call call, Caller caller, Right right)
     {
         // A caller's roles may let it read more rows than it may write.
-        caller = call.IsWrite ? caller : caller.AsReader();
-        if (caller.Right == Right.Site)
-        {
-            caller = ForSites?.Invoke(call, caller) ?? caller;
-        }
-
-        call.Caller = caller;
+        call.Caller = caller = RightsOf(call, caller);
         // EnterAccount counts the request against the caller's limits, and returns the error if one is exceeded.
         if (call.EnterAccount(caller, KindOf(call)) is { } limited)
         {
@@ -119,6 +117,18 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
         }
 
         return CheckAccess(call, caller, right) is { } problem ? RejectAsync(call, problem) : ServeAsync(call);
+    }
+
+    /// <summary>The caller with the rights that it has in this request.</summary>
+    private Caller RightsOf(Call call, Caller caller)
+    {
+        caller = call.IsWrite ? caller : caller.AsReader();
+        if (caller.Right == Right.Site)
+        {
+            caller = ForSites?.Invoke(call, caller) ?? caller;
+        }
+
+        return caller;
     }
 
     /// <summary>
@@ -138,6 +148,28 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
         Audited.NameOf(Verbs[call.Verb].Handler) is { } action
             ? Audited.RejectAsync(call, action, problem)
             : call.RejectAsync(problem);
+
+    /// <summary>
+    /// Checks the caller again when its body has arrived, because a client can make that take hours. The rest of the
+    /// request runs with the caller's present rights.
+    /// </summary>
+    /// <returns>Why it may not go on; null if it may.</returns>
+    public Problem? Readmit(Call call)
+    {
+        if (call.Caller is null)
+        {
+            return null;
+        }
+
+        var credentials = HttpCredentials.Of(call.Request, call.Api.Options.Security) with { WasAdmitted = true };
+        if (call.Api.Authenticator!.Find(credentials) is not { } caller)
+        {
+            return Authenticator.NoLongerAuthorized;
+        }
+
+        call.Caller = RightsOf(call, caller);
+        return CheckAccess(call, call.Caller, call.IsWrite ? RightToWrite : RightToRead);
+    }
 
     /// <summary>Whether a long-running request is still authorized, because its token may have been revoked.</summary>
     public bool IsStillAuthorized(Call call)
@@ -184,9 +216,12 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
     // Parses and checks the request's options, and runs the handler. Each step returns its error, or null.
     private ValueTask ServeAsync(Call call)
     {
-        var problem = call.ReadOptions() ?? RejectReplicaOptions(call) ?? Reserve(call);
+        var problem = call.ReadOptions() ?? RejectReplicaOptions(call) ?? AdmitCondition(call) ?? Reserve(call);
         return problem is not null ? call.RejectAsync(problem) : Verbs[call.Verb].Handler(call);
     }
+
+    private Problem? AdmitCondition(Call call) =>
+        Verbs[call.Verb].Kind == RequestKind.Write && call.Options.Condition is not null ? call.AdmitRead() : null;
 
     private Problem? RejectReplicaOptions(Call call) => AcceptsReplicaOptions ? null : TableDispatch.Reject(call);
 

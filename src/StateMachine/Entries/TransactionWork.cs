@@ -25,7 +25,7 @@ public sealed class TransactionWork(IRowReader rows)
     private const int ParsedBytesPerUnit = 256;
 
     private readonly Dictionary<(string Table, string Key), VisitedRow> _visited = [];
-    private readonly Dictionary<(string Table, string Start, string End), long> _workByRange = [];
+    private readonly Dictionary<(string Table, string Start, string End), (long Work, long Bytes)> _costByRange = [];
     private readonly List<Operation.DeleteRange> _deletes = [];
 
     // The most tombstones (RocksDB's markers of deleted keys) that any one scan has skipped.
@@ -49,8 +49,16 @@ public sealed class TransactionWork(IRowReader rows)
     /// <summary>The total length of the named rows that are read. Every node reads each of them in full.</summary>
     public long ReadBytes => _visited.Values.Where(static row => row.IsRead).Sum(static row => row.Length ?? 0);
 
-    /// <summary>The total length of the rows that conditions read. No response shows them.</summary>
-    public long ComparedBytes { get; private set; }
+    /// <summary>The length of the rows that conditions, gets and ranges read, as often as they read them.</summary>
+    public long ExaminedBytes { get; private set; }
+
+    /// <summary>The length of the rows that are partly changed, as often as they are changed.</summary>
+    public long ChangedBytes { get; private set; }
+
+    /// <summary>Decodes a transaction; null for a single put or delete, and for the removal of a range.</summary>
+    /// <param name="transaction">What <see cref="EntryCodec"/> encoded, without a frame.</param>
+    public static Transaction? Decode(ReadOnlySpan<byte> transaction) =>
+        EntryReader.ReadStandalone(transaction).Transaction;
 
     /// <summary>
     /// Whether a transaction scans a range, so that its work can be estimated only from the newest rows.
@@ -87,7 +95,8 @@ public sealed class TransactionWork(IRowReader rows)
                 or Operation.Patch
                 or Operation.Add
                 or Operation.Append
-                or Operation.Rewrite;
+                or Operation.Rewrite
+                or Operation.Upload;
 
     private static bool IsParsed(Condition condition) =>
         condition.Subject is ConditionSubject.Column or ConditionSubject.ColumnOr;
@@ -111,7 +120,7 @@ public sealed class TransactionWork(IRowReader rows)
             return ScanAll(condition.Table, new KeyRange(condition.Key, end));
         }
 
-        ComparedBytes += Measure(condition.Table, condition.Key).Length ?? 0;
+        ExaminedBytes += Measure(condition.Table, condition.Key).Length ?? 0;
         return Visit(condition.Table, condition.Key, IsParsed(condition), growth: 0);
     }
 
@@ -127,6 +136,9 @@ public sealed class TransactionWork(IRowReader rows)
             Operation.Rewrite rewrite => Change(rewrite.Table, rewrite.Key, isParsed: false, growth: 0),
             Operation.Get get => Read(get.Table, get.Key),
             Operation.Put put => Put(put),
+            Operation.Upload upload => upload
+                .Writes.SelectMany(static write => write.Rows)
+                .SelectMany(row => Change(upload.Tables[row.Table].Name, row.Key, isParsed: true, growth: 0)),
             _ => [],
         };
 
@@ -144,7 +156,9 @@ public sealed class TransactionWork(IRowReader rows)
     /// </summary>
     private IEnumerable<bool> Change(string table, ReadOnlyMemory<byte> key, bool isParsed, int growth)
     {
-        Find(table, key).IsChanged = true;
+        var row = Measure(table, key);
+        row.IsChanged = true;
+        ChangedBytes += row.Length ?? 0;
         return Visit(table, key, isParsed, growth);
     }
 
@@ -163,7 +177,7 @@ public sealed class TransactionWork(IRowReader rows)
     /// </summary>
     private IEnumerable<bool> Read(string table, ReadOnlyMemory<byte> key)
     {
-        _ = Measure(table, key);
+        ExaminedBytes += Measure(table, key).Length ?? 0;
         return [true];
     }
 
@@ -253,20 +267,20 @@ public sealed class TransactionWork(IRowReader rows)
     private IEnumerable<bool> ScanAll(string table, KeyRange keys)
     {
         var name = (table, TextOf(keys.Start), TextOf(keys.End));
-        if (_workByRange.TryGetValue(name, out var work))
+        if (_costByRange.TryGetValue(name, out var cost))
         {
-            AddWork(work, isLimited: true);
+            AddWork(cost.Work, isLimited: true);
+            ExaminedBytes += cost.Bytes;
         }
         else
         {
-            var before = Total;
-            foreach (var row in Scan(table, keys, descending: false))
+            var (work, bytes) = (Total, ExaminedBytes);
+            foreach (var _ in Scan(table, keys, descending: false))
             {
-                ComparedBytes += row.Key.Length + row.Value.Length;
                 yield return true;
             }
 
-            _workByRange[name] = Total - before;
+            _costByRange[name] = (Total - work, ExaminedBytes - bytes);
         }
 
         yield return true;
@@ -296,6 +310,7 @@ public sealed class TransactionWork(IRowReader rows)
             }
 
             var row = iterator.Current;
+            ExaminedBytes += row.Key.Length + row.Value.Length;
             AddWork(1 + ((row.Key.Length + row.Value.Length) / BytesPerUnit), isLimited: true);
             yield return row;
         }

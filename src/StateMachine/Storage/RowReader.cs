@@ -20,6 +20,12 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
 
     public Row? Get(string table, ReadOnlySpan<byte> key, long revision)
     {
+        var row = Find(table, key, revision);
+        return row is null || SystemTables.IsSystem(table) ? row : Metered(row);
+    }
+
+    private Row? Find(string table, ReadOnlySpan<byte> key, long revision)
+    {
         Check(revision);
         // The stored key is a prefix for the table, followed by the row's key. Only a long key needs the heap.
         var rowKey =
@@ -77,6 +83,7 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
             count++;
         }
 
+        AddBytesRead(count * IRowMeter.BytesPerKey);
         return count;
     }
 
@@ -108,6 +115,7 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
             };
         }
 
+        AddBytesRead(count * IRowMeter.BytesPerKey);
         return count;
     }
 
@@ -125,6 +133,7 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
         }
 
         _disposed = true;
+        ChargeBytesRead();
         _history?.Dispose();
         // Release the RocksDB memory of iterators that callers abandoned.
         _iterators?.ForEach(static iterator => iterator.Dispose());
@@ -149,7 +158,7 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
         {
             while (iterator.Next())
             {
-                yield return iterator.Record.ToRow(iterator.Key);
+                yield return Metered(iterator.Record.ToRow(iterator.Key));
             }
         }
         finally
@@ -168,6 +177,7 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
         {
             for (var isValid = cursor.First(); isValid; isValid = cursor.Next())
             {
+                AddBytesRead(cursor.Key.Length);
                 var rowKey = LeaseIndex.RowKeyOf(cursor.Key);
                 yield return new RowName(
                     Encoding.UTF8.GetString(RowKey.TableOf(rowKey)),

@@ -273,7 +273,7 @@ public sealed class BoundedWorkTests
         await pace.YieldAsync(CancellationToken.None);
 
         await Assert.ThrowsAsync<OperationCanceledException>(async () =>
-            await TransactionPath.FindAsync(rows, request, pace, meter: null, new CancellationToken(canceled: true))
+            await TransactionPath.FindAsync(rows, request, pace, new CancellationToken(canceled: true))
         );
         await pace.EndAsync();
     }

@@ -67,10 +67,12 @@ internal sealed class Authenticator(
     {
         if (credentials.Name is not { } name)
         {
-            return Find(credentials.Authorization);
+            return Find(credentials.Authorization, credentials.Grace);
         }
 
-        return TokenName.IsValid(name) && Read(name) is var (row, caller) && !HasExpired(row) ? caller : null;
+        return TokenName.IsValid(name) && Read(name) is var (row, caller) && !HasExpired(row, credentials.Grace)
+            ? caller
+            : null;
     }
 
     /// <summary>
@@ -118,7 +120,7 @@ internal sealed class Authenticator(
         );
     }
 
-    private Caller? Find(string authorization)
+    private Caller? Find(string authorization, TimeSpan grace = default)
     {
         if (!authorization.StartsWith(Scheme, StringComparison.OrdinalIgnoreCase))
         {
@@ -126,12 +128,12 @@ internal sealed class Authenticator(
         }
 
         var token = authorization.AsSpan(Scheme.Length).Trim();
-        if (Jwt.LooksLikeOne(token) && jwts.Check(token).Caller is { } user)
+        if (Jwt.LooksLikeOne(token) && jwts.Check(token, grace).Caller is { } user)
         {
             return user;
         }
 
-        if (NameIn(token) is { } name && Find(name, token[(name.Length + 1)..]) is { } named)
+        if (NameIn(token) is { } name && Find(name, token[(name.Length + 1)..], grace) is { } named)
         {
             return named;
         }
@@ -230,7 +232,10 @@ internal sealed class Authenticator(
     }
 
     /// <summary>Whether a token has expired.</summary>
-    public bool HasExpired(TokenRow row) => row.Expires is { } end && cluster.Clock.GetUtcNow() >= end;
+    public bool HasExpired(TokenRow row) => HasExpired(row, TimeSpan.Zero);
+
+    private bool HasExpired(TokenRow row, TimeSpan grace) =>
+        row.Expires is { } end && cluster.Clock.GetUtcNow() - grace >= end;
 
     private static Problem Expired(TokenRow row) =>
         new(
@@ -260,8 +265,8 @@ internal sealed class Authenticator(
     private static string? NameIn(ReadOnlySpan<char> token) =>
         token.LastIndexOf('.') is var dot and > 0 && TokenName.IsValid(token[..dot]) ? token[..dot].ToString() : null;
 
-    private Caller? Find(string name, ReadOnlySpan<char> secret) =>
-        Read(name) is var (row, caller) && row.MatchesSecret(secret) && !HasExpired(row) ? caller : null;
+    private Caller? Find(string name, ReadOnlySpan<char> secret, TimeSpan grace) =>
+        Read(name) is var (row, caller) && row.MatchesSecret(secret) && !HasExpired(row, grace) ? caller : null;
 
     // Reads a token's row. The parsed token is cached until that row or one of its roles changes.
     private (TokenRow Row, Caller Caller)? Read(string name)

@@ -38,6 +38,9 @@ internal sealed class CallerAccount(string name, CallerAccounts owner, TimeProvi
     /// <summary>The caller's name.</summary>
     public string Name => name;
 
+    /// <summary>How many of its requests are open.</summary>
+    public long Open => Volatile.Read(ref _open);
+
     /// <summary>Admits a request. If it passes, it counts as open until <see cref="Leave"/>.</summary>
     /// <param name="limits">The caller's current limits.</param>
     /// <param name="kind">The kind of the request.</param>

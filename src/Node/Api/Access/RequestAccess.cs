@@ -135,7 +135,7 @@ internal static class RequestAccess
     {
         if (request.Caller?.AsWriter() is { IsLimited: true })
         {
-            using var rows = request.Node.Store.Read();
+            using var rows = request.ReadRows();
             if (rows.Get(SystemTables.Leases, LeaseRecord.KeyOf(lease), rows.Position.Revision) is null)
             {
                 return LeaseChecks.Absent(lease) with { Revision = rows.Position.Revision };

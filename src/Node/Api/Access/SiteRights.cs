@@ -19,7 +19,7 @@ internal static class SiteRights
     /// <summary>For a transaction: the token may write the tables that are shared with its site.</summary>
     public static Caller? ForTransactions(RequestContext request, Caller site)
     {
-        using var rows = request.Node.Store.Read();
+        using var rows = request.ReadRows();
         var shared = SitePageBuilder
             .SharedTables(rows, request.Node.Definitions)
             .Where(table => table.Definition.Sites.Contains(site.Name))
@@ -36,7 +36,7 @@ internal static class SiteRights
     /// <summary>For a request of rows: the token may write the table, if that is shared with its site.</summary>
     public static Caller? ForRows(RequestContext request, Caller site, string table)
     {
-        using var rows = request.Node.Store.Read();
+        using var rows = request.ReadRows();
         return
             request.Node.Definitions.Find(rows, table, rows.Position.Revision)?.Definition.Sites.Contains(site.Name)
                 == true

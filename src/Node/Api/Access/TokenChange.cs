@@ -16,7 +16,7 @@ internal sealed class TokenChange(string name, byte[] patch) : Write
     /// <inheritdoc/>
     public override Plan Prepare(RequestContext request)
     {
-        using var rows = request.Node.Store.Read();
+        using var rows = request.ReadRows();
         if (TokenRow.Find(rows, name) is { Right: Right.Site })
         {
             return Plan.Reject(Problem.Malformed("limits", $"limits {NotForSites}"));
@@ -31,7 +31,7 @@ internal sealed class TokenChange(string name, byte[] patch) : Write
     /// <inheritdoc/>
     public override Result Conclude(RequestContext request, Outcome outcome)
     {
-        using var rows = request.Node.Store.Read();
+        using var rows = request.ReadRows();
 
         // Return the token as this change left it, or at the oldest readable revision if that one has been compacted.
         return

@@ -41,7 +41,7 @@ internal sealed class TokenWrite(string name, TokenRow row, string? secret) : Pl
         }
 
         var text = row.On[at].ToString();
-        using var rows = request.Node.Store.Read();
+        using var rows = request.ReadRows();
         var hasScopeAlready =
             rows.Get(SystemTables.Tokens, Encoding.UTF8.GetBytes(name), rows.Position.Revision) is { } existing
             && TokenRow.Read(existing.Value).On.Any(scope => scope.ToString() == text);

@@ -110,14 +110,14 @@ internal static class ConflictRequests
 
         IReadOnlyList<ConflictView> ReadShared()
         {
-            using var rows = request.Node.Store.Read();
+            using var rows = request.ReadRows();
             return SharedConflicts.Read(rows, table, start, limit + 1);
         }
     }
 
     private static async ValueTask RespondWithVersionsAsync(RequestContext request, Table table, byte[] key)
     {
-        using var rows = request.Node.Store.Read();
+        using var rows = request.ReadRows();
         var found = SharedConflicts.Read(rows, table, key, SiteNames.Read(rows, table.Name));
         var revision = rows.Position.Revision;
         await (

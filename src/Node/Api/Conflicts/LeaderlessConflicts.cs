@@ -61,7 +61,7 @@ internal static class LeaderlessConflicts
     /// <summary>This cluster's name as a site; null if it has none.</summary>
     private static string? SiteOf(RequestContext request)
     {
-        using var rows = request.Node.Store.Read();
+        using var rows = request.ReadRows();
         return SiteRow.ReadAll(rows).Own?.Name;
     }
 }

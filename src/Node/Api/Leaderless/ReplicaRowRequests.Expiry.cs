@@ -43,7 +43,10 @@ internal static partial class ReplicaRowRequests
             table,
             key,
             ttl,
-            WithAttempt(request, table, key, retry, options),
+            WithAttempt(request, table, key, retry, options) with
+            {
+                RewritesRecord = true,
+            },
             retry,
             deadline.Token
         );

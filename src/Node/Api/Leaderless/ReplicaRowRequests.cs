@@ -35,7 +35,8 @@ internal static partial class ReplicaRowRequests
         }
 
         using var deadline = request.StartDeadline();
-        var outcome = await request.Node.Leaderless!.Rows.ReadAsync(table, key, options, deadline.Token);
+        var metered = options with { Meter = request };
+        var outcome = await request.Node.Leaderless!.Rows.ReadAsync(table, key, metered, deadline.Token);
         if (outcome is not RowOutcome.Found found)
         {
             await request.RespondAsync(new Result.Rejected(ReplicaRejections.Of(outcome)));
@@ -191,7 +192,10 @@ internal static partial class ReplicaRowRequests
         using var deadline = request.StartDeadline();
         var rows = request.Node.Leaderless!.Rows;
         var prepared = WithRequestOptions(request, table, write);
-        var attempt = WithAttempt(request, table, key, write.Retry, options);
+        var attempt = WithAttempt(request, table, key, write.Retry, options) with
+        {
+            RewritesRecord = table.Definition.Conflicts != ConflictRule.Newest,
+        };
         return WriteThrottle.IsNeeded(request, prepared.Length)
             ? await WriteWithPermitAsync(request, table, key, prepared, attempt, deadline)
             : await rows.WriteAsync(table, key, prepared, attempt, deadline.Token);
@@ -246,7 +250,12 @@ internal static partial class ReplicaRowRequests
         byte[] key,
         RetryInfo? retry,
         RowOptions options
-    ) => options with { Attempt = WriteAttempt.Of(table.Created, key, request.Options.IdempotencyKey, retry) };
+    ) =>
+        options with
+        {
+            Attempt = WriteAttempt.Of(table.Created, key, request.Options.IdempotencyKey, retry),
+            Meter = request,
+        };
 
     // Adds what the request says about the write, and whether all nodes can read the newer form of merged rows, with
     // branches.

@@ -72,7 +72,7 @@ internal sealed class ReplicaScan(
             options,
             deadline.Token
         );
-        request.Account?.Charge(Limit.ReadBytes, rejection is null ? BytesOf(_page!) : 0);
+        request.ChargeRows(rejection is null ? BytesOf(_page!) : 0, rewritten: 0);
         return rejection is null ? null : ReplicaRejections.Of(rejection);
     }
 
@@ -149,7 +149,7 @@ internal sealed class ReplicaScan(
     /// <summary>What a page costs of the caller's read limit. Each deleted or expired row counts as one key.</summary>
     private static long BytesOf(RowPage page)
     {
-        var bytes = (long)page.Skipped * ReadMeter.BytesPerKey;
+        var bytes = (long)page.Skipped * IRowMeter.BytesPerKey;
         foreach (var (key, row) in page.Rows)
         {
             bytes += key.Length + row.Value.Length;

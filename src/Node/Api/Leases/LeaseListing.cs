@@ -57,7 +57,7 @@ internal static class LeaseListing
 
         // The leadership is confirmed, so the response reports a staleness of zero.
         request.IsFresh = true;
-        using var view = request.Node.Store.Read();
+        using var view = request.ReadRows();
         var range = start is { } first ? KeyRange.All with { Start = LeaseRecord.KeyOf(first) } : KeyRange.All;
         // Read one lease more, whose id is the start of the next page.
         var rows = view.Range(SystemTables.Leases, range, view.Position.Revision).Take(limit + 1).ToList();

@@ -107,7 +107,7 @@ internal static class LeaseRequests
             return new Result.Rejected(forbidden);
         }
 
-        using var view = request.Node.Store.Read();
+        using var view = request.ReadRows();
         var position = view.Position;
         var key = LeaseRecord.KeyOf(id);
         // A lease whose end is only proposed (Ending) is still reported, with no time remaining.

@@ -101,7 +101,7 @@ internal sealed class LockRelease(Operation.ReleaseLock release)
             return null;
         }
 
-        using var view = request.Node.Store.Read();
+        using var view = request.ReadRows();
         var isRetained = revision >= view.OldestRevision && revision <= view.Position.Revision;
         return isRetained && view.Get(SystemTables.Locks, Encoding.UTF8.GetBytes(release.Name), revision) is { } row
             ? LockRow.Read(row.Value.Span).Waiters.FirstOrDefault(waiter => waiter.Owner == owner)

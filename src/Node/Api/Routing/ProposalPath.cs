@@ -28,6 +28,7 @@ internal static class ProposalPath
     )
     {
         var node = request.Node;
+        await WriteWorkLimits.ChargeAsync(request, transaction, deadline);
         // Check that the node has memory for the write. A removal is large if it must not share a log entry with other
         // large ones, because all keys of an entry are in memory together.
         var (_, tooLarge, isLarge) = removesMany

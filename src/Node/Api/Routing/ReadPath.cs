@@ -28,7 +28,7 @@ internal static class ReadPath
 
         // A read that has nothing to wait for needs no deadline, and avoids the cost of an async method.
         return ReadAdmission.TryAdmitImmediately(request, read)
-            ? read.RespondAsync(request, request.Node.Store.Read())
+            ? read.RespondAsync(request, request.ReadRows())
             : WaitAndRunAsync(request, read);
     }
 
@@ -53,7 +53,7 @@ internal static class ReadPath
                 await (
                     ReadAdmission.Admit(request, read) is { } futureRevision
                         ? request.RejectAsync(futureRevision)
-                        : read.RespondAsync(request, node.Store.Read())
+                        : read.RespondAsync(request, request.ReadRows())
                 );
                 return;
             }

@@ -56,7 +56,7 @@ internal static class RequestRouter
     /// <returns>Null when the table has no homes.</returns>
     public static HomeRoute? HomeOf(RequestContext request, string table, byte[] key)
     {
-        using var rows = request.Node.Store.Read();
+        using var rows = request.ReadRows();
         return RouteOf(request, rows, table, key);
     }
 
@@ -71,7 +71,7 @@ internal static class RequestRouter
             return null;
         }
 
-        using var rows = request.Node.Store.Read();
+        using var rows = request.ReadRows();
         // One route for each combination of a table and a home.
         var routes = transactions
             .SelectMany(static transaction => transaction.Touches())

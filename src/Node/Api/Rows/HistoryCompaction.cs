@@ -83,7 +83,7 @@ internal sealed class HistoryCompaction(long revision, TimeSpan? age, bool raise
             );
         }
 
-        using var rows = request.Node.Store.Read();
+        using var rows = request.ReadRows();
         var now = request.Node.Consensus.Clock.GetUtcNow();
         var floor = age is null ? revision : HeldHistory.FloorOf(rows, new RetentionPolicy(age, Revisions: null), now);
 

@@ -61,7 +61,6 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
         var pace = request.BeginRead();
         var count = 0L;
         // The meter charges the bytes that are read to the caller's limits.
-        using var meter = new ReadMeter(request);
         using (view)
         {
             // The cheapest way that works is used: the count index, counting keys in steps, or reading each row for the
@@ -84,7 +83,6 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
 
                     step = view.Count(_query.Table, ref rest, revision, RowsPerStep);
                     count += step;
-                    meter.Bytes += step * ReadMeter.BytesPerKey;
                 } while (step == RowsPerStep);
             }
             else
@@ -96,7 +94,6 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
                         await pace.YieldAsync(row.Key.Length + row.Value.Length, request.Aborted);
                     }
 
-                    meter.Add(row);
                     count += Matches(row) ? 1 : 0;
                 }
             }
@@ -120,7 +117,6 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
     )
     {
         var last = ReadOnlyMemory<byte>.Empty;
-        using var meter = new ReadMeter(request);
         foreach (var row in view.Range(_query.Table, _query.Rest, revision, _query.Descending))
         {
             if (pace.ShouldYield)
@@ -128,7 +124,6 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
                 await pace.YieldAsync(row.Key.Length + row.Value.Length, request.Aborted);
             }
 
-            meter.Add(row);
             if (!Matches(row))
             {
                 continue;
@@ -158,7 +153,7 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
         var end = rows.Written + SliceBytes;
         var left = slice.Left;
         var last = slice.LastKey;
-        using var meter = new ReadMeter(request);
+        var bytesRead = 0L;
         foreach (var row in view.Range(_query.Table, slice.Range, revision, _query.Descending))
         {
             if (pace.ShouldYield)
@@ -166,7 +161,7 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
                 await pace.YieldAsync(row.Key.Length + row.Value.Length, request.Aborted);
             }
 
-            meter.Add(row);
+            bytesRead += row.Key.Length + row.Value.Length;
             var matches = Matches(row);
             // The page is full, and this row shows that another page follows.
             if (matches && left == 0)
@@ -197,7 +192,7 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
             }
 
             // This view has been used enough, so the next slice starts after this row.
-            if (rows.Written >= end || meter.Bytes >= SliceBytesRead)
+            if (rows.Written >= end || bytesRead >= SliceBytesRead)
             {
                 return new Slice(
                     _query.Continue(row.Key.ToArray()),
@@ -218,7 +213,7 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
     /// <summary>Takes the view for the next slice; null when the revision was compacted meanwhile.</summary>
     public static IRowReader? NextView(RequestContext request, long revision)
     {
-        var view = request.Node.Store.Read();
+        var view = request.ReadRows();
         if (revision >= view.OldestRevision)
         {
             return view;

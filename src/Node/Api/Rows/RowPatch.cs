@@ -51,7 +51,7 @@ internal sealed class RowPatch(string table, byte[] rowKey, JsonElement json) : 
         }
 
         // The sets and maps of a merged row may have only so many items.
-        using var rows = request.Node.Store.Read();
+        using var rows = request.ReadRows();
         return SharedLimits.CheckPatches(rows, found.Definition, [patch], SharedLimits.MaxItems) is { } tooMany
             ? Plan.Reject(Rejections.OfInput(tooMany))
             : Propose(found, rowKey, [Condition.From(found.Name, rowKey, request.Options.When)], patch);

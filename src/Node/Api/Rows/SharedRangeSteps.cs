@@ -22,7 +22,7 @@ internal sealed class SharedRangeSteps(string table, KeyRange range)
     /// <summary>Whether the range needs steps: its table is shared, and it is too large for one revision.</summary>
     public bool AreNeeded(RequestContext request)
     {
-        using var rows = request.Node.Store.Read();
+        using var rows = request.ReadRows();
         return request.Node.Definitions.Find(rows, table, rows.Position.Revision) is { Definition.Sites.IsEmpty: false }
             && EndOf(rows, range, _maxWithoutSteps) is not null;
     }
@@ -41,7 +41,7 @@ internal sealed class SharedRangeSteps(string table, KeyRange range)
         {
             // Where this step ends; null for the last step, which removes all the rest.
             ReadOnlyMemory<byte>? end;
-            using (var rows = request.Node.Store.Read())
+            using (var rows = request.ReadRows())
             {
                 end = EndOf(rows, rest, _step);
             }

@@ -84,7 +84,7 @@ internal sealed class TableRowDelete(string table, RowWrite delete) : Write
     /// <summary>Whether the table has a leader; null when this node does not know the table.</summary>
     private bool? HasLeader(RequestContext request)
     {
-        using var rows = request.Node.Store.Read();
+        using var rows = request.ReadRows();
         return request.Node.Definitions.Find(rows, table, rows.Position.Revision) is { } found
             ? found.Definition.Leaderless is null
             : null;

@@ -13,7 +13,7 @@ internal abstract class TableWrite(string table) : Write
     /// <inheritdoc/>
     public sealed override Plan Prepare(RequestContext request)
     {
-        using var rows = request.Node.Store.Read();
+        using var rows = request.ReadRows();
         if (request.Node.Definitions.Find(rows, table, rows.Position.Revision) is not { } found)
         {
             return Plan.Reject(TableChecks.Absent(table));

@@ -28,7 +28,7 @@ internal sealed class UntypedPut(string table, byte[] key, Func<string, Write> p
     /// <inheritdoc/>
     public override Plan Prepare(RequestContext request)
     {
-        using var rows = request.Node.Store.Read();
+        using var rows = request.ReadRows();
         _put = put(rows.Get(table, key, rows.Position.Revision)?.ContentType ?? Form);
         return _put.Prepare(request);
     }

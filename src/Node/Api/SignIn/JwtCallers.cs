@@ -45,7 +45,9 @@ internal sealed class JwtCallers(IssuerDirectory issuers, IClusterStatus cluster
     private volatile Rejected? _lastRejected;
 
     /// <summary>Checks a token that <see cref="Jwt.LooksLikeOne"/>.</summary>
-    public JwtVerdict Check(ReadOnlySpan<char> token)
+    /// <param name="token">The JWT.</param>
+    /// <param name="grace">How long after its expiry it is accepted.</param>
+    public JwtVerdict Check(ReadOnlySpan<char> token, TimeSpan grace = default)
     {
         if (token.Length > Jwt.MaxLength)
         {
@@ -73,15 +75,15 @@ internal sealed class JwtCallers(IssuerDirectory issuers, IClusterStatus cluster
             Remember(digest, known);
         }
 
-        return Admit(known, snapshot);
+        return Admit(known, snapshot, grace);
     }
 
     /// <summary>The checks whose result can change while the issuer stays the same.</summary>
-    private JwtVerdict Admit(Verified known, IssuerSnapshot snapshot)
+    private JwtVerdict Admit(Verified known, IssuerSnapshot snapshot, TimeSpan grace)
     {
         var now = cluster.Clock.GetUtcNow();
         var caller = known.Caller;
-        if (now >= caller.Expires)
+        if (now - grace >= caller.Expires)
         {
             return RejectFinally($"the JWT expired at {Measures.FormatMoment(caller.Expires.Value)}");
         }

@@ -59,7 +59,7 @@ internal sealed record HomeIdempotencyKeys(IdempotencyOptions Marker, IReadOnlyL
             return false;
         }
 
-        using var rows = request.Node.Store.Read();
+        using var rows = request.ReadRows();
         return rows.FindStoredOutcome(options with { Key = MarkerPrefix + options.Key }) is not null;
     }
 

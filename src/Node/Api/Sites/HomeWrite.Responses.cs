@@ -119,7 +119,7 @@ internal sealed partial class HomeWrite
         while (!deadline.IsExpired)
         {
             long nextRevision;
-            using (var rows = request.Node.Store.Read())
+            using (var rows = request.ReadRows())
             {
                 if (SiteRow.Read(rows, site.Name) is { } link && link.Position >= revision && FollowsTable(link))
                 {

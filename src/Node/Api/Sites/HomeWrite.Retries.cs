@@ -62,7 +62,7 @@ internal sealed partial class HomeWrite
 
     private SiteRow? FindSite(string name)
     {
-        using var rows = request.Node.Store.Read();
+        using var rows = request.ReadRows();
         return SiteRow.Read(rows, name);
     }
 }

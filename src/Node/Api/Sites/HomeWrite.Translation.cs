@@ -94,7 +94,7 @@ internal sealed partial class HomeWrite
     /// </summary>
     private (long ClusterRevision, long Tag, string? Version) FindVersion(byte[] key)
     {
-        using var rows = request.Node.Store.Read();
+        using var rows = request.ReadRows();
         var revision = rows.Position.Revision;
         if (
             key.Length == 0

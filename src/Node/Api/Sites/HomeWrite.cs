@@ -259,7 +259,7 @@ internal sealed partial class HomeWrite(RequestContext request, HomeRoute route,
     /// <summary>The local row; null if there is none, or the request is not for one known key.</summary>
     private Row? FindRow(byte[] key)
     {
-        using var rows = request.Node.Store.Read();
+        using var rows = request.ReadRows();
         return isSingleRow && key.Length > 0 ? rows.Get(_route.Table, key, rows.Position.Revision) : null;
     }
 }

@@ -85,7 +85,7 @@ internal sealed class SharedResolution(string table, byte[] key, JsonElement? va
             return new Result.Deleted(done.Revision);
         }
 
-        using var rows = request.Node.Store.Read();
+        using var rows = request.ReadRows();
         // The outcome lacks the row's version, so it is read back. If that history is compacted already, report 1.
         var version = done.Revision < rows.OldestRevision ? null : rows.Get(TableName, key, done.Revision)?.Version;
         return new Result.Written(done.Revision, version ?? 1, Existed: true);

@@ -145,7 +145,7 @@ internal sealed class SiteChanges(
     // builder.
     private Problem? BuildPage(Action<SitePageBuilder> read)
     {
-        using var rows = request.Node.Store.Read();
+        using var rows = request.ReadRows();
         if (OwnSite.Read(rows) is not { } localSite || SiteRow.Read(rows, name) is not { } site)
         {
             return OwnSite.Read(rows)?.Name == name

@@ -32,7 +32,7 @@ internal static class SiteListing
                     await request.Node.Sites.WaitForIdentityAsync(cancellation);
                 }
 
-                using var rows = request.Node.Store.Read();
+                using var rows = request.ReadRows();
                 if (compared is not null && !request.Node.Sites!.RequestComparison(rows, compared))
                 {
                     return new Result.Rejected(SiteRemoval.Absent(compared));

@@ -14,7 +14,7 @@ internal sealed class SiteWrite(string name, ImmutableArray<Uri> urls) : Write
     /// <inheritdoc/>
     public override Plan Prepare(RequestContext request)
     {
-        using var rows = request.Node.Store.Read();
+        using var rows = request.ReadRows();
         var (localSite, others) = SiteRow.ReadAll(rows);
         var known = others.FirstOrDefault(other => other.Name == name);
         if (urls.IsEmpty)

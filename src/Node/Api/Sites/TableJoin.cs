@@ -15,7 +15,7 @@ internal sealed class TableJoin(string site, string table) : Write
     /// <inheritdoc/>
     public override Plan Prepare(RequestContext request)
     {
-        using var rows = request.Node.Store.Read();
+        using var rows = request.ReadRows();
         var localSite = OwnSite.Read(rows);
         if (localSite?.Name != site)
         {

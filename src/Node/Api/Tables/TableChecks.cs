@@ -41,7 +41,7 @@ internal static class TableChecks
     /// </summary>
     public static TableDefinition? Stored(RequestContext request, string table)
     {
-        using var rows = request.Node.Store.Read();
+        using var rows = request.ReadRows();
         return request.Node.Definitions.FindWithQuota(rows, table, rows.Position.Revision)?.Definition;
     }
 
@@ -57,7 +57,7 @@ internal static class TableChecks
             );
         }
 
-        using var rows = request.Node.Store.Read();
+        using var rows = request.ReadRows();
         return request.Node.Definitions.Find(rows, table, rows.Position.Revision) is { Definition.Sites.IsEmpty: false }
             ? new Problem(
                 ProblemCode.TableConflict,

@@ -80,7 +80,7 @@ internal sealed class TableDrop(string table, Precondition when) : RangeRemoval(
     /// </summary>
     private Result AfterReplicasKnow(RequestContext request, Result.Dropped dropped)
     {
-        using var rows = request.Node.Store.Read();
+        using var rows = request.ReadRows();
         var before = dropped.Revision - 1;
 
         // The definition is gone now, so read it as it was just before the drop, unless that revision is compacted.

@@ -84,7 +84,7 @@ internal sealed class TablePut(string table, RequestedDefinition specified, bool
     /// <inheritdoc/>
     public override Plan Prepare(RequestContext request)
     {
-        using var rows = request.Node.Store.Read();
+        using var rows = request.ReadRows();
         var found = request.Node.Definitions.FindWithQuota(rows, table, rows.Position.Revision);
         var when = request.Options.When;
         var requested = specified.Definition;

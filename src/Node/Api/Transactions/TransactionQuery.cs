@@ -17,12 +17,13 @@ internal static class TransactionQuery
     /// </summary>
     public static bool AppliesTo(RequestContext request, TransactionInput input)
     {
-        if (!input.OnlyReads || request.Options.IdempotencyKey is null)
+        // A caller with a limit on its writes stores no response, or its reads would count against that limit.
+        if (!input.OnlyReads || request.Options.IdempotencyKey is null || request.Caller?.Limits.WriteBytes is not null)
         {
             return input.OnlyReads;
         }
 
-        using var rows = request.Node.Store.Read();
+        using var rows = request.ReadRows();
         if (TransactionWrite.Bind(request, input, rows, out var transaction) is not null)
         {
             // The transaction does not fit its tables' definitions. It is left to the path of writes.
@@ -55,10 +56,8 @@ internal static class TransactionQuery
 
         var read = new ReadTransaction(transaction, request.Options.Fences, view);
         // The meter charges the bytes to the caller's limits, even if the client leaves before the end.
-        using var meter = new ReadMeter(request);
         foreach (var _ in read.Steps())
         {
-            meter.Bytes = BytesRead(read);
             // This read has used up its time slice.
             if (pace.IsLate)
             {
@@ -66,14 +65,10 @@ internal static class TransactionQuery
             }
         }
 
-        meter.Bytes = BytesRead(read);
         return read.Outcome is Outcome.Transacted transacted
             ? new Result.Transacted(input, transacted)
             : new Result.Rejected(
                 Rejections.Of(read.Outcome, new TransactionWrite(input), request.Options, request.Caller)!
             );
     }
-
-    private static long BytesRead(ReadTransaction read) =>
-        Math.Max(read.Bytes, read.BytesFound + (read.RowsScanned * ReadMeter.BytesPerKey));
 }

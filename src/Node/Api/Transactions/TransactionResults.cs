@@ -8,6 +8,17 @@ namespace RaftCluster.Node.Api;
 /// </summary>
 internal static class TransactionResults
 {
+    /// <summary>The length of the rows that a transaction returns.</summary>
+    public static long BytesOfRows(Outcome.Transacted outcome) =>
+        outcome.Results.Sum(static result =>
+            result switch
+            {
+                OperationResult.Got { Row: { } row } => row.Key.Length + row.Value.Length,
+                OperationResult.Ranged ranged => ranged.Rows.Sum(static row => (long)row.Key.Length + row.Value.Length),
+                _ => 0,
+            }
+        );
+
     /// <summary>The result as JSON.</summary>
     /// <param name="node">The node.</param>
     /// <param name="result">The transaction's result.</param>

@@ -43,7 +43,7 @@ internal sealed class TransactionWrite(TransactionInput input) : Write
     /// <inheritdoc/>
     public override Plan Prepare(RequestContext request)
     {
-        using var rows = request.Node.Store.Read();
+        using var rows = request.ReadRows();
         if (Bind(request, input, rows, out var transaction) is { } problem)
         {
             return Plan.Reject(problem);
@@ -104,7 +104,7 @@ internal sealed class TransactionWrite(TransactionInput input) : Write
     /// <summary>Binds a transaction to its tables' current definitions and the current time, and encodes it.</summary>
     public static Plan Prepare(RequestContext request, TransactionInput input)
     {
-        using var rows = request.Node.Store.Read();
+        using var rows = request.ReadRows();
         return Bind(request, input, rows, out var transaction) is { } problem
             ? Plan.Reject(problem)
             : Plan.Propose(EntryCodec.EncodeTransaction(transaction));

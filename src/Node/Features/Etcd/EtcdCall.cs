@@ -43,6 +43,9 @@ internal sealed class EtcdCall(Http.Call http, Deadline deadline, CancellationTo
     /// <inheritdoc/>
     public override CallerAccount? Account => http.Account;
 
+    /// <inheritdoc/>
+    public override void ChargeRows(long read, long rewritten) => http.ChargeRows(read, rewritten);
+
     /// <summary>The caller as the tokens are now; null if its token was revoked, or the node requires none.</summary>
     protected override Caller? CurrentCaller => Node.Authenticator?.Find(Credentials);
 
@@ -130,6 +133,25 @@ internal sealed class EtcdCall(Http.Call http, Deadline deadline, CancellationTo
     {
         caller = Caller is null ? null : CurrentCaller;
         return Caller is null || caller is not null;
+    }
+
+    /// <summary>Checks the caller again, after a wait for its request that the client can prolong.</summary>
+    /// <returns>Why it may not go on; null if it may, with its present rights.</returns>
+    public EtcdStatus? Readmit()
+    {
+        if (Caller is null)
+        {
+            return null;
+        }
+
+        // A JWT gets no time to finish, because most of these calls can return rows.
+        if (Node.Authenticator!.Find(Credentials with { WasAdmitted = Caller.Issuer is null }) is not { } caller)
+        {
+            return EtcdStatus.InvalidToken;
+        }
+
+        Caller = caller;
+        return null;
     }
 
     /// <summary>Admits a parsed transaction under its caller's limits.</summary>

@@ -30,6 +30,16 @@ internal static class PostBatch
             }
 
             // Each operation counts as a request against the caller's rate limit, and each item as at least one.
+            if (problem is null && Array.Exists(items, static item => item.Input.HasReads))
+            {
+                problem = call.RejectIfExpired();
+            }
+
+            if (problem is null && Array.Exists(items, static item => item.Input.HasReads || !item.Input.If.IsEmpty))
+            {
+                problem = call.AdmitRead();
+            }
+
             call.Account?.ChargeOperations(
                 problem is null ? items.Sum(static item => Math.Max(1, item.Input.OperationCount)) : 0
             );

@@ -45,7 +45,7 @@ internal sealed class FeedStream(Call call, Feed feed, FeedWriter writer)
             }
 
             // The reader's token may have been revoked meanwhile, so check it again with each periodic progress notice.
-            if (_progressIsDue && !call.Route!.IsStillAuthorized(call))
+            if ((_progressIsDue || call.IsAccessCheckDue) && !CheckAccess())
             {
                 _hub.ClosedRejected.Add();
                 await EndAsync("unauthenticated", Authenticator.NoLongerAuthorized.Detail);
@@ -107,6 +107,12 @@ internal sealed class FeedStream(Call call, Feed feed, FeedWriter writer)
                 await feed.WaitAsync();
             }
         }
+    }
+
+    private bool CheckAccess()
+    {
+        call.RecordAccessCheck();
+        return call.IsStillAuthorized;
     }
 
     private void RequestProgress()

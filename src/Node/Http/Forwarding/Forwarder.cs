@@ -461,7 +461,7 @@ internal sealed class Forwarder : IDisposable
             {
                 _ = await call.WaitForBalanceAsync(Limit.ReadBytes);
                 // A response of known length is charged when it ends.
-                call.Account?.Charge(Limit.ReadBytes, call.Response.ContentLength is null ? length : 0);
+                call.ChargeResponse(call.Response.ContentLength is null ? length : 0);
                 await call.Response.Body.WriteAsync(buffer[..length], call.Aborted);
             }
         }

@@ -41,9 +41,18 @@ internal static class RequestBody
             return (TooLarge(call, max), default);
         }
 
-        var (receipt, body) = await call.Api.Bodies.ReceiveAsync(call.Http, call.BudgetOwner, max, call.Aborted);
+        var receiving = call.Api.Bodies.ReceiveAsync(call.Http, call.BudgetOwner, max, call.Aborted);
+        var hasWaited = !receiving.IsCompleted;
+        var (receipt, body) = await receiving;
         // Count the bytes against the caller's limit on written bytes, even if the body is rejected.
         call.ChargeBody(receipt == ReceiveStatus.TooLong ? max : body.Length);
+        call.RejectionAfterBody ??= hasWaited ? call.Route?.Readmit(call) : null;
+        if (receipt == ReceiveStatus.Complete && call.RejectionAfterBody is { } unauthorized)
+        {
+            call.Request.BodyReader.AdvanceTo(body.Start, body.End);
+            return (unauthorized, default);
+        }
+
         return (
             receipt switch
             {

@@ -170,6 +170,11 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
                     client.MarkFailed(url);
                 }
 
+                if (response.Headers.NonValidated.TryGetValues(HeaderNames.Cost, out var cost))
+                {
+                    call.ChargeReportedCost(cost.ToString());
+                }
+
                 var read = HomeResponse.Of(response, await response.Content.ReadAsByteArrayAsync(deadline.Token));
                 if (isWrite)
                 {

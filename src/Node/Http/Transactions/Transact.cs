@@ -43,7 +43,7 @@ internal static class Transact
 
             // Check the caller's rate limits, and whether there is memory for the rows that it may read.
             problem ??= call.AdmitTransaction(input!, request!.Body.Length);
-            problem ??= input!.HasReads ? Rejections.OfWaitingRows(call.Api) : null;
+            problem ??= input!.HasReads ? call.RejectIfExpired() ?? Rejections.OfWaitingRows(call.Api) : null;
             if (problem is not null)
             {
                 await call.RejectAsync(problem);
@@ -72,22 +72,13 @@ internal static class Transact
     /// <param name="view">The view that it was read from; null when it went through the log.</param>
     public static ValueTask WriteResponseAsync(Call call, Result.Transacted result, IRowReader? view)
     {
-        // Charge the rows to the caller's read limit. A read from a view has already charged all that it scanned.
-        call.Account?.Charge(Limit.ReadBytes, view is null ? BytesOf(result) : 0);
-        return view is null && call.Api.Budgets.Responses.IsFull && BytesOf(result) > MemoryBudget.MaxSmallSize
+        return
+            view is null
+            && call.Api.Budgets.Responses.IsFull
+            && TransactionResults.BytesOfRows(result.Outcome) > MemoryBudget.MaxSmallSize
             ? WriteWhenMemoryIsFreeAsync(call, result)
             : WriteNowAsync(call, result, view);
     }
-
-    private static long BytesOf(Result.Transacted result) => result.Outcome.Results.Sum(BytesOf);
-
-    private static long BytesOf(OperationResult result) =>
-        result switch
-        {
-            OperationResult.Got { Row: { } row } => row.Key.Length + row.Value.Length,
-            OperationResult.Ranged ranged => ranged.Rows.Sum(static row => (long)row.Key.Length + row.Value.Length),
-            _ => 0,
-        };
 
     /// <summary>
     /// The transaction is already applied, so its response waits for memory instead of being rejected.
@@ -95,7 +86,7 @@ internal static class Transact
     private static async ValueTask WriteWhenMemoryIsFreeAsync(Call call, Result.Transacted result)
     {
         var budgets = call.Api.Budgets;
-        var rowBytes = BytesOf(result);
+        var rowBytes = TransactionResults.BytesOfRows(result.Outcome);
         using (var waiting = budgets.WaitingRows.Open())
         {
             waiting.Resize(rowBytes);
@@ -120,7 +111,7 @@ internal static class Transact
             return call.EndAsync(response.Skeleton);
         }
 
-        var rowBytes = BytesOf(result);
+        var rowBytes = TransactionResults.BytesOfRows(result.Outcome);
         if (rowBytes > SliceBytes)
         {
             // This rejects only a request that changes nothing.

@@ -55,6 +55,39 @@ public sealed class LimitedStreamTests : LimitedPair
     }
 
     [Fact]
+    public async Task Slowed_feed_ends_with_its_token()
+    {
+        await new EtcdClient(Leader.Node, ("token", GuardedNode.Admin)).FillAsync(Rows, RowBytes);
+        using var response = await OpenAsync("/v1/changes?from=1", await TokenAsync("'readBytes':1000"));
+        var reading = response.Content.ReadAsStringAsync(Cancellation);
+        await WaitForUsageAsync(Leader, "readBytes", bytes => bytes > 1000);
+
+        await Leader.DoAsync("DELETE /v1/tokens/web");
+
+        Assert.Contains("unauthenticated", await reading, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Slowed_watch_ends_with_its_token()
+    {
+        await new EtcdClient(Leader.Node, ("token", GuardedNode.Admin)).FillAsync(3, RowBytes);
+        var client = new EtcdClient(Leader.Node, ("token", await TokenAsync("'readBytes':1000")));
+        await using var stream = await client.WatchAsync(
+            new()
+            {
+                Key = Text("a"),
+                RangeEnd = Text("b"),
+                StartRevision = 1,
+            }
+        );
+        await stream.ReadAsync<WatchResponse>();
+
+        await Leader.DoAsync("DELETE /v1/tokens/web");
+
+        await WaitForUsageAsync(Leader, "open", open => open == 0);
+    }
+
+    [Fact]
     public async Task Feed_beyond_open_is_rejected_until_another_ends()
     {
         var token = await TokenAsync("'open':1");

@@ -30,7 +30,7 @@ internal sealed class UploadWrite(UploadInput input) : Write
     /// </summary>
     public override Plan Prepare(RequestContext request)
     {
-        using var rows = request.Node.Store.Read();
+        using var rows = request.ReadRows();
         return Plan.Propose(EntryCodec.EncodeTransaction(new UploadBinding(request, input, rows).Bind()));
     }
 

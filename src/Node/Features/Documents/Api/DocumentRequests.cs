@@ -87,12 +87,15 @@ internal static class DocumentRequests
             mayWrite,
             () => CheckAccess(mayWrite ? Right.Write : Right.Read) is { } problem ? ClosingOf(problem) : null,
             memory
-        );
+        )
+        {
+            MayFinishMessage = () => mayWrite && CheckAccess(Right.Write, wasAdmitted: true) is null,
+        };
         return mayWrite ? null : CheckAccess(Right.Read);
 
-        Problem? CheckAccess(Right right)
+        Problem? CheckAccess(Right right, bool wasAdmitted = false)
         {
-            var caller = authenticator.Find(credentials);
+            var caller = authenticator.Find(credentials with { WasAdmitted = wasAdmitted });
 
             // A caller's roles may let it read more rows than it may write. AsReader includes those.
             caller = right == Right.Read ? caller?.AsReader() : caller;
@@ -134,6 +137,36 @@ internal static class DocumentRequests
         // The term is 0 if this node has lost the leadership meanwhile.
         var term = node.Consensus.LedTerm;
         return term > 0 ? new(CheckTable(name, RequestRouter.Find(node, name.Table)), Term: term) : new(_noLeader);
+    }
+
+    /// <summary>
+    /// Charges a caller with a limit on its reads for the document's rows, which the leader may have loaded for it. A
+    /// follower does not learn of that load, so the node reads its own rows. It does so after the socket has closed:
+    /// earlier, the debt would delay the state that the editor waits for.
+    /// </summary>
+    public static async ValueTask ChargeLoadAsync(RequestContext request, DocumentName name)
+    {
+        if (
+            request is not { Account: not null, Caller.Limits.ReadBytes: not null }
+            || request.Node.Health.Ending.IsCancellationRequested
+        )
+        {
+            return;
+        }
+
+        var pace = request.BeginRead();
+        using (var rows = request.ReadRows())
+        {
+            foreach (var row in rows.Range(name.Table, KeyRange.Prefix(name.Prefix()), rows.Position.Revision))
+            {
+                if (pace.ShouldYield)
+                {
+                    await pace.YieldAsync(row.Key.Length + row.Value.Length, CancellationToken.None);
+                }
+            }
+        }
+
+        await pace.EndAsync();
     }
 
     /// <summary>

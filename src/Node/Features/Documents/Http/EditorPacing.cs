@@ -8,10 +8,7 @@ internal static class EditorPacing
 {
     /// <summary>Waits until a received message may be handled, and charges it as a request.</summary>
     /// <param name="call">The socket's request.</param>
-    /// <param name="asksForState">
-    /// Whether it asks for the document. Only that waits for <see cref="Limit.ReadBytes"/>: an editor that got the
-    /// others' updates late would be closed as slow.
-    /// </param>
+    /// <param name="asksForState">Whether it asks for the document, and so is a read.</param>
     /// <param name="isClosed">Whether the socket has been closed, which ends the wait.</param>
     public static async ValueTask AdmitAsync(Call call, bool asksForState, Func<bool> isClosed)
     {
@@ -20,6 +17,10 @@ internal static class EditorPacing
         while (hasPaused && !isClosed())
         {
             hasPaused = await call.PauseAsync(Limit.Requests) || await call.PauseAsync(bytes);
+
+            // What is relayed to an editor never waits, or the editor would be closed as slow. So a caller that may get
+            // its own messages back on other sockets waits for them here, when it sends.
+            hasPaused = hasPaused || (call.Account?.Open > 1 && await call.PauseAsync(Limit.ReadBytes));
         }
 
         call.Account?.Charge(Limit.Requests, 1);

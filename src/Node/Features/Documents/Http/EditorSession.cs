@@ -58,6 +58,7 @@ internal sealed class EditorSession(Call call, EditorSocket socket, OpenRoom roo
                     }
 
                     room.Receive(editor, message);
+                    editor.EndMessage();
                     // Stop reading while too many of this editor's updates wait to be stored.
                     if (editor.ReadyForMore is { IsCompleted: false } relieved)
                     {

@@ -133,7 +133,7 @@ internal sealed class EditorSocket : IDisposable
     /// </returns>
     public ValueTask<bool> SendAsync(ReadOnlyMemory<byte> chunk, bool isLast)
     {
-        _call.Account?.Charge(Limit.ReadBytes, chunk.Length);
+        _call.ChargeResponse(chunk.Length);
         var sending = Socket.SendAsync(chunk, WebSocketMessageType.Binary, isLast, CancellationToken.None);
         if (sending.IsCompletedSuccessfully)
         {

@@ -82,6 +82,8 @@ internal sealed class MessageReader(WebSocket socket, Call call) : IDisposable
             {
                 break;
             }
+
+            editor.BeginMessage();
         }
 
         if (length <= MaxInlineParseBytes)

@@ -37,14 +37,19 @@ internal static class OpenDocument
 
         try
         {
+            var location = await DocumentRequests.FindRoomAsync(call, name);
             await (
-                await DocumentRequests.FindRoomAsync(call, name) switch
+                location switch
                 {
                     { Rejection: { } rejection } => call.RejectAsync(rejection),
                     { Leader: { } leader } => ProxyToLeaderAsync(call, credentials, leader),
                     var here => ServeAsync(call, name, editor, here.Term),
                 }
             );
+            if (location.Rejection is null)
+            {
+                await DocumentRequests.ChargeLoadAsync(call, name);
+            }
         }
         finally
         {

@@ -64,7 +64,16 @@ internal sealed class Editor(bool mayWrite, Func<CloseReason?>? check = null, Re
     /// <summary>The bytes that it has sent, and that the room has not stored yet.</summary>
     private long _unstored;
 
+    /// <summary>Whether a message is arriving that began while its token was valid.</summary>
+    private volatile bool _isReceiving;
+
+    /// <summary>Whether its JWT has expired during that message. It gets nothing more then.</summary>
+    private volatile bool _hasExpired;
+
     public bool MayWrite => mayWrite;
+
+    /// <summary>Tells whether its token would still be valid for a write, if it had not just expired.</summary>
+    public Func<bool>? MayFinishMessage { get; init; }
 
     /// <summary>The owner whose share of the node's memory it uses.</summary>
     public string? Owner => memory?.Owner;
@@ -114,12 +123,44 @@ internal sealed class Editor(bool mayWrite, Func<CloseReason?>? check = null, Re
     /// <summary>For how many Yjs clients it has announced presence.</summary>
     public int PresentClients { get; set; }
 
-    /// <summary>Closes it if its token is no longer valid.</summary>
+    /// <summary>
+    /// Closes it if its token is no longer valid. A message that began before its JWT expired may arrive first, because
+    /// the editor would only send the same message again, and never finish it.
+    /// </summary>
     public void CheckToken()
     {
-        if (check?.Invoke() is { } closing)
+        if (check?.Invoke() is not { } closing)
+        {
+            return;
+        }
+
+        if (_isReceiving && MayFinishMessage?.Invoke() == true)
+        {
+            _hasExpired = true;
+        }
+        else
         {
             Close(closing);
+        }
+    }
+
+    /// <summary>Records that a part of a message has arrived, and that more follows.</summary>
+    public void BeginMessage()
+    {
+        if (!_isReceiving)
+        {
+            CheckToken();
+            _isReceiving = true;
+        }
+    }
+
+    /// <summary>Records that the room has received a message.</summary>
+    public void EndMessage()
+    {
+        _isReceiving = false;
+        if (_hasExpired)
+        {
+            CheckToken();
         }
     }
 
@@ -132,7 +173,7 @@ internal sealed class Editor(bool mayWrite, Func<CloseReason?>? check = null, Re
     {
         lock (_lock)
         {
-            if (IsClosed)
+            if (IsClosed || _hasExpired)
             {
                 return;
             }

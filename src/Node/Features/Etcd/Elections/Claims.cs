@@ -113,7 +113,7 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
             return null;
         }
 
-        using var rows = api.Session.Read();
+        using var rows = call.ReadRows();
         var isClaim =
             key.Length is > 0 and <= FieldLimits.MaximumKeyLength
             && rows.Get(TableNames.KeyValue, key.Span, rows.Position.Revision) is { Lease: not 0 } row

@@ -211,7 +211,7 @@ internal sealed class EtcdLeaseService(NodeServices api, EtcdHeaders headers, Et
             return error;
         }
 
-        using var view = reads.Read();
+        using var view = call.ReadRows();
         var response = new LeaseLeasesResponse { Header = headers.At(view.Position.Revision) };
         var pace = call.BeginRead();
         var found = new List<(long Created, long Id)>();
@@ -298,7 +298,7 @@ internal sealed class EtcdLeaseService(NodeServices api, EtcdHeaders headers, Et
     /// <returns>The rejection if they exceed the memory budget; otherwise null.</returns>
     private EtcdStatus? AddKeys(EtcdCall call, LeaseTimeToLiveResponse response)
     {
-        using var view = reads.Read();
+        using var view = call.ReadRows();
         foreach (
             var row in view.RowsOfLease(response.ID)
                 .Where(row => row.Table == TableNames.KeyValue && RequestAccess.MayListLeaseRow(call, row))

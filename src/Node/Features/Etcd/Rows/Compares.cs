@@ -1,4 +1,3 @@
-using RaftCluster.Node.Api;
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Features.Etcd.Messages;
@@ -84,13 +83,12 @@ internal static class Compares
 
     /// <summary>
     /// Whether a comparison holds in a read view. It yields its thread to other long reads when its time slice
-    /// (<paramref name="pace"/>) is used up, and charges the rows that it reads to <paramref name="meter"/>.
+    /// (<paramref name="pace"/>) is used up.
     /// </summary>
     public static async ValueTask<bool> HoldsAsync(
         IRowReader rows,
         Compare compare,
         Pace pace,
-        ReadMeter? meter,
         CancellationToken aborted
     )
     {
@@ -102,20 +100,13 @@ internal static class Compares
         var revision = rows.Position.Revision;
         if (compare.RangeEnd.IsEmpty)
         {
-            var found = rows.Get(TableNames.KeyValue, compare.Key.Span, revision);
-            if (found is not null)
-            {
-                meter?.Add(found);
-            }
-
-            return Holds(compare, found);
+            return Holds(compare, rows.Get(TableNames.KeyValue, compare.Key.Span, revision));
         }
 
         var isAny = false;
         foreach (var row in rows.Range(TableNames.KeyValue, KeyRanges.Of(compare.Key, compare.RangeEnd), revision))
         {
             isAny = true;
-            meter?.Add(row);
             if (!Holds(compare, row))
             {
                 return false;

@@ -69,15 +69,15 @@ internal sealed class KeyValueService(
         var (outcome, rejection) = await proposals.ProposeAsync(EntryCodec.EncodeTransaction(transaction), call);
         if (outcome is Outcome.Transacted done)
         {
-            var response = TransactionResponseBuilder.Build(request, done.Results.AsSpan(), headers.At(done.Revision));
-            call.Account?.Charge(Limit.ReadBytes, request.PrevKv ? response.CalculateSize() : 0);
-            return Reply.Of(response);
+            return Reply.Of(
+                TransactionResponseBuilder.Build(request, done.Results.AsSpan(), headers.At(done.Revision))
+            );
         }
 
         if (rejection == EtcdStatus.KeyNotFound && request.Lease != 0)
         {
             // If both the key and the lease are missing, etcd reports the lease.
-            using var rows = reads.Read();
+            using var rows = call.ReadRows();
             return TransactionPath.HasLease(rows, request.Lease) ? rejection : EtcdStatus.LeaseNotFound;
         }
 
@@ -113,9 +113,9 @@ internal sealed class KeyValueService(
         );
         if (outcome is Outcome.Transacted done)
         {
-            var response = TransactionResponseBuilder.Build(request, done.Results.AsSpan(), headers.At(done.Revision));
-            call.Account?.Charge(Limit.ReadBytes, request.PrevKv ? response.CalculateSize() : 0);
-            return Reply.Of(response);
+            return Reply.Of(
+                TransactionResponseBuilder.Build(request, done.Results.AsSpan(), headers.At(done.Revision))
+            );
         }
 
         if (!rejection!.ExceedsEntryLimit)
@@ -138,7 +138,7 @@ internal sealed class KeyValueService(
         // Subscriptions and sites hold history. Save how far they have read, so that they hold no more than they need.
         await HistoryCompaction.SavePositionsAsync(api, call.Aborted);
         long floor;
-        using (var rows = reads.Read())
+        using (var rows = call.ReadRows())
         {
             if (request.Revision < 0 || (request.Revision <= rows.OldestRevision && rows.OldestRevision > 0))
             {

@@ -1,4 +1,3 @@
-using RaftCluster.Node.Api;
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Features.Etcd.Messages;
@@ -54,11 +53,9 @@ internal sealed class RangeChunkReader : IDisposable
     {
         var bytes = 0L;
         // Charges the bytes that are read to the caller's rate limit.
-        using var meter = new ReadMeter(call);
         while (!_request.CountOnly && _iterator.MoveNext())
         {
             _seen++;
-            meter.Add(_iterator.Current);
             if (RangeResponses.MatchesFilters(_request, _iterator.Current))
             {
                 if (_request.Limit > 0 && _returned == _request.Limit)
@@ -93,7 +90,7 @@ internal sealed class RangeChunkReader : IDisposable
         }
 
         // If the scan has reached the end of the range, it has counted all rows. Otherwise count them separately.
-        chunk.Count = chunk.More || _request.CountOnly ? await CountAsync(pace, meter, call.Aborted) : _seen;
+        chunk.Count = chunk.More || _request.CountOnly ? await CountAsync(pace, call.Aborted) : _seen;
         IsDone = true;
         return null;
     }
@@ -102,7 +99,7 @@ internal sealed class RangeChunkReader : IDisposable
     public void Dispose() => _iterator.Dispose();
 
     /// <summary>Counts all rows of the range: from the count index if it is usable, and otherwise in batches.</summary>
-    private async ValueTask<long> CountAsync(Pace pace, ReadMeter meter, CancellationToken aborted)
+    private async ValueTask<long> CountAsync(Pace pace, CancellationToken aborted)
     {
         if (_rows.CountFromIndex(TableNames.KeyValue, _keys, _revision) is { } all)
         {
@@ -122,7 +119,6 @@ internal sealed class RangeChunkReader : IDisposable
 
             step = _rows.Count(TableNames.KeyValue, ref keys, _revision, CountBatchSize);
             count += step;
-            meter.Bytes += step * ReadMeter.BytesPerKey;
         } while (step == CountBatchSize);
 
         return count;

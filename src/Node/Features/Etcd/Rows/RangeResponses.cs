@@ -1,5 +1,4 @@
 using Google.Protobuf;
-using RaftCluster.Node.Api;
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Features.Etcd.Messages;
@@ -52,7 +51,7 @@ internal static class RangeResponses
         request.Revision > 0 ? request.Revision : rows.Position.Revision;
 
     /// <summary>Reads the single key of a request without <c>range_end</c>.</summary>
-    public static void ReadOne(RangeResponse response, IRowReader rows, RangeRequest request, EtcdCall call)
+    public static void ReadOne(RangeResponse response, IRowReader rows, RangeRequest request)
     {
         if (rows.Get(TableNames.KeyValue, request.Key.Span, RevisionOf(rows, request)) is not { } row)
         {
@@ -60,7 +59,6 @@ internal static class RangeResponses
         }
 
         response.Count = 1;
-        call.Account?.Charge(Limit.ReadBytes, row.Key.Length + row.Value.Length);
         if (!request.CountOnly && MatchesFilters(request, row))
         {
             response.Kvs.Add(ToKeyValue(row, request.KeysOnly));
@@ -86,7 +84,7 @@ internal static class RangeResponses
 
         if (request.RangeEnd.IsEmpty)
         {
-            ReadOne(response, rows, request, call);
+            ReadOne(response, rows, request);
             return call.Budget.Charge(response.Kvs.Sum(ResponseMeter.SizeOf));
         }
 
@@ -114,11 +112,9 @@ internal static class RangeResponses
         var revision = RevisionOf(rows, request);
         var isByValue = request.SortTarget == RangeRequest.Types.SortTarget.Value;
         var found = new List<Row>();
-        using var meter = new ReadMeter(call);
         foreach (var row in rows.Range(TableNames.KeyValue, KeyRanges.Of(request.Key, request.RangeEnd), revision))
         {
             response.Count++;
-            meter.Add(row);
             if (MatchesFilters(request, row))
             {
                 if (

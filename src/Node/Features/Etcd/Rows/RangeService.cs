@@ -29,7 +29,7 @@ internal sealed class RangeService(EtcdHeaders headers, EtcdReads reads)
             return error;
         }
 
-        using var rows = reads.Read();
+        using var rows = call.ReadRows();
         if (RangeResponses.CheckRevision(rows, request.Revision) is { } missing)
         {
             return missing;
@@ -40,7 +40,7 @@ internal sealed class RangeService(EtcdHeaders headers, EtcdReads reads)
         // Without an end it is a single key. Only a large row is charged to the memory budget for responses.
         if (request.RangeEnd.IsEmpty)
         {
-            RangeResponses.ReadOne(response, rows, request, call);
+            RangeResponses.ReadOne(response, rows, request);
             var size = response.Kvs.Count == 0 ? 0 : ResponseMeter.SizeOf(response.Kvs[0]);
             return size > ResponseMeter.Small && call.Budget.Charge(size) is { } rejection
                 ? rejection
@@ -61,7 +61,8 @@ internal sealed class RangeService(EtcdHeaders headers, EtcdReads reads)
             return error ?? EtcdStatus.NoMessage;
         }
 
-        if ((Check(call, request) ?? await reads.PrepareAsync(call, request.Serializable)) is { } rejection)
+        var invalid = call.Readmit() ?? Check(call, request);
+        if ((invalid ?? await reads.PrepareAsync(call, request.Serializable)) is { } rejection)
         {
             return rejection;
         }
@@ -71,7 +72,7 @@ internal sealed class RangeService(EtcdHeaders headers, EtcdReads reads)
             return EtcdStatus.Unsupported("raftcluster: RangeStream sorts only by key");
         }
 
-        using var rows = reads.Read();
+        using var rows = call.ReadRows();
         await using var stallTimer = stream.AbortWhenStalled(call.Node.Time);
         return RangeResponses.CheckRevision(rows, request.Revision)
             ?? CheckReadCapacity(call)

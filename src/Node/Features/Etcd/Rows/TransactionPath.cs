@@ -1,4 +1,3 @@
-using RaftCluster.Node.Api;
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Features.Etcd.Messages;
@@ -24,18 +23,17 @@ internal sealed class TransactionPath
 
     /// <summary>
     /// Evaluates each comparison on the path once. One may scan a long range, so it yields to other long reads by
-    /// <paramref name="pace"/>, and <paramref name="meter"/> charges the bytes to the caller.
+    /// <paramref name="pace"/>.
     /// </summary>
     public static async ValueTask<TransactionPath> FindAsync(
         IRowReader rows,
         TxnRequest request,
         Pace pace,
-        ReadMeter? meter,
         CancellationToken aborted
     )
     {
         var path = new TransactionPath();
-        await path.FollowAsync(rows, request, pace, meter, aborted);
+        await path.FollowAsync(rows, request, pace, aborted);
         return path;
     }
 
@@ -87,18 +85,12 @@ internal sealed class TransactionPath
             .Success.Concat(request.Failure)
             .SelectMany(static operation => operation.RequestTxn is { } inner ? All(inner) : [operation]);
 
-    private async ValueTask FollowAsync(
-        IRowReader rows,
-        TxnRequest request,
-        Pace pace,
-        ReadMeter? meter,
-        CancellationToken aborted
-    )
+    private async ValueTask FollowAsync(IRowReader rows, TxnRequest request, Pace pace, CancellationToken aborted)
     {
         var succeeded = true;
         for (var at = 0; succeeded && at < request.Compare.Count; at++)
         {
-            succeeded = await Compares.HoldsAsync(rows, request.Compare[at], pace, meter, aborted);
+            succeeded = await Compares.HoldsAsync(rows, request.Compare[at], pace, aborted);
         }
 
         _succeeded[request] = succeeded;
@@ -106,7 +98,7 @@ internal sealed class TransactionPath
         {
             if (operation.RequestTxn is { } inner)
             {
-                await FollowAsync(rows, inner, pace, meter, aborted);
+                await FollowAsync(rows, inner, pace, aborted);
             }
             else
             {

@@ -34,8 +34,7 @@ internal sealed class TransactionService(
             return TransactAsync(call, request);
         }
 
-        var returnsRows = TransactionPath.All(request).Any(ReturnsRows);
-        var hasReads = returnsRows || HasCompares(request);
+        var hasReads = TransactionPath.All(request).Any(ReturnsRows) || HasCompares(request);
         var writes = TransactionPath.All(request).Any(static operation => operation.RequestRange is null);
         var operations = CountOperations(request);
         var writeBytes = writes ? request.CalculateSize() : 0;
@@ -44,15 +43,7 @@ internal sealed class TransactionService(
             return new(limited);
         }
 
-        return writes && returnsRows ? TransactAndChargeAsync() : TransactAsync(call, request);
-
-        // The state machine does the reads of a write, so only the response tells their size.
-        async ValueTask<Reply> TransactAndChargeAsync()
-        {
-            var reply = await TransactAsync(call, request);
-            call.Account?.Charge(Limit.ReadBytes, reply.Message?.CalculateSize() ?? 0);
-            return reply;
-        }
+        return TransactAsync(call, request);
 
         // Only one branch runs, so the longest of the three lists counts.
         static int CountOperations(TxnRequest request) =>
@@ -147,14 +138,13 @@ internal sealed class TransactionService(
             return syncError;
         }
 
-        using var rows = reads.Read();
+        using var rows = call.ReadRows();
 
         // The pace gives a long read time slices, and the meter charges the bytes that it reads to the caller.
         var pace = call.BeginRead();
-        using var meter = new ReadMeter(call);
 
         // The path is the operations that would run, given how the comparisons evaluate on these rows.
-        var path = await TransactionPath.FindAsync(rows, request, pace, meter, call.Aborted);
+        var path = await TransactionPath.FindAsync(rows, request, pace, call.Aborted);
         var rejection = path.Check(rows);
         foreach (var range in path.Operations.Select(HistoryReads.RangeOf))
         {
@@ -179,7 +169,7 @@ internal sealed class TransactionService(
             return false;
         }
 
-        using var rows = reads.Read();
+        using var rows = call.ReadRows();
         var isComplete = true;
         var pace = call.BeginRead();
         foreach (var (range, fill) in pendingReads)
@@ -248,9 +238,9 @@ internal sealed class TransactionService(
     /// </summary>
     private async ValueTask<EtcdStatus?> FindErrorAsync(EtcdCall call, TxnRequest request)
     {
-        using var rows = reads.Read();
+        using var rows = call.ReadRows();
         var pace = call.BeginRead();
-        var error = (await TransactionPath.FindAsync(rows, request, pace, meter: null, call.Aborted)).Check(rows);
+        var error = (await TransactionPath.FindAsync(rows, request, pace, call.Aborted)).Check(rows);
         await pace.EndAsync();
         return error;
     }
@@ -262,11 +252,10 @@ internal sealed class TransactionService(
             return full;
         }
 
-        using var rows = reads.Read();
+        using var rows = call.ReadRows();
         var pace = call.BeginRead();
         await pace.YieldAsync(call.Aborted);
-        using var meter = new ReadMeter(call);
-        var path = await TransactionPath.FindAsync(rows, request, pace, meter, call.Aborted);
+        var path = await TransactionPath.FindAsync(rows, request, pace, call.Aborted);
         var response = new TxnResponse { Header = headers.At(rows.Position.Revision) };
         var rejection = path.Check(rows) ?? await ReadAsync(response, rows, request, path, call, pace);
         await pace.EndAsync();

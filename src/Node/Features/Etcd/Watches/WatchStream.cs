@@ -141,11 +141,12 @@ internal sealed partial class WatchStream(
     /// <returns>The status that ends the stream; null to continue.</returns>
     private async ValueTask<EtcdStatus?> RecheckAccessAsync()
     {
-        if (!_isTickDue)
+        if (!_isTickDue && !call.IsAccessCheckDue)
         {
             return null;
         }
 
+        call.RecordAccessCheck();
         if (!call.TryRefreshCaller(out var now))
         {
             return EtcdStatus.InvalidToken;
@@ -207,7 +208,11 @@ internal sealed partial class WatchStream(
     // notifications.
     private async ValueTask ServeAsync()
     {
-        for (var taken = 0; taken < MaxBatch && _requests.Reader.TryRead(out var request); taken++)
+        for (
+            var taken = 0;
+            taken < MaxBatch && !call.IsAccessCheckDue && _requests.Reader.TryRead(out var request);
+            taken++
+        )
         {
             await HandleAsync(request);
         }
@@ -220,7 +225,7 @@ internal sealed partial class WatchStream(
 
         for (var remaining = _due.Count; remaining > 0; remaining--)
         {
-            if (await call.PauseAsync(Limit.ReadBytes) || !_due.TryDequeue(out var watch))
+            if (call.IsAccessCheckDue || await call.PauseAsync(Limit.ReadBytes) || !_due.TryDequeue(out var watch))
             {
                 Wake();
                 break;

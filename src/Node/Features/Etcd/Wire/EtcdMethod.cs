@@ -96,7 +96,7 @@ internal sealed class UnaryMethod<T>(MessageParser<T> parser, Func<EtcdCall, T, 
             await stream.EndReadingAsync(call.Deadline.Token);
         }
 
-        return await RespondAsync(call, request);
+        return call.Readmit() ?? await RespondAsync(call, request);
     }
 }
 

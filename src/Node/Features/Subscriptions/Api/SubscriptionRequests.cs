@@ -88,7 +88,7 @@ internal static class SubscriptionRequests
                     return new Result.Rejected(SubscriptionChecks.Lost(lost));
                 }
 
-                using (var rows = request.Node.Store.Read())
+                using (var rows = request.ReadRows())
                 {
                     if (found.FindDefinitionError(rows) is { } fault)
                     {

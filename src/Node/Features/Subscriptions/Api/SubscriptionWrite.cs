@@ -26,7 +26,7 @@ internal abstract class SubscriptionWrite(string name) : Write
     /// <inheritdoc/>
     public sealed override Plan Prepare(RequestContext request)
     {
-        using var rows = request.Node.Store.Read();
+        using var rows = request.ReadRows();
         var found = SubscriptionRow.Find(rows, name);
         List<Operation> operations = [];
 

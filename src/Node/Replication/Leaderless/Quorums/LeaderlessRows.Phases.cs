@@ -27,6 +27,8 @@ internal sealed partial class LeaderlessRows
                 .ConfigureAwait(false);
             if (!reservation.IsTooSmall && reservation.TryCover(records.MergedRecord.Length))
             {
+                var length = records.MergedRecord.Length;
+                options.Meter?.ChargeRows(options.RewritesRecord ? 0 : length, options.RewritesRecord ? length : 0);
                 return records;
             }
         }

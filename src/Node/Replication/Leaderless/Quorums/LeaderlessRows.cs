@@ -75,7 +75,9 @@ internal sealed partial class LeaderlessRows(LeaderlessServices services, Quorum
     {
         var hasLocalReplica = members.LocalIndex >= 0;
         var readsOnlyLocally = options.R == 1 && !Partitions.IsPlaced(table) && hasLocalReplica;
-        return readsOnlyLocally && transition.IsPending(members) ? new RowOptions(R: 2, Sloppy: true) : options;
+        return readsOnlyLocally && transition.IsPending(members)
+            ? new RowOptions(R: 2, Sloppy: true) { Meter = options.Meter }
+            : options;
     }
 
     /// <summary>

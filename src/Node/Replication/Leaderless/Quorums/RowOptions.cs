@@ -1,5 +1,6 @@
 using System.Numerics;
 using RaftCluster.Node.Core.Tables;
+using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 
@@ -23,6 +24,12 @@ internal readonly record struct RowOptions(int? W = null, int? R = null, bool? S
 
     /// <summary>Which attempt of a write the request is; null when that is unknown.</summary>
     public WriteAttempt? Attempt { get; init; }
+
+    /// <summary>Is charged for the record that the request reads; null for none.</summary>
+    public IRowMeter? Meter { get; init; }
+
+    /// <summary>Whether the request stores that record again, instead of replacing it.</summary>
+    public bool RewritesRecord { get; init; }
 
     /// <summary>Rejects numbers that don't fit a table with this many replicas; null if they fit.</summary>
     public RowOutcome? CheckAgainst(int replicas)
@@ -59,7 +66,7 @@ internal readonly record struct RowOptions(int? W = null, int? R = null, bool? S
         // While a partition moves, a request also needs a quorum of its future owners. Next has one bit for each.
         var neededNext = replicaSet.IsMoving ? Resolve(requested, BitOperations.PopCount(replicaSet.Next)) : 0;
 #if CHAOS
-        neededNext = !isWrite && StateMachine.Mutant.Is(StateMachine.PlacementMutants.ReadOldOnly) ? 0 : neededNext;
+        neededNext = !isWrite && Mutant.Is(PlacementMutants.ReadOldOnly) ? 0 : neededNext;
 #endif
         var needed = Resolve(requested, Math.Max(1, replicaSet.Replicas));
         return new Quorum(replicaSet, needed, neededNext, IsSloppy: Sloppy == true);
