@@ -37,15 +37,21 @@ internal sealed record RetryInfo(RetryKind Kind)
     /// <summary>How many milliseconds ago the first attempt started; null if not specified.</summary>
     public long? AgeMs { get; init; }
 
-    /// <summary>The row's revision before the first attempt; 0 for none; null if not specified.</summary>
+    /// <summary>
+    /// The row's revision (the time of its last write) as the client knew it before the first attempt; 0 if the row was
+    /// missing; null if not specified.
+    /// </summary>
     public long? Revision { get; init; }
 
-    /// <summary>Whether all earlier attempts had the idempotency key of this one.</summary>
+    /// <summary>
+    /// Whether all earlier attempts had the idempotency key of this one. The replicas remember recent attempts in
+    /// memory by that key, so only then can they report <see cref="StatesBefore"/>.
+    /// </summary>
     public bool HasSameKey { get; init; }
 
     /// <summary>
     /// For each replica at which an earlier attempt read the row, the row's state then: a number that each write
-    /// changes (<see cref="ReplicaRecord.StateOf"/>).
+    /// changes (<see cref="ReplicaRecord.StateOf"/>). Empty if the replicas have reported none.
     /// </summary>
     public IReadOnlyList<long> StatesBefore { get; init; } = [];
 
@@ -83,23 +89,28 @@ internal sealed record RetryInfo(RetryKind Kind)
     public long? FirstAttemptAt(long now) =>
         AgeMs is { } age ? now - (TimeSpan.MicrosecondsPerMillisecond * Math.Min(age, MaxAgeMs)) : null;
 
-    /// <summary>Whether a row may have been written or deleted since the first attempt started.</summary>
-    /// <param name="row">The row.</param>
-    /// <param name="record">Its record.</param>
+    /// <summary>
+    /// Whether a row may have been written or deleted since the first attempt started, so that a retry could undo that.
+    /// The write in question can also be the first attempt itself.
+    /// </summary>
+    /// <param name="row">The row as it is now.</param>
+    /// <param name="record">The same row, encoded.</param>
     /// <param name="clock">The clock. The clock of another writer may be behind it by the allowed skew.</param>
-    /// <param name="floor">The latest time of a forgotten tombstone.</param>
+    /// <param name="floor">The time of the latest tombstone that a sweep has removed, of any row.</param>
     public bool MayBeOvertaken(RowVersions row, ReadOnlySpan<byte> record, ReplicaClock clock, long floor)
     {
         var now = clock.Now;
+        // The time of the row's last write or delete; 0 if it has neither a value nor a tombstone.
         var latest = Tombstones.Latest(row.Seen);
-        // The time of the last write is 0 if the row has neither a value nor a tombstone.
         var isMissing = latest == 0;
 
-        // There are three kinds of evidence, the best first. One: the client knows the row's revision (the time of its
-        // last write) from before its first attempt.
+        // There are three kinds of evidence, the best first. One: the client knows the row's revision from before its
+        // first attempt.
         if (Revision is { } revision)
         {
-            return latest > revision;
+            // A row that the client knew and that is missing now was deleted, if a later tombstone has been removed.
+            var mayBeDeletedAndForgotten = isMissing && revision > 0 && floor > revision;
+            return latest > revision || mayBeDeletedAndForgotten;
         }
 
         // Two: the replicas remember the row's state from when an earlier attempt read it.
@@ -118,15 +129,20 @@ internal sealed record RetryInfo(RetryKind Kind)
             }
         }
 
-        // Three: the client's age. It is the least reliable, because it excludes the retry's time in transit.
+        // Three: the age that the client has sent. It is the least reliable, because it excludes the retry's time in
+        // transit, and so makes the first attempt look later than it was.
         if (FirstAttemptAt(now) is not { } first)
         {
             // Without any evidence, the retry is let through.
             return false;
         }
 
-        // For a missing row, only the forgotten tombstones can be later than the first attempt.
-        return isMissing ? floor >= first : latest >= first - clock.Skew;
+        // A missing row may have been deleted as late as the latest tombstone that was removed.
+        var changedAt = isMissing ? floor : latest;
+
+        // The other writer's clock may be slow. With a first attempt at 12:00:10 and a skew of 1 s, a write that is
+        // stamped 12:00:09 may have come after it.
+        return changedAt > 0 && changedAt >= first - clock.Skew;
     }
 
     /// <summary>
@@ -137,11 +153,12 @@ internal sealed record RetryInfo(RetryKind Kind)
     {
         var latest = Tombstones.Latest(row.Seen);
 
-        // In such a table, a state is the time of the row's last write.
+        // In such a table, a state is the time of the row's last write, so a greater one is a later write.
         var isNewerThanWasRead = StatesBefore.Count > 0 && latest > StatesBefore.Max();
 
-        // States from fewer than a majority may be from replicas that lagged behind a write from before the first
-        // attempt. Then the row's time must rule that out.
+        // That write may still be older than the first attempt, if the replicas which reported the states had missed
+        // it. States from a majority rule that out. With fewer, the write's time must show that it came later. Without
+        // an age, that comparison is false.
         return isNewerThanWasRead && (AreStatesFromMajority || latest >= FirstAttemptAt(now));
     }
 
