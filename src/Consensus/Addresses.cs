@@ -66,6 +66,7 @@ internal static class Addresses
             return "needs a port";
         }
 
+        // Keep only the scheme, the host and the port.
         url = new Uri(read.GetLeftPart(UriPartial.Authority));
         return null;
     }
@@ -86,9 +87,10 @@ internal static class Addresses
         }
 
         var host = text[..colon].ToLowerInvariant();
-        if (IPEndPoint.TryParse(text, out var read) && read.Port == port)
+        // Compare the ports, because an IPv6 address without one, such as "::1", parses too, with the port 0.
+        if (IPEndPoint.TryParse(text, out var endPoint) && endPoint.Port == port)
         {
-            peer = read;
+            peer = endPoint;
         }
         else if (IsName(host))
         {
@@ -102,7 +104,7 @@ internal static class Addresses
         return IsWildcard(peer.Host) ? WildcardError : null;
     }
 
-    /// <summary>Whether both addresses of a member are IP addresses, not DNS names.</summary>
+    /// <summary>Whether a member's URL and peer address both have IP addresses, not DNS names.</summary>
     public static bool IsIp(Member member) => AddressOf(member.Url.Host) is not null && member.Peer.Ip is not null;
 
     /// <summary>
@@ -120,9 +122,9 @@ internal static class Addresses
         );
 
     /// <summary>
-    /// Checks that the address to listen on is known. If an advertised host is a DNS name, <c>--listen</c> is required.
+    /// Checks that the address to listen on is known. By default it is the advertised one, but a DNS name is not
+    /// resolved for that, so it requires <c>--listen</c>.
     /// </summary>
-    /// <returns>The validation error, or null.</returns>
     public static string? CheckListen(Uri http, PeerAddress peer, IPAddress? listen) =>
         listen is null && Array.Find([http.Host, peer.Host], host => AddressOf(host) is null) is { } name
             ? $"{name} is a name: --listen must say on which address of this machine to listen (0.0.0.0 for all)"
@@ -135,13 +137,17 @@ internal static class Addresses
     public static string Format(Member member) =>
         string.Create(CultureInfo.InvariantCulture, $"{member.Id}={Format(member.Url)}/{member.Peer}");
 
-    /// <summary>Whether a host is a DNS name. A host whose last label is a number is a mistyped IP address.</summary>
+    /// <summary>
+    /// Whether a host is a DNS name. One whose last label is a number, like <c>10.0.0.256</c>, is a mistyped IP
+    /// address.
+    /// </summary>
     private static bool IsName(string host) =>
         host.Length <= MaxNameLength
         && Ascii.IsValid(host)
         && Uri.CheckHostName(host) == UriHostNameType.Dns
         && !host[(host.TrimEnd('.').LastIndexOf('.') + 1)..].All(char.IsAsciiDigit);
 
+    /// <summary>Whether a host is <c>0.0.0.0</c> or <c>::</c>, on which one can listen, but not be reached.</summary>
     private static bool IsWildcard(string host) =>
         AddressOf(host) is { } address && (address.Equals(IPAddress.Any) || address.Equals(IPAddress.IPv6Any));
 

@@ -4,18 +4,19 @@ namespace RaftCluster.Node.Consensus;
 
 /// <summary>
 /// The clock for the timestamps in the history ("cluster time"). It follows this machine's wall clock as long as that
-/// advances like the monotonic clock and agrees with most other nodes. A jump is followed only after it has lasted,
-/// because the log's time never goes back: a leader that was ahead for a few seconds would expire the history and the
-/// idempotency keys, and affect every later start. That other nodes jumped too proves little, because they may run on
-/// the same machine.
-/// <para> Each clock is stored as its offset from this machine's monotonic clock. Timers, timestamps and the time zone
-/// come unchanged from the local provider. </para>
+/// advances like the monotonic clock and agrees with most other nodes.
+/// <para>
+/// A jump is followed only after it has lasted, because the log's time never goes back. A leader that was a day ahead
+/// for a few seconds would expire a day of history and idempotency keys, and leave that time in the log. It is not
+/// enough that other nodes jumped too, because they may run on the same machine.
+/// </para>
 /// </summary>
 /// <param name="local">This machine's clocks.</param>
 /// <param name="limit">How far the clocks of two nodes may differ.</param>
 /// <remarks>
 /// All private numbers are in ticks. An offset is a time of day minus the monotonic clock, so it stays constant while a
-/// clock runs normally, and changes by an hour when that clock is set an hour ahead.
+/// clock runs normally, and changes by an hour when that clock is set an hour ahead. Timers, timestamps and the time
+/// zone come unchanged from the local provider.
 /// </remarks>
 public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvider
 {
@@ -27,7 +28,7 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
     /// </summary>
     internal static readonly TimeSpan JumpHoldTime = TimeSpan.FromMinutes(10);
 
-    /// <summary>A small difference is corrected gradually, over this many times its length.</summary>
+    /// <summary>A small difference is corrected gradually, over this many times its length: 0.3 s take 3 s.</summary>
     private const int SlewFactor = 10;
 
     /// <summary>
@@ -37,6 +38,8 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
     private const long NearMedianTicks = 250 * TimeSpan.TicksPerMillisecond;
 
     private readonly Lock _gate = new();
+
+    // The last sample of each other node's wall clock, by the node's name.
     private readonly Dictionary<string, Sample> _others = new(StringComparer.Ordinal);
     private readonly long _limit = limit.Ticks;
 
@@ -47,17 +50,17 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
     // A jump that is not followed yet: the offset that it leads to, and when it was first seen.
     private (long Offset, long Since)? _jump;
 
-    // The part of the machine's suspension time that has already explained a jump.
+    // The value of Slept when it last explained a jump, so that one suspension explains only one jump.
     private long _slept;
 
-    // The lowest offset since Advanced was last raised.
+    // The lowest offset since the event Advanced last fired. Measuring from it lets many small steps add up.
     private long _lowest = long.MaxValue;
 
     // Whether two wall clocks have ever agreed with cluster time. Until then, it may have been wrong from the start.
     private bool _isConfirmed;
 
-    // The confirmed time that another node reported last. A follower hears only from the leader, which hears from all
-    // nodes.
+    // The confirmed time that another node reported last. It breaks a tie between two clocks, which is usual on a
+    // follower: that has a sample of the leader only, while the leader has samples of all nodes.
     private Sample? _reported;
 
     /// <summary>
@@ -145,6 +148,7 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
 
             if (!_isConfirmed)
             {
+                // Count the wall clocks that agree with cluster time: the other nodes', and this machine's.
                 var agreeingClocks = OthersNear(_offset, now) + (Distance(wall, _offset) <= _limit ? 1 : 0);
                 _isConfirmed = agreeingClocks >= 2;
             }
@@ -153,7 +157,8 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
         }
 
         // The other node read its clock at some moment of the round trip, which gives a range of possible offsets.
-        // Choose the one closest to this node's, so that a slow response does not look like a wrong clock.
+        // Choose the one closest to this node's, so that a slow response does not look like a wrong clock. For example,
+        // if a request ran from 12:00:00 to 12:00:02, a reading of 12:00:01 differs by 0, and 12:00:05 by 3 s.
         Sample ToSample(DateTimeOffset reading) =>
             new(Math.Clamp(_offset, reading.UtcTicks - now, reading.UtcTicks - requested), now);
     }
@@ -189,6 +194,7 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
         }
     }
 
+    /// <summary>How many other nodes have a recent sample that is within the limit of an offset.</summary>
     private int OthersNear(long offset, long now) =>
         _others.Values.Count(sample => sample.IsRecent(now) && Distance(sample.Offset, offset) <= _limit);
 
@@ -204,6 +210,7 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
             median is { } medianOffset && Distance(wall, medianOffset) > Math.Min(NearMedianTicks, _limit)
                 ? medianOffset
                 : wall;
+
         // A small difference is corrected at once if that moves toward the median, and gradually otherwise.
         if (Distance(target, _offset) <= _limit)
         {
@@ -213,13 +220,15 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
                 : _offset + Math.Clamp(target - _offset, -MaxSlew(now), MaxSlew(now));
         }
 
-        // A large difference is followed at once if cluster time was never confirmed, or if the machine was suspended.
+        // A large difference is followed at once in two cases. Cluster time was never confirmed, and now other nodes
+        // have reported theirs. Or the machine was suspended, so the time has really passed.
         if ((median is not null && !_isConfirmed) || HasSlept(target, now))
         {
             return target;
         }
 
-        // Any other jump is followed only after it has lasted for JumpHoldTime.
+        // Any other jump is followed only after it has lasted for JumpHoldTime. A jump to another time restarts the
+        // wait.
         if (_jump is not { } jump || Distance(target, jump.Offset) > _limit)
         {
             _jump = jump = (target, now);
@@ -234,10 +243,12 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
     /// </summary>
     private bool HasSlept(long target, long now)
     {
-        // The log's time is well ahead of cluster time and supports the target: the other nodes ran while this one
-        // stood still.
+        // The log shows that the other nodes ran while this one stood still. For example, cluster time is 12:00, the
+        // newest entry is from 12:59, and the target is 13:00.
         var history = History().UtcTicks - now;
-        if (history - _offset > _limit && target - history > -_limit)
+        var isHistoryAhead = history - _offset > _limit;
+        var targetReachesHistory = target - history > -_limit;
+        if (isHistoryAhead && targetReachesHistory)
         {
             return true;
         }
@@ -282,6 +293,8 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
         // The two middle values, which are the same one if the count is odd.
         var earlier = readings[(count - 1) / 2];
         var later = readings[count / 2];
+
+        // Any offset between the two is a median, so take the one closest to the preferred offset.
         return Math.Clamp(BreakTie(earlier, later, now), earlier, later);
     }
 
@@ -296,6 +309,7 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
             return reported.Offset;
         }
 
+        // Keep the current offset if it is confirmed, or if the two clocks agree anyway.
         if (_isConfirmed || later - earlier <= _limit)
         {
             return _offset;

@@ -20,7 +20,8 @@ internal sealed class BlockingConnection(BlockingSocket socket, Stream stream) :
     private bool _mustClose;
 
     /// <summary>
-    /// Whether another request may follow. A stale socket is one that the server has closed while it was idle.
+    /// Whether another request may follow. The lifetime is limited so that a node's new address is found. A stale
+    /// socket is one that the server has closed while it was idle.
     /// </summary>
     internal bool IsReusable =>
         !_mustClose && Stopwatch.GetElapsedTime(_openedAt) < Transport.ConnectionLifetime && !socket.IsStale;
@@ -68,6 +69,8 @@ internal sealed class BlockingConnection(BlockingSocket socket, Stream stream) :
             .Append(port)
             .Append("\r\n");
         Append(request.Headers.NonValidated);
+
+        // Reading ContentLength computes that header, so that it is among those that are written.
         if (request.Content is { Headers.ContentLength: not null } content)
         {
             Append(content.Headers.NonValidated);
@@ -86,6 +89,7 @@ internal sealed class BlockingConnection(BlockingSocket socket, Stream stream) :
 
     private HttpResponseMessage ReadResponse()
     {
+        // The status line, such as "HTTP/1.1 404 Not Found".
         var status = ReadLine().Split(' ', 3);
         if (status is not ["HTTP/1.1" or "HTTP/1.0", { Length: 3 } digits, ..])
         {
@@ -94,6 +98,8 @@ internal sealed class BlockingConnection(BlockingSocket socket, Stream stream) :
 
         var code = (HttpStatusCode)Number(digits, NumberStyles.None);
         var headers = ReadHeaders();
+
+        // An HTTP/1.0 server closes the connection after each response.
         _mustClose |= status[0] == "HTTP/1.0" || Has(headers, "Connection", "close");
         var hasBody = code is >= HttpStatusCode.OK and not (HttpStatusCode.NoContent or HttpStatusCode.NotModified);
         var body = hasBody ? ReadBody(headers) : [];
@@ -124,6 +130,7 @@ internal sealed class BlockingConnection(BlockingSocket socket, Stream stream) :
         return headers;
     }
 
+    /// <summary>Reads a body in any of the three ways in which HTTP marks its end.</summary>
     private byte[] ReadBody(List<(string Name, string Value)> headers)
     {
         using var body = new MemoryStream();
@@ -164,6 +171,9 @@ internal sealed class BlockingConnection(BlockingSocket socket, Stream stream) :
         }
     }
 
+    /// <summary>
+    /// Reads a line, without its line end. It throws if the stream ends first, or the line is too long.
+    /// </summary>
     private string ReadLine()
     {
         var line = new StringBuilder();

@@ -6,10 +6,15 @@ namespace RaftCluster.Client;
 /// Chooses the node for each attempt: the leader, if it is known and the call prefers it, and otherwise the current
 /// endpoint. A failure moves on to the next endpoint.
 /// </summary>
+/// <param name="endpoints">The configured nodes. The leader need not be among them.</param>
+/// <param name="followLeader">Whether to send calls to the leader directly. If not, the nodes forward them.</param>
+/// <param name="monitor">Knows which nodes are unresponsive, and should be avoided.</param>
 internal sealed class EndpointSelector(ImmutableArray<Uri> endpoints, bool followLeader, NodeMonitor monitor)
 {
     // The index of the current endpoint.
     private int _current;
+
+    // Null while the leader is unknown, and after it has failed.
     private volatile Uri? _leader;
 
     // The members' addresses by their ids.
@@ -17,6 +22,8 @@ internal sealed class EndpointSelector(ImmutableArray<Uri> endpoints, bool follo
 
     // The id of a leader whose address is unknown, until a caller starts to look it up.
     private string? _unresolved;
+
+    // False once the token has turned out not to be allowed to look addresses up.
     private volatile bool _mayResolve = true;
 
     internal ImmutableArray<Uri> Endpoints => endpoints;
@@ -37,6 +44,7 @@ internal sealed class EndpointSelector(ImmutableArray<Uri> endpoints, bool follo
             _leader = null;
         }
 
+        // Move on only if Choose would still return the failed endpoint.
         var current = Volatile.Read(ref _current);
         var chosen = FirstUsableIndex(current);
         if (endpoints[chosen] == endpoint)
@@ -57,6 +65,7 @@ internal sealed class EndpointSelector(ImmutableArray<Uri> endpoints, bool follo
             return;
         }
 
+        // The response may have named the leader by its address.
         if (
             url is null
             && Uri.TryCreate(named, UriKind.Absolute, out var address)

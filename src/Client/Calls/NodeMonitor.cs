@@ -5,12 +5,16 @@ namespace RaftCluster.Client;
 
 /// <summary>
 /// The client's failure detector, shared by all calls. It distinguishes a silent node from a slow one: a node is silent
-/// if it fails to respond to a probe while another node, the witness, does respond. So a slow link or a pause of this
-/// process marks no node as silent. A node that has no leader while another has one is cut off, and is treated as
-/// silent, because a wait on it would never end.
+/// if it fails to respond to a probe while another node does respond. That other node is called its witness here. So a
+/// slow link or a pause of this process marks no node as silent. A node that has no leader while another has one is cut
+/// off, and is treated as silent, because a wait on it would never end.
 /// </summary>
 /// <remarks>
 /// The monitor has no timer. Waiting attempts drive it, so an idle client or a quick call sends no probes.
+/// <para>
+/// Example with an interval of 1 s: an attempt has received nothing from node A for 1 s, so A is probed, and becomes
+/// suspect. At 2 s it is still quiet, so node B is probed. If B responds in 10 ms, A is silent from 2.03 s on.
+/// </para>
 /// </remarks>
 internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker http, Transport? transport = null)
 {
@@ -166,7 +170,8 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
             node.ProbedAt = _time.GetTimestamp();
         }
 
-        // The probe belongs to no caller's trace or synchronization context.
+        // Both "Unsafe" calls below keep the caller's trace out of the probe. HasBlocked means that this client has
+        // made blocking calls, which do their I/O on the caller's own thread.
         if (transport is { HasBlocked: true })
         {
             // Blocking calls and renewals must be able to abandon a silent node even while the thread pool is starved.
@@ -188,6 +193,7 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
         CancellationToken cancellation
     )
     {
+        // Blocking I/O is enabled only on the probe's own thread, which Probe may have started.
         if (transport is null || !BlockingCalls.IsEnabled)
         {
             return await http.SendAsync(request, cancellation);
@@ -222,6 +228,7 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
             // The response has a line "[-]name: reason" for each failed check.
             var hasLeader = !checks.Contains("[-]leader:", StringComparison.Ordinal);
             node.Responded = new ProbeResult(node.ProbedAt, _time.GetElapsedTime(node.ProbedAt), hasLeader);
+            // A node that has a leader again is no longer cut off.
             node.IsCutOff &= !hasLeader;
             RecordReceived(node.Endpoint);
         }
@@ -238,6 +245,7 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
         }
     }
 
+    // Whether a timestamp is less than one interval ago. long.MinValue means never.
     private bool IsRecent(long timestamp) => timestamp != long.MinValue && _time.GetElapsedTime(timestamp) < Interval;
 
     private Node NodeAt(Uri endpoint) => _nodes.GetOrAdd(endpoint, static at => new Node(at));

@@ -7,6 +7,7 @@ namespace RaftCluster.Client;
 /// <summary>Builds a <see cref="Call"/> from the caller's read or write options, and parses response bodies.</summary>
 internal sealed class Requests(RaftClusterOptions options, SessionTracker session)
 {
+    // Keeps Uri from normalizing the path, which would change keys such as "a/../b".
     private static readonly UriCreationOptions _asWritten = new()
     {
         DangerousDisablePathAndQueryCanonicalization = true,
@@ -19,6 +20,7 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
     /// <summary>Builds a read. The name is that of the operation in traces, and the target is path and query.</summary>
     internal Call Read(string name, string target, ReadOptions read)
     {
+        // A table's own default is requested by sending no header. It is treated as linearizable here.
         var consistency =
             read.Consistency ?? (read.UseTableConsistency ? Consistency.Linearizable : options.Consistency);
         return new Call(HttpMethod.Get, target)
@@ -37,8 +39,8 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
                 ("Raft-R", read.R?.ToString()),
                 ("Raft-Sloppy", BooleanText(read.Sloppy))
             ),
-            // Only a session read sends the client's token. A session or linearizable response is at least as new as
-            // all that this client has seen, so it advances the token.
+            // Only a session read sends the client's session token. A session or linearizable response is at least as
+            // new as all that this client has seen, so it advances that token.
             Session = consistency is Consistency.Session ? session.Token : null,
             FollowsSession = consistency is Consistency.Session,
             PrefersLeader = consistency is Consistency.Linearizable,
@@ -58,8 +60,8 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
 
         if (name == "table.define")
         {
-            // The client of release 0.2.0 stopped sharing a table by writing a definition without sites, and sent no
-            // User-Agent. A 0.3.0 node recognizes that by the missing header, so without it the node might unshare.
+            // A node of release 0.3.0 takes a definition without sites as a request to stop sharing the table, if it
+            // has no User-Agent, because the client of 0.2.0 meant it so. This header prevents that.
             headers.Add(("User-Agent", "RaftCluster.Client"));
         }
 
@@ -74,7 +76,8 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
         foreach (var fence in write.Fences.IsDefault ? [] : write.Fences)
         {
             headers.Add(("Raft-Fence", Header(fence)));
-            // Use only this client's grants: another client's may come from another site, the row's home.
+            // Use only this client's grants, which have its session tracker. Another client's may come from another
+            // site, the row's home, whose session tokens this cluster would reject.
             grantSession ??= fence.Grant?.Client == session ? fence.Grant?.Session : null;
         }
 
@@ -112,7 +115,7 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
     /// <summary>
     /// The value of <c>Idempotency-Repeat</c>; null for no header. A table without a leader stores no idempotency keys,
     /// so the client tells it whether this is a retry, how many milliseconds ago the first attempt started, and whether
-    /// all attempts had the same key.
+    /// all attempts had the same key. For example: <c>true; age=1500; same-key</c>.
     /// </summary>
     internal static string? RepeatOf(Call call, TimeProvider time) =>
         call switch
@@ -126,8 +129,10 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
         };
 
     /// <summary>
-    /// Returns false, meaning "first attempt", for a write that may add to a sum in a table without a leader. Returns
-    /// null for other writes, and if another call may have used the caller's idempotency key.
+    /// Returns false, meaning "first attempt", for a write that may add to a sum in a table without a leader: a patch,
+    /// a transaction, or a write with a context (<c>Resolve</c>). Only such a write could count twice if it were a
+    /// retry. Returns null, for no header, for other writes, and if another call may have used the caller's idempotency
+    /// key.
     /// </summary>
     private static bool? FirstAttemptFlag(HttpMethod method, string target, WriteOptions write) =>
         !write.Idempotency.MayBeUsed && (method == HttpMethod.Patch || target == "/v1/txn" || write.Resolve is not null)

@@ -7,6 +7,12 @@ namespace RaftCluster.Client;
 /// <summary>
 /// Implements the row operations for one table. The built-in <c>kv</c> and other tables differ only in their path.
 /// </summary>
+/// <param name="name">The first part of the operations' names in traces: <c>kv</c> or <c>rows</c>.</param>
+/// <param name="path">The URL path of the table's rows.</param>
+/// <param name="dispatcher">
+/// Sends a call, with retries. It throws for errors, but returns a 404 or a 412 that is an ordinary result.
+/// </param>
+/// <param name="requests">Builds the calls.</param>
 internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, Requests requests)
 {
     // Whether this is kv, whose keys may be any bytes, and longer than those of other tables.
@@ -20,7 +26,7 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
         var response = await dispatcher.SendAsync(requests.Read($"{name}.get", target, options), cancellation);
         if (IsAbsent(response))
         {
-            return new GetResult(null, response.Headers.Source) { Context = response.Headers.Context };
+            return new GetResult(Row: null, response.Headers.Source) { Context = response.Headers.Context };
         }
 
         var row = new Row(
@@ -76,7 +82,11 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
         var call = requests.Write($"{name}.put", HttpMethod.Put, target, value, options);
         if (CanBatch(options) && value.Length <= WriteBatcher.MaxValueLength)
         {
-            call = call with { BatchItem = new BatchedWrite("put", key, value, call.ContentType) };
+            // This lets the dispatcher send the write in one request with others.
+            call = call with
+            {
+                BatchItem = new BatchedWrite("put", key, value, call.ContentType),
+            };
         }
 
         var response = await dispatcher.SendAsync(call, cancellation);
@@ -91,7 +101,8 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
         CancellationToken cancellation
     )
     {
-        // A patch may set a TTL, which goes into the query, but no lease. So the check below sees no TTL.
+        // A patch may set a TTL, which goes into the query, but no lease. So the TTL is hidden from RequireNoExpiry
+        // below, which then rejects only a lease.
         options = (options ?? WriteOptions.Default) with
         {
             ContentType = "application/merge-patch+json",
@@ -253,10 +264,10 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
     )
     {
         options = RequireNoExpiry(options ?? WriteOptions.Default);
-        var call = requests.Write($"{name}.delete", HttpMethod.Delete, target, default, options);
+        var call = requests.Write($"{name}.delete", HttpMethod.Delete, target, body: default, options);
         if (key is not null && CanBatch(options))
         {
-            call = call with { BatchItem = new BatchedWrite("delete", key, default, ContentType: null) };
+            call = call with { BatchItem = new BatchedWrite("delete", key, Value: default, ContentType: null) };
         }
 
         var response = await dispatcher.SendAsync(call, cancellation);
@@ -269,8 +280,8 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
 
         switch (response.Status)
         {
-            // Without a replica count, 202 means that only the leader has the write. With one, a table without a leader
-            // has applied it.
+            // Copies is the number of replicas, which only a table without a leader reports. Without it, 202 means that
+            // only the leader has the write so far. With it, a sloppy write was applied below its quorum.
             case HttpStatusCode.Accepted when response.Headers.Copies is null:
                 return new DeleteResult.Accepted { Replayed = replayed };
             case HttpStatusCode.PreconditionFailed:
@@ -286,8 +297,9 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
     }
 
     /// <summary>
-    /// Whether a single-row write may be batched. A write with a caller-supplied idempotency key may not: a client that
-    /// does not batch may retry it, and the request must then be identical.
+    /// Whether a single-row write may be batched. Only plain writes of <c>kv</c> are, with all the options below at
+    /// their defaults. Nor may the caller have supplied the idempotency key: a client that does not batch may retry
+    /// with it, and the request must then be identical.
     /// </summary>
     private bool CanBatch(WriteOptions options) =>
         dispatcher.Options.GatherWrites
@@ -333,7 +345,8 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
                 throw new RaftClusterException(response.Failure with { Outcome = Outcome.NotApplied }, endpoint: null);
             default:
                 var body = Requests.Body(response, ClientJson.Default.PutBody, Outcome.Applied);
-                // A sloppy write that missed its quorum gets 202 in place of 201, so only its version tells.
+                // A sloppy write that missed its quorum gets 202 in place of 201, so only the version 1 shows that it
+                // has created the row.
                 var isNew =
                     response.Status is HttpStatusCode.Created
                     || (response.Status is HttpStatusCode.Accepted && body.Version == 1);

@@ -21,6 +21,11 @@ internal sealed record BatchedWrite(string Operation, string Key, ReadOnlyMemory
 /// node batches its proposals in the same way, so this adds little latency and saves requests. Each write gets its own
 /// response, as if it had been sent alone, and is retried individually.
 /// </summary>
+/// <param name="time">The clock.</param>
+/// <param name="send">
+/// Sends one request to a node, within a time limit. Its result is the response, or <c>NotSent</c>, or <c>Lost</c> if
+/// the request may have been applied.
+/// </param>
 internal sealed class WriteBatcher(TimeProvider time, Func<Call, Uri, TimeSpan, CancellationToken, Task<Attempt>> send)
 {
     /// <summary>
@@ -135,6 +140,7 @@ internal sealed class WriteBatcher(TimeProvider time, Func<Call, Uri, TimeSpan, 
             var bytes = 0;
             while (taken.Count < MaxItems && bytes < MaxBytes && queue.Queue.TryDequeue(out var next))
             {
+                // The claim fails for a write whose caller has timed out or cancelled.
                 if (next.TryClaim())
                 {
                     taken.Add(next);
@@ -155,7 +161,7 @@ internal sealed class WriteBatcher(TimeProvider time, Func<Call, Uri, TimeSpan, 
 
     /// <summary>
     /// Whether the last request has been in flight so long that the next should be sent in parallel. If not, schedules
-    /// another check.
+    /// another check. Called under the queue's lock.
     /// </summary>
     private bool IsLate(NodeQueue queue, Uri endpoint)
     {
@@ -194,12 +200,15 @@ internal sealed class WriteBatcher(TimeProvider time, Func<Call, Uri, TimeSpan, 
     {
         try
         {
+            // The batch is safe to send twice only if each of its writes is.
             var call = new Call(HttpMethod.Post, "/v1/batch")
             {
                 Body = Compose(batch),
                 ContentType = "application/json",
                 IsRepeatable = batch.TrueForAll(static waiting => waiting.Call.Kind is CallKind.RepeatableWrite),
             };
+
+            // The batch runs as long as its most patient caller waits. No single caller may cancel it for the others.
             var attempt = await send(call, endpoint, batch.Max(waiting => waiting.Left(time)), CancellationToken.None);
             Complete(queue, batch, attempt);
         }
@@ -227,6 +236,7 @@ internal sealed class WriteBatcher(TimeProvider time, Func<Call, Uri, TimeSpan, 
             return;
         }
 
+        // These statuses reject the batch as a whole, so none of its writes was applied.
         var isRejected =
             attempt is Attempt.Responded
             {
@@ -245,7 +255,8 @@ internal sealed class WriteBatcher(TimeProvider time, Func<Call, Uri, TimeSpan, 
             }
         }
 
-        // One invalid item fails the entire batch. Resend the writes individually, so that each gets its own response.
+        // After a rejection, which one invalid item is enough for, null makes each caller send its write alone and get
+        // its own response. Any other failure, such as a broken connection, is the result of every write.
         batch.ForEach(waiting => waiting.Completion.TrySetResult(isRejected ? null : attempt));
     }
 
@@ -267,7 +278,8 @@ internal sealed class WriteBatcher(TimeProvider time, Func<Call, Uri, TimeSpan, 
             wrong = failure;
         }
 
-        // Something between the client and the node replaced the response, so the outcomes are unknown.
+        // Without one result for each write, something between the client and the node has replaced the response, so
+        // all outcomes are unknown.
         var lost =
             responses.Length == batch.Count
                 ? null

@@ -46,10 +46,10 @@ internal static class DefinitionMerge
             before.Remove(name);
         }
 
-        var existing = ColumnsOf(found) ?? [];
-        var specified = ColumnsOf(requested);
+        var existingColumns = ColumnsOf(found) ?? [];
+        var requestedColumns = ColumnsOf(requested);
         // A program that lacks some columns is an older build, so where both specify a value, the table's wins.
-        var isOlder = existing.Keys.Any(name => specified?.ContainsKey(name) != true);
+        var isOlder = existingColumns.Keys.Any(name => requestedColumns?.ContainsKey(name) != true);
         var merged = (JsonObject)before.DeepClone();
         foreach (var (name, value) in requested)
         {
@@ -57,12 +57,13 @@ internal static class DefinitionMerge
             {
                 merged[name] =
                     name == "columns"
-                        ? Columns(existing, specified!, isOlder)
+                        ? Columns(existingColumns, requestedColumns!, isOlder)
                         : Member(name, before[name], value, isOlder, onlyAdds).DeepClone();
             }
         }
 
-        // The key source defaults to "given". A table can't change it, so the node rejects a mismatch.
+        // "key" says where keys come from, and defaults to "given". A table can't change it. So always send the
+        // program's value, even if it omits it, for the node to reject a mismatch.
         merged["key"] = requested["key"]?.DeepClone() ?? "given";
         before["key"] ??= "given";
         if (JsonNode.DeepEquals(merged, before))
@@ -72,7 +73,7 @@ internal static class DefinitionMerge
 
         if (found["builtIn"] is not null)
         {
-            // The definition of kv is its quota alone.
+            // The only built-in table is kv. Its definition is its quota alone.
             merged.Remove("name");
             merged.Remove("key");
         }
@@ -101,12 +102,14 @@ internal static class DefinitionMerge
     private static JsonNode Member(string name, JsonNode? found, JsonNode requested, bool isOlder, bool onlyAdds) =>
         (name, found, requested) switch
         {
+            // The table does not have the property yet.
             (_, null, _) => requested,
             // An older build never changes a quota, and a merge that only adds never lowers one.
             ("maxRows" or "maxBytes", _, _) when isOlder || (onlyAdds && Number(requested) < Number(found)) => found,
             ("sites", JsonArray existing, JsonArray specified) => Sites(existing, specified),
             // The rows' homes may have moved since the program was built.
             ("home", _, _) => found,
+            // An operator may have tuned the quorums, and a merge that only adds leaves them alone.
             ("leaderless", _, _) when onlyAdds => found,
             ("leaderless", JsonObject existing, JsonObject specified) => Leaderless(existing, specified),
             _ => requested,
@@ -116,6 +119,7 @@ internal static class DefinitionMerge
     {
         var merged = (JsonObject)found.DeepClone();
         // A sloppy table acknowledges writes below its quorums, which would undo the quorums that the program asks for.
+        // If the program asks for sloppy too, the loop below adds it again.
         if (requested["w"] is not null && requested["r"] is not null)
         {
             merged.Remove("sloppy");
@@ -146,6 +150,7 @@ internal static class DefinitionMerge
     private static JsonNode? SettingOf(JsonObject settings, string name) =>
         settings[name] switch
         {
+            // The defaults: sloppy is false, w and r are a majority (also spelled "quorum"), and the TTL is never.
             { } value when value.GetValueKind() is JsonValueKind.False => null,
             { } value when Is(value, "majority") || Is(value, "quorum") || Is(value, "never") => null,
             { } value when name == "ttl" && TimeOf(value) is { } time => time.Ticks,
@@ -172,6 +177,7 @@ internal static class DefinitionMerge
         return [.. found.Concat(added).Select(static site => site?.DeepClone())];
     }
 
+    /// <summary>Returns the table's columns in their order, followed by the requested ones that it lacks.</summary>
     private static JsonArray Columns(
         OrderedDictionary<string, JsonObject> found,
         OrderedDictionary<string, JsonObject> requested,
@@ -203,6 +209,8 @@ internal static class DefinitionMerge
         var merged = (JsonObject)found.DeepClone();
         foreach (var (name, value) in requested)
         {
+            // A column of any type, or a nullable one, is never narrowed. A default is never removed, and an older
+            // build does not change it.
             var keepsExisting = name switch
             {
                 "type" => Is(found[name], "any"),

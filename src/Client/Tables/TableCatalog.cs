@@ -73,7 +73,8 @@ public partial class TableCatalog
     {
         ArgumentNullException.ThrowIfNull(definition);
 
-        // Only a definition that was read from the cluster has a revision.
+        // Only a definition that was read from the cluster has a revision. Its caller has seen all columns, so one that
+        // it leaves out is meant to be dropped.
         return definition.Revision is null
             ? DefineAsync(name, Json(definition), options, cancellation)
             : ReplaceAsync(name, definition, options, cancellation);
@@ -145,7 +146,10 @@ public partial class TableCatalog
         CancellationToken cancellation = default
     ) => ReplaceAsync(name, definition, options, query: "", cancellation);
 
-    /// <summary>Replaces a definition. With <paramref name="force"/>, it takes rows over from a lost site.</summary>
+    /// <summary>
+    /// Replaces a definition. With <paramref name="force"/>, this site overrules a lost site, as when it takes over the
+    /// rows whose home that was.
+    /// </summary>
     internal Task<DefineResult> ReplaceAsync(
         string name,
         TableDefinition definition,
@@ -173,6 +177,7 @@ public partial class TableCatalog
             ),
             cancellation
         );
+        // Replayed means that this is the stored response to an earlier attempt. The ETag is the definition's revision.
         var replayed = response.Headers.Replayed;
         return response.Status switch
         {
@@ -181,7 +186,8 @@ public partial class TableCatalog
                 Replayed = replayed,
             },
             HttpStatusCode.NotFound => throw new RaftClusterException(response.Failure, endpoint: null),
-            _ => Defined(Requests.Body(response, ClientJson.Default.DefinedBody, Outcome.Applied)),
+            // If the body can't be parsed, the exception still reports the write as applied.
+            _ => Defined(Requests.Body(response, ClientJson.Default.DefinedBody, outcome: Outcome.Applied)),
         };
 
         DefineResult.Defined Defined(DefinedBody body) =>
@@ -316,7 +322,7 @@ public partial class TableCatalog
             return new DeleteResult.Refused(response.Headers.ETag) { Replayed = replayed };
         }
 
-        var body = Requests.Body(response, ClientJson.Default.DeleteBody, Outcome.Applied);
+        var body = Requests.Body(response, ClientJson.Default.DeleteBody, outcome: Outcome.Applied);
         return new DeleteResult.Deleted(body.Revision, body.Count) { Replayed = replayed };
     }
 
@@ -335,22 +341,22 @@ public partial class TableCatalog
     {
         options ??= WriteOptions.Default;
 
-        // Any other precondition says which definition the caller expects, so it is sent as it is. So is one that can't
-        // be parsed, for the node to report the error.
+        // Merge only without a precondition, or with "exists". Any other one says which definition the caller expects,
+        // so the new one is sent as it is. So is one that can't be parsed, for the node to report the error.
         var merges = options.When == Precondition.None || options.When == Precondition.Exists;
         if (!merges || DefinitionMerge.Read(definition.Span) is not { } requested)
         {
             return await ReplaceAsync(name, definition, options, cancellation);
         }
 
-        var read = new ReadOptions { Consistency = Consistency.Linearizable, Patience = options.Patience };
+        var readOptions = new ReadOptions { Consistency = Consistency.Linearizable, Patience = options.Patience };
         // The request depends on the current definition, so the caller's idempotency key can't identify it. The merge
         // is idempotent anyway.
         var writeOptions = options.Idempotency.IsGiven ? options with { Idempotency = Idempotency.Automatic } : options;
         for (var tries = 1; ; tries++)
         {
             var response = await _dispatcher.SendAsync(
-                _requests.Read("table.get", $"{Path}/{KeyPath.Encode(name)}", read),
+                _requests.Read("table.get", $"{Path}/{KeyPath.Encode(name)}", readOptions),
                 cancellation
             );
             var exists = response.Status is not HttpStatusCode.NotFound;
@@ -362,9 +368,10 @@ public partial class TableCatalog
             var found = exists
                 ? JsonNode.Parse(response.Body) as JsonObject ?? throw Requests.Malformed("a table's definition")
                 : null;
-            // kv has no ETag, and no revision before its first quota.
+            // The revision is normally the ETag. For kv it is only in the body, and is missing before its first quota.
             var revision = response.Headers.ETag ?? (long?)found?["revision"];
             var merged = found is null ? requested : DefinitionMerge.Of(found, requested, onlyAdds);
+            // The settings that the table will keep although the caller has other values, for the result to report.
             var differing = DefinitionMerge.DifferingSettings(merged ?? found!, requested);
 
             // The table lacks nothing, so no write is needed.
@@ -373,6 +380,7 @@ public partial class TableCatalog
                 return new DefineResult.Defined(revision ?? 0, Created: false) { Kept = differing };
             }
 
+            // Write only if the definition is still the one that was read, or is still missing.
             writeOptions = writeOptions with
             {
                 When = exists && revision is { } at ? Precondition.AtRevision(at) : Precondition.Absent,

@@ -12,6 +12,10 @@ namespace RaftCluster.Node.Consensus.Configurations;
 /// without reading the log. A configuration is in effect only while the log has its entry, so truncating the entry also
 /// cancels it.
 /// </summary>
+/// <remarks>
+/// For example, the file has the configurations at index 5 of term 1, and at index 9 of term 2. If a new leader
+/// replaces entry 9 with one of term 3, the terms no longer match, and the one at index 5 is in effect again.
+/// </remarks>
 internal sealed class ConfigurationStore
 {
     public const string FileName = "configuration";
@@ -27,6 +31,8 @@ internal sealed class ConfigurationStore
 
     private readonly IDisk _disk;
     private readonly string _path;
+
+    // Ends the process, with an exit code and a message.
     private readonly Action<int, string> _stop;
     private readonly Lock _gate = new();
 
@@ -151,8 +157,8 @@ internal sealed class ConfigurationStore
     }
 
     /// <summary>
-    /// Called before the log is compacted up to a committed entry. Of the configurations up to that entry, only the
-    /// last one is kept.
+    /// Called before the log is compacted up to a committed entry. The configuration in effect there becomes the first,
+    /// which counts without its entry. The others up to that entry are dropped.
     /// </summary>
     public void BeforeCompaction(IRaftLog log, long committed)
     {
@@ -183,6 +189,8 @@ internal sealed class ConfigurationStore
     private static byte[] Encode(ConfigurationAt[] known)
     {
         var payloads = known.Select(one => ConfigurationCodec.Encode(one.Configuration)).ToArray();
+
+        // Each configuration follows its index, its term and its length, which take 8 + 8 + 4 = 20 bytes.
         var bytes = new byte[HeaderLength + payloads.Sum(payload => 8 + 8 + 4 + payload.Length) + ChecksumLength];
         Magic.CopyTo(bytes);
         BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(VersionOffset), Version);
@@ -211,7 +219,8 @@ internal sealed class ConfigurationStore
             == BinaryPrimitives.ReadUInt64LittleEndian(bytes[^ChecksumLength..]);
 
     /// <summary>
-    /// Describes the content of an intact file that only a newer version writes; null if there is none.
+    /// Says what is in the file that only a newer version of the program writes, so that it is not reported as damage.
+    /// Null if there is nothing of that kind, or if the file is damaged.
     /// </summary>
     private static string? NewerFormat(ReadOnlySpan<byte> bytes)
     {

@@ -12,6 +12,15 @@ namespace RaftCluster.Node.Consensus.Elections;
 /// is one round of requests to the other voters. A campaign starts with a pre-vote, or right after startup with a roll
 /// call: a pre-vote that needs every voter. Winning it clears this node to run the real election.
 /// </summary>
+/// <param name="rules">Decide each step.</param>
+/// <param name="raft">The Raft library's node, which stores the term and the vote, and changes the role.</param>
+/// <param name="log">The log, whose last entry decides who may win.</param>
+/// <param name="peers">The members.</param>
+/// <param name="contact">Knows the last leader contact. Its <c>Now</c> is the time since the node's start.</param>
+/// <param name="disk">Whether this node's data is intact, new or being rebuilt.</param>
+/// <param name="measures">The metrics.</param>
+/// <param name="time">Creates the timer.</param>
+/// <param name="logger">Where it logs.</param>
 internal sealed partial class Elector(
     ElectionRules rules,
     RaftNode raft,
@@ -25,8 +34,8 @@ internal sealed partial class Elector(
 ) : ICandidate, IAsyncDisposable
 {
     /// <summary>
-    /// How often a vote request is passed to Raft. It is retried because, on a leader, a heartbeat round may confirm
-    /// the leadership just as the request should make it step down.
+    /// How often a vote request is passed to the library. A leader should step down for it, but a heartbeat round may
+    /// confirm its leadership at that very moment. The request then has no effect, and is tried again.
     /// </summary>
     private const int MaxTries = 5;
 
@@ -44,6 +53,8 @@ internal sealed partial class Elector(
 
     // The newest election, whose task completes with the voters who elected this node, or with none.
     private (long Term, TaskCompletionSource<string[]> Votes)? _election;
+
+    // The library's running changes of role. At most one of each kind runs at a time.
     private Task _campaigning = Task.CompletedTask;
     private Task _steppingDown = Task.CompletedTask;
     private string _lastResponses = "";
@@ -56,7 +67,8 @@ internal sealed partial class Elector(
     }
 
     /// <summary>
-    /// The minimum that a candidate needs for this node's vote, from what other nodes have reported about the history.
+    /// The log and the term that a candidate needs for this node's vote, from what other nodes have reported. This
+    /// node's own disk may know less, if it was rolled back.
     /// </summary>
     public Func<VoteFloor>? Floor { private get; set; }
 
@@ -66,6 +78,7 @@ internal sealed partial class Elector(
     /// <summary>The last responses of the other voters, as text for operators.</summary>
     public string LastResponses => Locked(() => _lastResponses);
 
+    /// <summary>The node's current state, as the rules need it.</summary>
     private NodeView View
     {
         get
@@ -147,14 +160,15 @@ internal sealed partial class Elector(
         for (var tries = 1; ; tries++)
         {
             var verdict = Locked(() => rules.Respond(request, View, contact.Now));
-            // A pre-vote or a rejection changes no state, so the rules' verdict is the response.
+            // Agree grants a pre-vote, and Refuse rejects any request. Neither changes stored state, so the library is
+            // not involved.
             if (verdict != VoteVerdict.Vote)
             {
                 return Reply(raft.Term, verdict == VoteVerdict.Agree);
             }
 
             // A real vote goes to the library, which stores it. The library would reject it while it remembers a recent
-            // leader.
+            // leader, but the rules have already judged that. The result's Value says whether it voted.
             raft.ForgetLeaderContact();
             var vote = await raft.OnVoteAsync(candidate, request.Term, request.LastIndex, request.LastTerm, token)
                 .ConfigureAwait(false);
@@ -260,6 +274,7 @@ internal sealed partial class Elector(
                         _timer.Change(wait.For + _minWait, Timeout.InfiniteTimeSpan);
                         return null;
                     case Step.ForgetLeader:
+                        // The leader is silent, so requests must no longer be sent to it.
                         raft.ForgetLeader();
                         break;
                     case Step.SendPoll { Poll: var poll }:
@@ -267,7 +282,9 @@ internal sealed partial class Elector(
                         _currentPoll = poll;
                         return poll;
 
-                    // A pre-vote was announced when it was sent. A roll call is announced only now that it is won.
+                    // The poll was won, so let the library raise the term; it then calls CollectVotesAsync. A pre-vote
+                    // was announced when it was sent. A roll call is announced only now, because it is repeated until
+                    // all nodes have started.
                     case Step.Campaign { ClearedBy: var poll } when _campaigning.IsCompleted:
                         Announce(isNewCampaign: poll.Kind == PollKind.RollCall, view);
                         _campaigning = StartChange(() => raft.CampaignAsync(poll.Request.Term, _stopping.Token));
@@ -322,6 +339,7 @@ internal sealed partial class Elector(
                     is { } reply
             )
             {
+                // Real votes use the response codes of pre-votes too.
                 ballot = reply.Response == (byte)PreVoteResult.Accepted ? Ballot.Yes : Ballot.No;
                 // Step down if a voter is in a later term. The response to a pre-vote never changes the term.
                 if (poll.Request.Kind != VoteKind.PreVote && reply.Term > poll.Request.Term)

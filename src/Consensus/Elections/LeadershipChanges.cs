@@ -11,6 +11,11 @@ namespace RaftCluster.Node.Consensus.Elections;
 /// Makes the deliberate changes of leader: hand-over, failover and draining on an operator's request, and resigning
 /// when the node stops or its row store fails.
 /// </summary>
+/// <remarks>
+/// In a hand-over, a working leader makes another node lead. In a failover, this node campaigns because there is no
+/// working leader. <c>known.Leader</c> is null while no leader is known, and also while this node is elected but has
+/// not committed an entry yet.
+/// </remarks>
 internal sealed partial class LeadershipChanges(
     ConsensusOptions options,
     PersistentLog persistent,
@@ -26,6 +31,7 @@ internal sealed partial class LeadershipChanges(
     ILogger logger
 ) : IAsyncDisposable
 {
+    // Lets one DrainAsync run at a time, so that undoing a failed drain can't undo another call's.
     private readonly AsyncLock _drains = new();
     private readonly CancellationTokenSource _disposing = new();
 
@@ -49,6 +55,7 @@ internal sealed partial class LeadershipChanges(
             : await handOver.ToAsync(to, cancellation).ConfigureAwait(false);
         switch (result)
         {
+            // A hand-over to this node itself succeeds without any change, and is not logged.
             case LeadershipResult.Done { Leader: { } successor } when successor.Id != options.Self.Id:
                 Log.HandedOver(logger, term, successor.Id);
                 break;
@@ -97,6 +104,7 @@ internal sealed partial class LeadershipChanges(
         }
         catch (OperationCanceledException)
         {
+            // Tell the operator what the other voters last responded.
             var responses = elector.LastResponses;
             return new LeadershipResult.Rejected(
                 $"{options.Self.Id} was not elected{(responses.Length > 0 ? $": {responses}" : "")}"
@@ -124,7 +132,7 @@ internal sealed partial class LeadershipChanges(
                 Log.Drained(logger, drained ? "drained: it avoids leadership" : "no longer drained");
             }
 
-            // If no other node can lead, undo the drain.
+            // If no other node can lead, undo the drain. On a follower the result is NotLeader, and the drain stands.
             if (
                 drained
                 && await HandOverAsync(to: null, cancellation).ConfigureAwait(false)
@@ -154,6 +162,7 @@ internal sealed partial class LeadershipChanges(
             return false;
         }
 
+        // The proposer is paused during a hand-over.
         return known.Leader?.Id == options.Self.Id && !proposer.IsPaused;
     }
 
@@ -212,6 +221,7 @@ internal sealed partial class LeadershipChanges(
     /// <param name="token">Cancels the attempts.</param>
     private async Task HandOverWhileDrainedAsync(Task before, CancellationToken token)
     {
+        // Chain the tasks, so that they don't overlap, and DisposeAsync need only await the last.
         await before.ConfigureAwait(false);
         try
         {
@@ -244,6 +254,7 @@ internal sealed partial class LeadershipChanges(
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         limit.CancelAfter(options.ElectionTimeout);
         return await readIndex.ConfirmLeadershipAsync(limit.Token).ConfigureAwait(false) is not null
+            // The leader may have changed during the confirmation, so prefer the one that is known now.
             ? known.Leader ?? leader
             : null;
     }

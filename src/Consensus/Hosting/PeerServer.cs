@@ -15,6 +15,11 @@ namespace RaftCluster.Node.Consensus.Hosting;
 /// a reason, a node of another cluster and one that wants to reach a different node. Of one node's connections for one
 /// channel, only the newest is served, so that frames delayed in a broken connection can't arrive after newer ones.
 /// </summary>
+/// <remarks>
+/// A channel is one kind of traffic, such as entries or votes, with a connection of its own. A node's lineage is the
+/// times of its history's first and last write. Two lineages contradict each other if the nodes have the same cluster
+/// id but different histories, as after a majority has restarted with empty folders.
+/// </remarks>
 internal sealed partial class PeerServer(
     PeerIdentity identity,
     CallerMembership callers,
@@ -29,7 +34,10 @@ internal sealed partial class PeerServer(
     /// </summary>
     private const int MaxRejected = 1000;
 
+    // The connection that is served, by the caller's name and the channel.
     private readonly ConcurrentDictionary<(string, PeerChannel), ConnectionContext> _newest = new();
+
+    // The reason that was logged last, by the name of a rejected caller.
     private readonly ConcurrentDictionary<string, string> _rejected = new();
 #if CHAOS
     // These mutants disable the log's check against old requests, so this check is disabled too.
@@ -84,6 +92,7 @@ internal sealed partial class PeerServer(
 
         if (Rejection(connection, first, out var hello) is { } rejection)
         {
+            // A transient rejection only says that this node is starting or stopping, which is not worth a warning.
             if (!HelloRejection.IsTransient(rejection) && ShouldLog(hello.From ?? "", rejection))
             {
                 Log.Refused(logger, connection.RemoteEndPoint?.ToString(), rejection);
@@ -93,6 +102,8 @@ internal sealed partial class PeerServer(
             return;
         }
 
+        // A removed node may have missed its removal. This frame names the configuration that removed it, and makes it
+        // stop. hello.Configuration is the index of the newest configuration that the caller knows.
         var membership = callers.Of(hello.From, hello.Configuration);
         if (membership is CallerStanding.Removed removed)
         {
@@ -125,7 +136,9 @@ internal sealed partial class PeerServer(
         );
         try
         {
-            // Complete the handshake: process what the caller has seen of this node, and send the welcome.
+            // Complete the handshake. Each node sends a testimony: how far it has seen the other's log reach. By it,
+            // the other can detect that its folder was rolled back. Testified takes the caller's, and Testify makes
+            // this node's.
             var protocol = identity.Protocols.NewestCommon(hello.Protocols)!.Value;
             identity.Testified?.Invoke(hello.From, hello.Lineage, hello.Testimony);
             var welcome = new Frame.WelcomeBody(
@@ -139,6 +152,7 @@ internal sealed partial class PeerServer(
             await output.WriteAsync(Frame.Welcome(welcome)).ConfigureAwait(false);
             while (await ReadAsync(input, connection.ConnectionClosed).ConfigureAwait(false) is { } frame)
             {
+                // A frame may have been buffered before a newer connection aborted this one.
                 if ((!_newest.TryGetValue(key, out var current) || current != connection)
 #if CHAOS
                     && !_servesOldConnections
@@ -158,7 +172,8 @@ internal sealed partial class PeerServer(
                     throw new ConnectionAbortedException("it is rejected now, and is told why when it connects again");
                 }
 
-                // A snapshot replaces the first entries, so record from the sender when its history began.
+                // A node that installs a snapshot never applies the history's first write, so it takes that write's
+                // time for its own lineage from the sender.
                 if (frame.Kind == FrameKind.SnapshotInstall)
                 {
                     identity.Inherit?.Invoke(hello.Lineage);
@@ -265,9 +280,12 @@ internal sealed partial class PeerServer(
         {
             case (PeerChannel.Entries, FrameKind.Append):
                 var (append, entries) = Frame.ReadAppend(frame.Body);
+                // An older leader would ignore this node's report that it is still recovering from a lost disk.
+                var leaderSupportsRecovery = protocol >= Frame.FirstWithRecovery;
                 var reply = await handler
-                    .AppendAsync(caller, append, entries, protocol >= Frame.FirstWithRecovery, token)
+                    .AppendAsync(caller, append, entries, leaderSupportsRecovery, token)
                     .ConfigureAwait(false);
+                // The leader needs this node's free space, to reject writes that would not fit on a majority.
                 var diskSpace = options.DiskSpace?.Invoke();
                 return Frame.AppendReply(
                     reply with
@@ -285,8 +303,9 @@ internal sealed partial class PeerServer(
                 );
 
             case (PeerChannel.Questions, FrameKind.Confirm):
-                // The index 0 tells the follower that this node can't confirm its leadership. The reply also carries
-                // this node's wall clock and the cluster time, by which the follower checks its own clock.
+                // A follower requests a read index. The default, index 0, tells it that this node can't confirm its
+                // leadership. The reply also carries this node's wall clock (Now) and the cluster time (Confirmed), by
+                // which the follower checks its own clock.
                 var readIndex = await handler.ReadIndexAsync(token).ConfigureAwait(false) ?? default;
                 return Frame.Numbers(
                     FrameKind.ConfirmReply,
@@ -297,6 +316,7 @@ internal sealed partial class PeerServer(
                 );
 
             case (PeerChannel.Orders, FrameKind.TakeOver):
+                // The leader hands over to this node. The body is the leader's term.
                 var rejection = await handler
                     .TakeOverAsync(new FrameReader(frame.Body.Span).Int64(), token)
                     .ConfigureAwait(false);
@@ -309,6 +329,7 @@ internal sealed partial class PeerServer(
                 );
 
             case (PeerChannel.CopyWrites or PeerChannel.CopyReads or PeerChannel.CopyComparisons, FrameKind.Copies):
+                // The "copies" are the replicas of tables without a leader.
                 return await handler.HandleReplicaRequestAsync(channel, frame.Body, token).ConfigureAwait(false);
 
             case (PeerChannel.Snapshots, _):

@@ -22,10 +22,14 @@ internal sealed partial class RaftCore : IAsyncDisposable
 {
     private readonly ConsensusOptions _options;
     private readonly ICoreStorage _storage;
+
+    // Keeps the connections that an election needs open.
     private readonly PeerLinkWarmer _linkWarmer;
 
     // Replicates the log to learners, because the library can't. A feed is the task for one of them.
     private readonly LearnerFeeds _feeds;
+
+    // Does the leader's automatic work on the members, such as promoting a learner.
     private readonly MembershipManager _membershipManager;
 
     /// <param name="options">The settings.</param>
@@ -86,15 +90,17 @@ internal sealed partial class RaftCore : IAsyncDisposable
             log,
             progress,
             configurations,
-            () => raft.LeadsWithCommit,
-            () => storage.Applied.Revision,
+            leads: () => raft.LeadsWithCommit,
+            revision: () => storage.Applied.Revision,
             time
         );
+
+        // Tracks how far each voter has the log on its disk.
         var matches = new VoterMatches(peers, () => votes.Term);
         Proposer = new Proposer(
             raft,
             log,
-            () => persistent.LeaderTerm,
+            leaderTerm: () => persistent.LeaderTerm,
             isApplied: () => storage.Applied.Index >= progress.Committed,
             Versions,
             matches,
@@ -133,8 +139,8 @@ internal sealed partial class RaftCore : IAsyncDisposable
             log,
             votes,
             progress,
-            () => rebuild.Disk == DiskState.Intact,
-            Elector.OnLaterTerm,
+            isComplete: () => rebuild.Disk == DiskState.Intact,
+            enterTerm: Elector.OnLaterTerm,
             logger
         );
 
@@ -151,8 +157,8 @@ internal sealed partial class RaftCore : IAsyncDisposable
             configurations,
             peers,
             limits,
-            Configurations.AdoptAsync,
-            cancellation => Changes.HandOverAsync(to: null, cancellation),
+            adopt: Configurations.AdoptAsync,
+            handOver: cancellation => Changes.HandOverAsync(to: null, cancellation),
             options.StateVersion,
             settleTime: timeout * 2,
             time,
@@ -163,7 +169,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
             Membership,
             limits,
             _feeds,
-            () => raft.LeadsWithCommit,
+            leads: () => raft.LeadsWithCommit,
             options,
             time,
             Versions,
@@ -171,6 +177,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
             logger
         );
 
+        // Creates the object through which the library calls a member. This node itself is a member without a link.
         peers.Factory = member =>
         {
             var link = member.Id == self ? null : linkTo(member);
@@ -194,10 +201,12 @@ internal sealed partial class RaftCore : IAsyncDisposable
     /// <summary>Creates the snapshot sender for a member; null where the log is never compacted.</summary>
     public Func<Member, IPeerLink, SnapshotSender>? SnapshotSenderFactory { get; set; }
 
+    /// <summary>How far the log is committed, and how far it is applied.</summary>
     public CommitProgress Progress { get; }
 
     public PeerTable Peers { get; }
 
+    /// <summary>The log, the term and the vote, in the form that the library needs.</summary>
     public PersistentLog Persistent { get; }
 
     public RaftNode Raft { get; }
@@ -223,6 +232,7 @@ internal sealed partial class RaftCore : IAsyncDisposable
     /// <summary>Compares this node's state hash with the leader's.</summary>
     public StateComparison States { get; }
 
+    /// <summary>When this node last heard from a leader, for the election timeout.</summary>
     public LeaderContact Contact { get; }
 
     public Elector Elector { get; }
@@ -237,20 +247,23 @@ internal sealed partial class RaftCore : IAsyncDisposable
     /// <summary>Checks that followers can connect to the leader. Only a host with real connections starts it.</summary>
     public LeaderReachability Reachability { get; }
 
+    /// <summary>Detects that this node's data folder was replaced by an older copy.</summary>
     public RollbackDetector RollbackDetector { get; }
 
     /// <summary>Tells whether a node that connects is a member, a removed one or a stranger.</summary>
     public CallerMembership Callers { get; }
 
+    /// <summary>Tells the library which members vote, and detects this node's removal.</summary>
     public ConfigurationWatch Configurations { get; }
 
     public MembershipChanges Membership { get; }
 
-    /// <summary>Changes the members, unless this node is handing over.</summary>
+    /// <summary>Changes the members, unless this node is handing over its leadership.</summary>
     public async ValueTask<MembershipResponse> ChangeMembersAsync(MemberChange change, CancellationToken cancellation)
     {
-        // A new cluster first gets its state version. That is a membership change too, and this one would collide with
-        // it. InitializeAsync returns false if this node does not lead, or the time is up.
+        // A cluster that may be new (MayBeNew), or still waits for a member to report its version (IsUndecided), first
+        // gets its state version. That is a membership change too, and only one may run at a time. InitializeAsync
+        // returns false if this node does not lead, or the time is up.
         if (
             (Versions.MayBeNew || Versions.IsUndecided)
             && !await Versions.InitializeAsync(cancellation).ConfigureAwait(false)
@@ -280,7 +293,8 @@ internal sealed partial class RaftCore : IAsyncDisposable
             // Read the stage first, so that the request is checked against the term that the recovery has learned.
             var recovery = Rebuild.Stage;
             var result = await ReceiveAppendAsync(leader, request, entries, token).ConfigureAwait(false);
-            if (recovery != RecoveryStage.TermUnknown || leaderSupportsRecovery)
+            var mayRespond = recovery != RecoveryStage.TermUnknown || leaderSupportsRecovery;
+            if (mayRespond)
             {
                 // A node whose folder was rolled back reports that it is catching up, like one that is being rebuilt.
                 var isRolledBack = recovery == RecoveryStage.Done && RollbackDetector.Reason is not null;
@@ -291,7 +305,8 @@ internal sealed partial class RaftCore : IAsyncDisposable
                 };
             }
 
-            // A leader of an older version counts every response, so it gets none until this node may count.
+            // A leader of an older version counts every response, so it gets none until this node knows its term. The
+            // request is then checked again, against that term.
             await Rebuild.TermKnown.WaitAsync(token).ConfigureAwait(false);
         }
     }
@@ -394,14 +409,15 @@ internal sealed partial class RaftCore : IAsyncDisposable
 
             if (isAccepted)
             {
-                // Compare the state hash with the leader's, and remember how far the leader was, to detect a later
-                // rollback of it.
+                // Compare the state hash with the leader's. The watermark records the term and the commit index that
+                // the leader had: if it ever returns with less, its folder was rolled back.
                 States.CheckLeaderState(leader, request.State);
                 Peers.Find(leader)?.Watermark.Raise(request.Term, request.Committed);
             }
         }
     }
 
+    // The proposer is paused while this node hands over its leadership.
     private ValueTask<MembershipResponse> ChangeUnlessPausedAsync(
         MemberChange change,
         CancellationToken cancellation
@@ -419,8 +435,11 @@ internal sealed partial class RaftCore : IAsyncDisposable
     private void SetCallbacks(VoterMatches matches, ILogger logger)
     {
         Versions.Change = ChangeUnlessPausedAsync;
+
+        // The floor is what a candidate's log and term must reach to get the vote of a node that was rolled back.
         Elector.Floor = () => RollbackDetector.Floor;
-        // A node that votes in a bootstrapping cluster no longer counts as new.
+        // A node with an empty folder votes only to bootstrap a cluster. With that vote it stops being new, and counts
+        // as intact.
         Persistent.BeforeVote = Rebuild.MarkEstablished;
         Raft.Adopt = Configurations.AdoptNewestAsync;
         Raft.OnMembersLeft = _feeds.OnMembersLeft;

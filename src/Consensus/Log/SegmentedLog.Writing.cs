@@ -1,6 +1,8 @@
 namespace RaftCluster.Node.Consensus.Log;
 
-// This part writes the pending entries in batches, with one sync each, and deletes compacted segments.
+// This part writes the pending entries (appended, but not written yet) in batches, with one sync each, and deletes
+// compacted segments. It also performs a reset: after a snapshot the log is emptied in memory at once, and
+// _pendingReset is set until the disk has followed. The old segments wait in _voidSegments meanwhile.
 public sealed partial class SegmentedLog
 {
     private readonly SegmentFactory _factory;
@@ -15,10 +17,12 @@ public sealed partial class SegmentedLog
     private readonly List<SyncWaiter> _synced = [];
     private List<Pending> _batch = [];
 
-    // These fields are guarded by the lock, like those in SegmentedLog.cs. The first two say whether the writer thread
-    // sleeps, and whether it does so without a timeout, so that only a pulse wakes it.
+    // The lock _gate guards all fields from here on. These two say whether the writer thread sleeps, and whether it
+    // does so without a timeout, so that only a pulse wakes it.
     private bool _writerWaits;
     private bool _waitsForPulse;
+
+    // Whether a caller of StoreAsync is writing a batch on its own thread. The writer thread must wait meanwhile.
     private bool _callerIsWriting;
     private bool _stopping;
 
@@ -27,7 +31,8 @@ public sealed partial class SegmentedLog
     private long _dropBefore;
 
     // How many batches were taken, and that count when the last sync mark was written (-1 before the first). A sync
-    // mark is a record which says that everything before it is on disk.
+    // mark is a record which says that everything before it is on disk. Without it, the next start could not tell
+    // damage in the last batch from a write that a crash has torn.
     private long _batches;
     private long _markedAfter = -1;
 
@@ -35,9 +40,14 @@ public sealed partial class SegmentedLog
     // long.MaxValue if it was not.
     private long _truncatedDuringBatch = long.MaxValue;
 
+    /// <summary>Whether the writer thread must act. <c>_failure</c> is the error that has ended the log.</summary>
     private bool HasWork =>
         _pending.Count > 0 || _stopping || _dropRequested || _pendingReset is not null || _failure is not null;
 
+    /// <summary>
+    /// Wakes the writer thread if it has work. While a caller writes, <see cref="WriteOnCallerThread"/> does that
+    /// afterwards. Called under the lock.
+    /// </summary>
     private void WakeWriter()
     {
         if (_writerWaits && !_callerIsWriting && HasWork)
@@ -70,7 +80,7 @@ public sealed partial class SegmentedLog
                 RemoveDropped();
             }
 
-            // A clean stop. The mark lets the next start tell damage in the last batch from a torn write.
+            // A clean stop, so record that the last batch is complete.
             if (_failure is null)
             {
                 _writer.Mark();
@@ -109,7 +119,8 @@ public sealed partial class SegmentedLog
         lock (_gate)
         {
             _callerIsWriting = false;
-            // The writer thread may have postponed a removal of segments, so request it again.
+            // RemoveDropped postpones its work until a truncation is on disk, and only the writer thread calls it. This
+            // batch may have had that truncation, so request the removal again if segments are left to remove.
             _dropRequested |= _dropBefore > 0 && _index.HasBefore(_dropBefore);
 
             // A writer thread that sleeps without a timeout would never write the mark for this batch.
@@ -160,8 +171,8 @@ public sealed partial class SegmentedLog
         {
             while (_callerIsWriting || !HasWork)
             {
-                // After MarkAfter without a new batch, write the sync mark. If it is written already, wait without a
-                // timeout.
+                // Sleep until there is work. If the log stays idle for MarkAfter, write the sync mark. No timeout is
+                // needed if the last batch has its mark, or if a caller is writing, which pulses when it is done.
                 var batches = _batches;
                 _writerWaits = true;
                 _waitsForPulse = _callerIsWriting || _markedAfter == batches;
@@ -217,7 +228,8 @@ public sealed partial class SegmentedLog
                 _index.Put(_batch[i].Entry.Index, _locations[i].Segment, _locations[i].Offset);
             }
 
-            // Entries that were truncated while they were being written are on disk, but no longer in the log.
+            // Entries that were truncated while they were being written are on disk, but no longer in the log. For
+            // example, if the batch had 10 to 20 and a new leader has replaced 15, only 14 counts as synced.
             _index.TruncateFrom(_truncatedDuringBatch);
             Volatile.Write(ref _syncedIndex, Math.Min(_batch[^1].Entry.Index, _truncatedDuringBatch - 1));
             // Entries that are on disk may now leave the cache of recent entries.
@@ -232,16 +244,18 @@ public sealed partial class SegmentedLog
         IReadOnlyList<Segment> dropped;
         lock (_gate)
         {
-            if (_dropBefore == 0 || _pendingReset is not null || _truncatedDuringBatch != long.MaxValue)
+            var isCutOnlyInMemory = _pendingReset is not null || _truncatedDuringBatch != long.MaxValue;
+            if (_dropBefore == 0 || isCutOnlyInMemory)
             {
-                // While a truncation is not on disk, a segment that looks unused may be needed after a crash. The
-                // truncation's record is pending, so this method runs again soon.
+                // While a truncation or a reset is not on disk, a segment that looks unused may be needed after a
+                // crash. The next batch writes it, and then this method runs again.
                 return;
             }
 
             _dropRequested = false;
             dropped = _index.RemoveBefore(_dropBefore);
-            // The log now starts after the last removed entry. That entry's term stays known.
+            // The log now starts after the last removed entry; a segment may have none. That entry becomes the floor,
+            // whose term stays known.
             var last = dropped.LastOrDefault(segment => segment.Count > 0);
             if (last is not null)
             {

@@ -24,8 +24,12 @@ public sealed partial class SegmentedLog : IRaftLog
     private readonly LogIndex _index;
     private TermIndex _terms;
     private RecentEntries _recent;
+
+    // The callers that wait for an index to be on disk, and the entries that are not being written yet.
     private readonly SyncWaiters _waiters = new();
     private List<Pending> _pending = [];
+
+    // The error that has ended the log; null while it works.
     private LogFailedException? _failure;
     private long _lastIndex;
     private long _firstIndex;
@@ -54,13 +58,13 @@ public sealed partial class SegmentedLog : IRaftLog
         _thread = new Thread(WriteLoop) { IsBackground = true, Name = "raft-log" };
     }
 
-    /// <inheritdoc/>
+    /// <summary>The first index that can be read; <see cref="LastIndex"/> + 1 if the log is empty.</summary>
     public long FirstIndex => Volatile.Read(ref _firstIndex);
 
     /// <inheritdoc/>
     public long LastIndex => Volatile.Read(ref _lastIndex);
 
-    /// <inheritdoc/>
+    /// <summary>The index up to which the log is on disk.</summary>
     public long SyncedIndex => Volatile.Read(ref _syncedIndex);
 
     /// <summary>Opens the log in <paramref name="folder"/>, or creates one there. Reads and checks all of it.</summary>
@@ -74,7 +78,7 @@ public sealed partial class SegmentedLog : IRaftLog
     /// <see cref="LogFailedException"/>.
     /// </param>
     /// <param name="mayBeGone">
-    /// Whether a missing log is expected although this node has voted: it was set aside, damaged.
+    /// Whether the log may be missing although this node has voted, because a damaged one was set aside.
     /// </param>
     /// <exception cref="LogFailedException">The delegate returned.</exception>
     public static SegmentedLog Open(
@@ -102,7 +106,7 @@ public sealed partial class SegmentedLog : IRaftLog
         }
     }
 
-    /// <inheritdoc/>
+    /// <summary>An entry's term; null if the log does not know it.</summary>
     public long? TermAt(long index)
     {
         lock (_gate)
@@ -111,7 +115,7 @@ public sealed partial class SegmentedLog : IRaftLog
         }
     }
 
-    /// <inheritdoc/>
+    /// <summary>Appends a leader's own entry in memory, and returns its index.</summary>
     public long Append(long term, LogEntryKind kind, ReadOnlyMemory<byte> payload)
     {
         lock (_gate)
@@ -138,8 +142,9 @@ public sealed partial class SegmentedLog : IRaftLog
         {
             truncatedWaiters = AddMissing(entries, committed);
             stored = WaitForSync(last, onWriter: true);
-            // If the writer thread is idle, write on this thread, which saves a thread switch. That is not possible
-            // while another caller is writing, or a reset of the log has yet to reach the disk.
+            // If the writer thread is idle (_writerWaits), write on this thread, which saves a thread switch. That is
+            // not possible while another caller is writing, or while a reset, which empties the log after a snapshot,
+            // has yet to reach the disk.
             if (_pending.Count > 0 && _writerWaits && !_callerIsWriting && _pendingReset is null)
             {
                 writesHere = true;
@@ -152,6 +157,7 @@ public sealed partial class SegmentedLog : IRaftLog
             }
         }
 
+        // The entries that these callers waited for were replaced, and will never be on disk.
         Complete(truncatedWaiters, synced: false);
 #if CHAOS
         if (writesHere && StateMachine.Mutant.Is(StateMachine.Mutant.AcknowledgeBeforeFlush))
@@ -230,9 +236,15 @@ public sealed partial class SegmentedLog : IRaftLog
             // An earlier process's last renames and deletions may be in the page cache only, and this one depends on
             // them.
             disk.SyncFolder(folder);
+
+            // The factory prepares a spare file in the background, and reports errors to the log, which is created
+            // later.
             SegmentedLog? log = null;
             var factory = new SegmentFactory(disk, folder, options, salts, failure => log?.Fail(failure));
             var recovered = LogRecovery.Run(disk, folder);
+
+            // A log that has lost its end looks like one that was never longer. The sync marker, a file beside the
+            // log, knows how far it was synced, and Check throws if the log ends before that.
             if (recovered.Index.Segments is [.., var last])
             {
                 options.SyncMarker?.Check(last, recovered.Terms.Last);
@@ -249,6 +261,9 @@ public sealed partial class SegmentedLog : IRaftLog
         }
     }
 
+    /// <summary>
+    /// A random number for a segment's checksums, so that old data in a reused file never matches them.
+    /// </summary>
     private static ulong RandomSalt()
     {
         Span<byte> bytes = stackalloc byte[sizeof(ulong)];
@@ -319,6 +334,9 @@ public sealed partial class SegmentedLog : IRaftLog
         for (; present < entries.Length && entries[present].Index <= _lastIndex; present++)
         {
             var entry = entries[present];
+
+            // An entry below the floor was compacted, so it is committed, and counts as present. Any other entry with a
+            // different term conflicts, and the log will be truncated there.
             if (entry.Index >= _terms.Floor && _terms.TermAt(entry.Index) != entry.Term)
             {
                 Invariant.Holds(
@@ -390,6 +408,6 @@ public sealed partial class SegmentedLog : IRaftLog
         }
     }
 
-    /// <summary>An entry that is not written yet.</summary>
+    /// <summary>An entry that is not written yet. Its record also stores the term of the entry before it.</summary>
     private readonly record struct Pending(LogEntry Entry, long PreviousTerm);
 }

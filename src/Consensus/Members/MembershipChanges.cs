@@ -24,7 +24,7 @@ namespace RaftCluster.Node.Consensus.Members;
 /// <param name="adopt">Makes the library use a configuration; the newest in the log when null.</param>
 /// <param name="handOver">Hands the leadership over.</param>
 /// <param name="stateVersion">The newest entry format that this node can apply.</param>
-/// <param name="settleTime">How long a new leader may need to hear from all members.</param>
+/// <param name="settleTime">How long a leader may need to learn the current state of all members.</param>
 /// <param name="time">The clock.</param>
 /// <param name="logger">Where it logs.</param>
 internal sealed partial class MembershipChanges(
@@ -53,7 +53,7 @@ internal sealed partial class MembershipChanges(
     // 1 while a change is being proposed, otherwise 0.
     private int _inProgress;
 
-    // The timestamp of this node's last election.
+    // The timestamp at which this node was last elected.
     private long _ledSince;
 
     /// <summary>
@@ -84,6 +84,7 @@ internal sealed partial class MembershipChanges(
                         return new MemberHealth(LastContact: null, Lag: log.LastIndex, Match: 0);
                     }
 
+                    // The last index of this leader's log that the member has on its disk.
                     var match = peer.MatchIndex(term);
                     return new MemberHealth(peer.LastContact, Lag: Math.Max(0, log.LastIndex - match), match)
                     {
@@ -93,6 +94,7 @@ internal sealed partial class MembershipChanges(
                 }
             )
             {
+                // A member reports both when its connection (Link) opens. Until then, assume that it supports neither.
                 SupportsDnsNames = id => id == self || peers.Find(id)?.Link?.SupportsDnsNames == true,
                 StateVersionOf = id => id == self ? stateVersion : peers.Find(id)?.Link?.StateVersion ?? 0,
                 LedFor = time.GetElapsedTime(Volatile.Read(ref _ledSince)),
@@ -106,8 +108,8 @@ internal sealed partial class MembershipChanges(
     /// <param name="change">The requested change.</param>
     /// <param name="cancellation">Ends the wait for its commit: the response is then unknown.</param>
     /// <remarks>
-    /// The replicas may take hours to get ready for a change, and may need another change for that. So a change
-    /// excludes others only after they are ready, and is then decided again.
+    /// The replicas may take hours to get ready, while the caller retries, and may need another membership change
+    /// first. So only step 3 excludes other changes, and it checks the rules again.
     /// </remarks>
     public async ValueTask<MembershipResponse> ChangeAsync(MemberChange change, CancellationToken cancellation)
     {
@@ -120,7 +122,7 @@ internal sealed partial class MembershipChanges(
             }
 
             // 1. Check that the rules allow the change.
-            var before = configurations.Newest(log);
+            var preparedUnder = configurations.Newest(log);
             var decision = await DecideAsync(change, cancellation).ConfigureAwait(false);
             if (decision is not MembershipDecision.Propose { Next: var next })
             {
@@ -133,11 +135,12 @@ internal sealed partial class MembershipChanges(
                 .ConfigureAwait(false);
             if (verdict.Rejection is { } rejection)
             {
+                // If this node lost the leadership while it waited, the caller must ask the new leader instead.
                 return LeadsIn(term) ? rejection : new MembershipResponse.NotLeader();
             }
 
             // 3. Check the rules again, propose the new configuration, and wait for its commit.
-            var response = await CommitAsync(term, before, change, cancellation).ConfigureAwait(false);
+            var response = await CommitAsync(term, preparedUnder, change, cancellation).ConfigureAwait(false);
             if (verdict.Warning is not { } warning || response is not MembershipResponse.Done { Changed: true } done)
             {
                 return response;
@@ -168,7 +171,7 @@ internal sealed partial class MembershipChanges(
         {
             var view = View;
             var decision = rules.Decide(view, change);
-            var mayChange =
+            var mayStateChange =
                 view.LedFor < settleTime || (time.GetElapsedTime(started) < settleTime && IsAnyMemberUnsettled(view));
             var dependsOnMembers =
                 decision is MembershipDecision.Reject
@@ -177,7 +180,7 @@ internal sealed partial class MembershipChanges(
                         or MembershipRejection.LearnerBehind
                         or MembershipRejection.MembersTooOld,
                 };
-            if (!dependsOnMembers || !mayChange || cancellation.IsCancellationRequested)
+            if (!dependsOnMembers || !mayStateChange || cancellation.IsCancellationRequested)
             {
                 return decision;
             }
@@ -195,15 +198,18 @@ internal sealed partial class MembershipChanges(
             && (health.IsRecovering || health.HasFailed)
         );
 
-    /// <summary>Whether this node leads in the term, and has committed an entry in it.</summary>
+    /// <summary>
+    /// Whether this node leads in the term, and has committed an entry in it. Only then does it know which earlier
+    /// changes are committed.
+    /// </summary>
     private bool LeadsIn(long term) => raft.LeadsWithCommit && raft.Term == term;
 
     /// <summary>
-    /// Proposes a change for which the replicas got ready under the configuration <paramref name="before"/>.
+    /// Proposes a change for which the replicas got ready under the configuration <paramref name="preparedUnder"/>.
     /// </summary>
     private async ValueTask<MembershipResponse> CommitAsync(
         long term,
-        ConfigurationAt before,
+        ConfigurationAt preparedUnder,
         MemberChange change,
         CancellationToken cancellation
     )
@@ -227,7 +233,7 @@ internal sealed partial class MembershipChanges(
             }
 
             // If the members have changed meanwhile, the replicas were prepared for the wrong configuration.
-            return configurations.Newest(log).Index == before.Index
+            return configurations.Newest(log).Index == preparedUnder.Index
                 ? await ProposeAsync(term, next, cancellation).ConfigureAwait(false)
                 : new MembershipResponse.Rejected(MembershipRejection.ChangeInProgress, AnotherChange);
         }
@@ -247,6 +253,7 @@ internal sealed partial class MembershipChanges(
         switch (decision)
         {
             case MembershipDecision.Nothing:
+                // The change is already in effect. Return the committed configuration.
                 return new MembershipResponse.Done(configurations.NewestUpTo(log, progress.Committed), Changed: false);
             case MembershipDecision.Reject rejection:
                 return new MembershipResponse.Rejected(rejection.Reason, rejection.Detail);
@@ -270,8 +277,9 @@ internal sealed partial class MembershipChanges(
         CancellationToken cancellation
     )
     {
-        // Switch the library to the new members first, so that no round sends the entry to a node that is to leave.
-        // That node would otherwise hold an entry that may fail, and keep nodes without it from being elected.
+        // A node that is to leave must not receive this entry. If the entry then failed, that node would have the
+        // longest log, and deny its vote to the others without being able to lead itself. So switch the library to the
+        // new members, and wait for a round of replication to them, before the entry is appended.
         var entry = new ProposedEntry(term, ConfigurationCodec.Encode(next), LogEntryKind.Configuration);
         Task replication;
         try

@@ -85,7 +85,8 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
     public MembershipDecision Decide(MembershipView view, MemberChange change)
     {
         var decision = DecideByKind(view, change);
-        // Only the first DNS name in the configuration needs the check.
+        // Older releases can't read a configuration with DNS names (HasNames). If the current one has a name already,
+        // all members have passed this check.
         if (decision is not MembershipDecision.Propose { Next.HasNames: true } || view.Current.HasNames)
         {
             return decision;
@@ -121,7 +122,8 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
         return (change, existing) switch
         {
             (MemberChange.Raise raise, _) => DecideRaise(view, raise),
-            // The node takes the place of the placeholder that was added for its address.
+            // The second element is the member that has the requested name; null if there is none.
+            // A joining node takes the place of the placeholder that was added for its address.
             (MemberChange.Add add, null) when FindPlaceholder(view, add.Member) is { } placeholder => DecideAddition(
                 view with
                 {
@@ -167,7 +169,8 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
 
     /// <summary>
     /// How much longer a member must stay silent to count as dead. Only the time for which this node has led counts,
-    /// because a new leader has not heard from its learners yet.
+    /// because a new leader has not heard from its learners yet. For example, with a limit of 4 s and a leader that was
+    /// elected 1 s ago, a member that never responded has 3 s left.
     /// </summary>
     /// <returns>Zero or less if the member counts as dead.</returns>
     public TimeSpan UntilDead(MembershipView view, string id)
@@ -179,16 +182,17 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
 
     private static MembershipDecision.Reject Reject(MembershipRejection reason, string detail) => new(reason, detail);
 
-    /// <summary>
-    /// Decides on raising the state version. In a new cluster the version is 0 at first. The leader then requests
-    /// <c>Undecided</c> (1), which means "the newest that all members can apply". The version stays <c>Undecided</c>
-    /// until all members have reported theirs.
-    /// </summary>
+    /// <summary>Decides on raising the state version, which requires that all members can apply the new one.</summary>
+    /// <remarks>
+    /// A new cluster starts at version 0, and its first leader requests <c>Undecided</c> (1), which means "the newest
+    /// that all members can apply". If all have reported 6, it gets 6 at once. If one has not reported yet, it gets 1,
+    /// so that a later raise still knows that the cluster is new.
+    /// </remarks>
     private static MembershipDecision DecideRaise(MembershipView view, MemberChange.Raise raise)
     {
         var version = raise.StateVersion;
 
-        // A new cluster gets the newest version that its members can apply.
+        // A new cluster gets the newest version that its members can apply, up to the request's MaximumIfNew.
         var isNew =
             (version == ClusterConfiguration.Undecided && view.Current.StateVersion == 0)
             || view.Current.StateVersion == ClusterConfiguration.Undecided;
@@ -205,12 +209,13 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
         // All members must be able to apply the version. Undecided allows no new format, so it needs no reports.
         if (version <= Math.Max(view.CommonStateVersion, ClusterConfiguration.Undecided))
         {
-            // A new cluster draws a random origin, which distinguishes its history from others; the lowest bit records
-            // whether that precedes all writes. An upgraded cluster draws none, because the ids that it has given out
-            // must keep their meaning.
+            // A new cluster draws its origin, the random number that identifies its history, if its version can store
+            // one. An upgraded cluster draws none, because the ids that it has given out must keep their meaning.
             var origin = view.Current.Origin;
             if (isNew && version >= ClusterConfiguration.FirstWithOrigin)
             {
+                // The lowest bit records whether the origin is logged before the first write. Only then may session
+                // tokens include it.
                 origin = raise.PrecedesWrites ? view.DrawOrigin() | 1 : view.DrawOrigin() & ~1UL;
             }
 
@@ -219,6 +224,7 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
             );
         }
 
+        // Some members can't apply the version. Name them.
         var behind = view
             .Current.Members.Select(member => (member.Id, Version: view.StateVersionOf(member.Id)))
             .Where(member => member.Version < version)
@@ -234,8 +240,8 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
     }
 
     /// <summary>
-    /// Finds the learner that is a placeholder for a node that has not started yet. It has no vote, so replacing it
-    /// changes no majority.
+    /// Finds the placeholder for a node: a learner that was added by its peer address alone, as etcd's tools do before
+    /// they start the node. It has no vote, so replacing it changes no majority.
     /// </summary>
     private static ConfiguredMember? FindPlaceholder(MembershipView view, Member node) =>
         view.Current.Members.FirstOrDefault(member =>
@@ -260,6 +266,7 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
         return new MembershipDecision.Propose(view.Current.With(member));
     }
 
+    /// <summary>Rejects a member if another one has its URL or its peer address; otherwise returns null.</summary>
     private static MembershipDecision.Reject? CheckAddresses(MembershipView view, ConfiguredMember member) =>
         view.Current.Members.FirstOrDefault(other =>
             other.Id != member.Id
@@ -300,16 +307,19 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
         }
 
         var next = view.Current.With(altered);
+        // The voters stay the same, so no majority is affected.
         if (altered.IsVoter == old.IsVoter)
         {
             return new MembershipDecision.Propose(next);
         }
 
+        // A demotion.
         if (!altered.IsVoter)
         {
             return DecideVoterChange(view, old, next);
         }
 
+        // A promotion. The learner must have caught up, because commits may depend on it from now on.
         if (IsHealthy(view, old.Id))
         {
             return DecideVoterChange(view, leaving: null, next);
@@ -323,7 +333,7 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
 
     /// <summary>
     /// Checks a change of the voters. A majority of the new voters must be reachable and nearly caught up, or nothing
-    /// could be committed.
+    /// could be committed. <paramref name="leaving"/> is the member that loses its vote; null for a promotion.
     /// </summary>
     private MembershipDecision DecideVoterChange(
         MembershipView view,

@@ -4,9 +4,15 @@ using System.Net.Sockets;
 namespace RaftCluster.Node.Consensus.Members;
 
 /// <summary>
-/// Delays a membership change until the replicas of tables without a leader are ready for it. It decides whether the
-/// member must hand its rows over, or counts as dead, so that rows which only it has are lost.
+/// Delays a membership change until the replicas of tables without a leader are ready for it. The voters store those
+/// replicas, so any change of the voters moves rows. This class decides whether the member must hand its rows over, or
+/// counts as dead, so that rows which only it has are lost.
 /// </summary>
+/// <remarks>
+/// One call waits only a few seconds, and the caller retries until the rows have moved. A member that was alive during
+/// an earlier attempt is "leaving". If it falls silent, it may only be restarting, so only an operator can declare it
+/// dead.
+/// </remarks>
 internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
 {
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(50);
@@ -16,9 +22,7 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
     /// <summary>A removal that has not been requested again for this long is abandoned.</summary>
     private static readonly TimeSpan _abandonedAfter = TimeSpan.FromMinutes(1);
 
-    /// <summary>
-    /// The members that responded while their removal waited, and when the removal was last requested.
-    /// </summary>
+    /// <summary>The leaving members, each with the timestamp at which its removal was last requested.</summary>
     private readonly ConcurrentDictionary<string, long> _leaving = new(StringComparer.Ordinal);
 
     /// <summary>Prepares the replicas of tables without a leader; null while this node serves none.</summary>
@@ -48,12 +52,14 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
             return default;
         }
 
-        // 1. Ask the replicas to prepare. A member that is alive must hand its rows over first.
+        // 1. Ask the replicas to prepare. A member that is alive must hand its rows over first. The result is why the
+        // change must wait; null if the replicas are ready.
         var started = time.GetTimestamp();
         var isDead = await IsDeadAsync(handler, change, view()).ConfigureAwait(false);
         var wait = await PrepareAsync(handler, change, changesVoters, isAlive: !isDead, cancellation)
             .ConfigureAwait(false);
-        // 2. If that must wait, the member may have just died. Wait until that is clear, and then prepare without it.
+        // 2. The reason may be that the member has just died. Wait until that is clear, and if so, prepare without it.
+        // Skip this for a leaving member, which no silence makes dead.
         if (wait is not null && !isDead && !IsLeaving(handler, change))
         {
             await AwaitResponseOrDeathAsync(change.Id, view, cancellation).ConfigureAwait(false);
@@ -67,14 +73,15 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
 
         if (wait is null)
         {
+            // The replicas are ready. Warn if a dead member is removed from a cluster that has such tables.
             _leaving.TryRemove(change.Id, out _);
             var losesRows = isDead && change is MemberChange.Remove && handler.HasTables;
             return new ReplicaVerdict(Rejection: null, Warning: losesRows ? DescribeLoss(change.Id) : null);
         }
 
-        // 3. The replicas are not ready: reject the change. If the member has responded during this call, remember that
-        // it is leaving, so that a later restart does not make it count as dead. LastContact is the time since its last
-        // response.
+        // 3. The replicas are not ready: reject the change. A member becomes leaving if it has responded during this
+        // call, that is, if the time since its last response (LastContact) is shorter than the call. Each retry renews
+        // that record, so that it does not expire.
         var current = view();
         var responds = rules.Responds(current, change.Id);
         if (
@@ -88,8 +95,9 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
             _leaving[change.Id] = time.GetTimestamp();
         }
 
-        // IsFinal means that a retry can't help. Otherwise, if the member is silent but not dead, its silence is the
-        // reason to report.
+        // IsFinal means that a retry can't help, as when too few owners of a partition would remain. Otherwise
+        // ChangeInProgress tells the caller to retry. If the member is silent but not dead, that is the reason to
+        // report.
         var rejection = new MembershipResponse.Rejected(
             wait.IsFinal ? MembershipRejection.WouldLoseQuorum : MembershipRejection.ChangeInProgress,
             isDead || responds || wait.IsFinal ? wait.Why : DescribeSilence(handler, change, current)
@@ -116,10 +124,7 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
         $"{id} did not respond, and was removed without a hand-over. Writes to tables without a leader that only {id} "
         + "has, such as those with w=1, are lost";
 
-    /// <summary>
-    /// Asks the replicas to prepare, and returns why the change must wait, or null. A member that is removed first
-    /// transfers its partitions. Then a change of the voters is prepared, or a live learner delivers its rows.
-    /// </summary>
+    /// <summary>Asks the replicas to prepare, and returns why the change must wait, or null.</summary>
     private static async ValueTask<RemovalWait?> PrepareAsync(
         IReplicaHandler handler,
         MemberChange change,
@@ -128,6 +133,7 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
         CancellationToken cancellation
     )
     {
+        // A member that is removed first transfers its partitions of placed tables.
         if (
             change is MemberChange.Remove
             && await handler.PrepareLeavingAsync(change.Id, isAlive, cancellation).ConfigureAwait(false) is { } wait
@@ -143,6 +149,7 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
         }
         else if (isAlive)
         {
+            // No vote changes, so a learner is removed. It may still have rows to deliver, if it was a voter before.
             why = await handler.PrepareRemovalAsync(change.Id, cancellation).ConfigureAwait(false);
         }
 
@@ -166,9 +173,9 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
             return false;
         }
 
-        // It has been silent long enough. That suffices if no rows are at stake: a member that only loses its vote
-        // keeps its rows, and delivers them later. Otherwise its address must not accept connections either, because a
-        // paused process is silent too.
+        // It has been silent long enough. That suffices if no rows are at stake: it only loses its vote, and delivers
+        // its rows later, or the cluster has no such tables, or it is no member any more. Otherwise its address must
+        // not accept connections either, because a paused process is silent too.
         return change is not MemberChange.Remove
             || !handler.HasTables
             || view.Current.Find(change.Id) is not { } member

@@ -13,6 +13,7 @@ namespace RaftCluster.Node.Consensus.Raft;
 /// A cluster member as the Raft library sees it: this node itself, or a remote node behind a link. It turns the
 /// library's calls into requests, and tracks the member's match index and health. A round is one pass of the library's
 /// replication to all voters; learners are fed outside the rounds. PeerMember.Appends.cs sends the single requests.
+/// Each carries <c>state</c>, this node's state hash, which the member compares with its own.
 /// </summary>
 internal sealed partial class PeerMember(
     Member member,
@@ -28,6 +29,8 @@ internal sealed partial class PeerMember(
 
     // A connection carries one request at a time, so vote requests wait for each other.
     private readonly AsyncLock _voting = new();
+
+    // The library's position in replicating to this member. Its NextIndex is where the next round starts.
     private IRaftClusterMember.ReplicationState _state;
     private RaftNode? _node;
 
@@ -55,10 +58,7 @@ internal sealed partial class PeerMember(
     /// <summary>Sends it snapshots; null for this node itself.</summary>
     public SnapshotSender? Snapshots { get; init; }
 
-    /// <summary>
-    /// Called with the term and this member's name for each vote that it grants to this node, before the library counts
-    /// it.
-    /// </summary>
+    /// <summary>Called with the term and this member's name when it votes for this node, before that counts.</summary>
     public Action<long, string>? Granted { get; init; }
 
     /// <summary>Raised when this member's match index rises.</summary>
@@ -84,9 +84,7 @@ internal sealed partial class PeerMember(
         }
     }
 
-    /// <summary>
-    /// The last index that this member is known to have on its disk, in a leader's term; 0 when that is not known.
-    /// </summary>
+    /// <summary>The last index that it is known to have on disk, in a leader's term; 0 if that is unknown.</summary>
     public long MatchIndex(long term) => _match.In(term);
 
     /// <summary>The free disk space that it reported last; null if it has reported none.</summary>
@@ -95,7 +93,9 @@ internal sealed partial class PeerMember(
     /// <summary>Its round-trip times; null for this node itself.</summary>
     public RoundTripWatch? RoundTrips { get; init; }
 
-    /// <summary>Its stage of recovery from a lost disk, as it reported last.</summary>
+    /// <summary>
+    /// Its stage of recovery from a lost disk, as it reported last. In <c>TermUnknown</c> it has lost its term.
+    /// </summary>
     public RecoveryStage Recovery { get; private set; }
 
     public void Attach(RaftNode to) => _node = to;
@@ -199,8 +199,8 @@ internal sealed partial class PeerMember(
         _remote || _node is null ? Task.FromResult(false) : _node.OnResignAsync(token).AsTask();
 
     /// <summary>
-    /// Does nothing. The library disposes of a member that loses its vote, but that member may remain a learner; its
-    /// owner closes it.
+    /// Does nothing. The library disposes of a member that loses its vote, but that member may remain a learner.
+    /// <see cref="Close"/> is called when it leaves.
     /// </summary>
     void IDisposable.Dispose() { }
 
@@ -226,9 +226,8 @@ internal sealed partial class PeerMember(
         // Continue after the entry that the learner is thought to have. In a new term, assume that it is up to date.
         var previous = _feeding.Term == term ? _feeding.Index : committed;
 
-        // The floor is the entry before the log's first one. Only its term is still known.
+        // The floor is the entry before the log's first. Only its term is known. A learner below it needs a snapshot.
         var floor = log.FirstIndex - 1;
-        // That entry was compacted, so the learner may need a snapshot.
         if (previous < floor || log.TermAt(previous) is not { } previousTerm)
         {
             if (log.TermAt(floor) is not { } floorTerm)
@@ -236,9 +235,9 @@ internal sealed partial class PeerMember(
                 return LearnerProgress.Behind; // The log was compacted further between the two reads.
             }
 
-            var behind = await ProbeOrSendSnapshotAsync(term, floor, floorTerm, isRound: false, token)
+            var probe = await ProbeOrSendSnapshotAsync(term, floor, floorTerm, isRound: false, token)
                 .ConfigureAwait(false);
-            var hasFloor = behind.Value == HeartbeatResult.Replicated;
+            var hasFloor = probe.Value == HeartbeatResult.Replicated;
 
             // With an index below the floor, the next call takes this branch again, and repeats the probe.
             _feeding = (term, hasFloor ? floor : floor - 1);
@@ -250,15 +249,15 @@ internal sealed partial class PeerMember(
         var sent = await SendAsync(term, range, previous, previousTerm, committed, isRound: false, token)
             .ConfigureAwait(false);
         var isAccepted = sent.Value.Result is HeartbeatResult.Replicated or HeartbeatResult.ReplicatedWithLeaderTerm;
-        // After a rejection, the next request starts further back in the log.
+        // After a rejection, go back by one entry, or to the learner's last entry if that is earlier still.
         _feeding = (term, isAccepted ? last : Math.Max(0, Math.Min(previous - 1, sent.Value.LastIndex)));
         return isAccepted ? LearnerProgress.CaughtUp : LearnerProgress.Behind;
     }
 
     /// <summary>
-    /// Handles a member whose next entry was compacted. Sends a heartbeat that checks whether the member now has the
-    /// entry before the log's first. If not, a snapshot is sent outside the rounds. The result is never an
-    /// acknowledgement: at best it is the library's "replicated, but nothing of this term", which commits nothing.
+    /// Handles a member whose next entry was compacted. A heartbeat checks whether it now has <paramref name="index"/>,
+    /// the entry before the log's first. If not, a snapshot is sent in the background. The result is at best
+    /// <c>Replicated</c>, which commits nothing: the library counts only <c>ReplicatedWithLeaderTerm</c>.
     /// </summary>
     private async Task<Result<HeartbeatResult>> ProbeOrSendSnapshotAsync(
         long term,
@@ -309,11 +308,11 @@ internal sealed partial class PeerMember(
     )
     {
         // Entries that arrived in this term stay there, so an interrupted round resumes at the match index.
-        var known = MatchIndex(term);
-        if (known > previousIndex && known <= range.Last && range.Log.TermAt(known) is { } knownTerm)
+        var match = MatchIndex(term);
+        if (match > previousIndex && match <= range.Last && range.Log.TermAt(match) is { } matchTerm)
         {
-            previousIndex = known;
-            previousTerm = knownTerm;
+            previousIndex = match;
+            previousTerm = matchTerm;
         }
 
         // Each pass sends the chunk after previousIndex. A rejection may move that index back, but only once.
@@ -327,9 +326,9 @@ internal sealed partial class PeerMember(
             ThrowIfDeposed(term);
             if (entries.Count == 0 && first <= range.Last)
             {
-                // The entries were compacted since the round started, or before it resumed here; the next round detects
-                // that. The library takes any response as proof that the member still follows, so return one only if
-                // the member was called.
+                // The entries were compacted meanwhile; the next round detects that. The library takes any result as
+                // proof that the member follows this leader. So throw, unless the member has responded and knows its
+                // term.
                 return wasCalled && Recovery != RecoveryStage.TermUnknown
                     ? Reply(term, HeartbeatResult.Rejected, previousIndex)
                     : throw new MemberUnavailableException(this, "what it lacks was cut from the log meanwhile");
@@ -364,9 +363,9 @@ internal sealed partial class PeerMember(
                     && range.Log.TermAt(reply.LastIndex) is { } lastTerm
                 )
                 {
-                    // The member only lacks entries, as every follower lacks a new leader's first one. Retry from its
-                    // last entry here. Reporting it to the library would end the round, and the next one waits for a
-                    // heartbeat interval, or for a member that hangs.
+                    // The member accepts this term, and its log is merely shorter, as it is after each election. Retry
+                    // from its last entry at once. Reporting the rejection would end the round, and the next one waits
+                    // for a heartbeat interval, or for a member that hangs.
                     previousIndex = reply.LastIndex;
                     previousTerm = lastTerm;
                     hasBackedUp = true;
@@ -393,8 +392,8 @@ internal sealed partial class PeerMember(
             {
                 ThrowIfTermUnknown(reply, isRound, next: previousIndex + 1);
 
-                // Only an entry of the leader's own term may be committed by counting replicas. Decide that from our
-                // own log, because the library's check remembers an earlier request's result.
+                // Only an entry of the leader's own term may be committed by counting replicas. Decide that here,
+                // because the library's check on the member remembers an earlier request's result.
                 var result =
                     previousTerm == term ? HeartbeatResult.ReplicatedWithLeaderTerm : HeartbeatResult.Replicated;
                 return Reply(reply.Term, result, previousIndex);
@@ -454,7 +453,7 @@ internal sealed partial class PeerMember(
         {
             var reply = await call(request, token).ConfigureAwait(false);
 
-            // Heartbeats are the usual samples. The rare others count only if they stay slow.
+            // Pre-votes are rare, so RoundTripWatch counts them only if several samples in a row are slow.
             trips?.Add(time.GetElapsedTime(started), isUsual: request is AppendRequest);
             Contacted();
             SetStatus(ClusterMemberStatus.Available);

@@ -18,8 +18,10 @@ namespace RaftCluster.Node.Consensus.Raft;
 /// implements it again. Nothing of that base class is used, so its constructor, which creates files and threads, never
 /// runs.
 /// </summary>
+/// <remarks>DotNext is "the library" below, and its <c>IAuditTrail</c> is the log.</remarks>
 internal sealed class PersistentLog : WriteAheadLog, IPersistentState
 {
+    // Serializes changes of the term and the vote, and a leader's appends, which must check the term.
     private Lock _termLock = null!;
     private IRaftLog _log = null!;
     private IVoteStore _votes = null!;
@@ -32,6 +34,8 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
 
     // This node's name in UTF-8, which is how a vote is stored.
     private byte[] _self = [];
+
+    // Completed and replaced whenever the term rises.
     private TaskCompletionSource _nextTerm = null!;
     private long _leaderTerm;
 
@@ -65,8 +69,9 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
     }
 
     /// <summary>
-    /// The last term this node was elected in. A proposal carries it, never the current term: between a newer term's
-    /// arrival and the library's stepping down, the node still looks like a leader, but of the older term.
+    /// The last term in which this node was elected; 0 for none. A proposal carries it, and never the current term. For
+    /// example, a leader of term 3 learns of term 4, and still looks like a leader until the library steps down. It
+    /// must not append entries of term 4 meanwhile.
     /// </summary>
     public long LeaderTerm => Volatile.Read(ref _leaderTerm);
 
@@ -119,7 +124,10 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
     /// <summary>Called before a vote is stored, including this node's vote for itself.</summary>
     public Action? BeforeVote { get; set; }
 
-    /// <summary>Called first when this node starts an election.</summary>
+    /// <summary>
+    /// Called first when this node starts an election. <see cref="RaftNode"/> then restores the timeout that it has set
+    /// to zero to trigger the election.
+    /// </summary>
     public Action? BeforeElection { get; set; }
 
     long IPersistentState.Term => _votes.Term;
@@ -134,7 +142,7 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
     {
         SaveTerm(_votes.Term + 1, _self);
         _leaderTerm = _votes.Term;
-        _log.Append(_votes.Term, LogEntryKind.Empty, default);
+        _log.Append(_votes.Term, LogEntryKind.Empty, payload: default);
     }
 
     long IAuditTrail.LastEntryIndex => _log.LastIndex;
@@ -143,7 +151,8 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
 
     Task IAuditTrail.InitializeAsync(CancellationToken token) => Task.CompletedTask;
 
-    // Despite its name, the library asks whether the candidate may get the vote: none is cast yet, or it has it.
+    // Despite its name, this says whether the candidate may get the vote: none is cast yet, or it went to this
+    // candidate.
     bool IPersistentState.IsVotedFor(in ClusterMemberId id)
     {
         var vote = _votes.VotedFor.Span;
@@ -167,7 +176,7 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
         // in one disk write. Should the library reject the candidate after all, the stored vote is merely unused.
         RaiseTerm(
             term,
-            _candidateRequest.Value is { } request && request.Term == term && IsCandidateUpToDate(request.Last)
+            vote: _candidateRequest.Value is { } request && request.Term == term && IsCandidateUpToDate(request.Last)
                 ? request.Candidate
                 : []
         );
@@ -234,6 +243,7 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
                 return ValueTask.FromException<long>(new NotLeaderException());
             }
 
+            // This project's own entries: writes, and changes of the members.
             if (entry is ProposedEntry proposed)
             {
                 StoreIfConfiguration(_log.LastIndex + 1, entry.Term, proposed.Kind, proposed.Payload);
@@ -253,7 +263,7 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
             }
 
             Volatile.Write(ref _leaderTerm, entry.Term);
-            return ValueTask.FromResult(_log.Append(entry.Term, LogEntryKind.Empty, default));
+            return ValueTask.FromResult(_log.Append(entry.Term, LogEntryKind.Empty, payload: default));
         }
     }
 
@@ -283,8 +293,8 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
         }
 
         // Sync even for an empty request. An earlier request may have been interrupted between append and sync, and
-        // this response acknowledges everything up to its position. Writing on this thread saves two thread switches:
-        // it has nothing else to do, and the leader sends nothing before the response.
+        // this response acknowledges everything up to its position. StoreAsync may write on this thread, which delays
+        // nothing, because the leader sends no more before the response.
         if (!await _log.StoreAsync(received, last, _progress.Committed).ConfigureAwait(false))
         {
             throw new OperationCanceledException(
@@ -342,7 +352,7 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
         {
             // A leader with a longer log also asks this of a follower. A missing entry has term 0.
             var term = _log.TermAt(startIndex) ?? 0L;
-            RaftEntry[] entry = [new(new LogEntry(startIndex, term, LogEntryKind.Empty, default))];
+            RaftEntry[] entry = [new(new LogEntry(startIndex, term, LogEntryKind.Empty, Payload: default))];
             return reader.ReadAsync<RaftEntry, RaftEntry[]>(entry, null, token);
         }
 
@@ -351,7 +361,7 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
             // The entries were compacted. Return a snapshot marker, so that the library requests a snapshot up to the
             // log's floor.
             var floor = Floor;
-            RaftEntry[] snapshot = [new(new LogEntry(floor.Index, floor.Term, LogEntryKind.Empty, default))];
+            RaftEntry[] snapshot = [new(new LogEntry(floor.Index, floor.Term, LogEntryKind.Empty, Payload: default))];
             return reader.ReadAsync<RaftEntry, RaftEntry[]>(snapshot, floor.Index, token);
         }
 

@@ -11,6 +11,11 @@ namespace RaftCluster.Node.Consensus.Raft;
 /// DotNext's Raft node, running on this project's log and transport. It exposes the library's protected request
 /// handlers to the transport, and adds control over elections and the list of members.
 /// </summary>
+/// <remarks>
+/// From the base class: <c>AuditTrail</c> is the log, a <see cref="PersistentLog"/>. In standby mode a node follows,
+/// and never campaigns. <c>ConsensusToken</c> is cancelled when the node loses its leader or its majority, and
+/// <c>LeadershipToken</c> is active only while this node leads and has committed in its term.
+/// </remarks>
 internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<PeerMember>
 {
     // DotNext's own state version, which is unrelated to the cluster's. Every node passes the same one.
@@ -81,7 +86,6 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
     /// <remarks>
     /// The library may still name a deposed leader, whose token becomes active again after it has granted a vote. So
     /// this also checks that the current term is the one in which this node was elected (<c>LeaderTerm</c>).
-    /// <c>AuditTrail</c> is the library's name for the log.
     /// </remarks>
     public bool IsLeading =>
         Leader is { IsRemote: false }
@@ -107,10 +111,12 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
     {
         if (AuditTrail is PersistentLog log)
         {
-            // The timeout also limits the election itself, so it must no longer be the zero that started it.
+            // A campaign is triggered by an election timeout of zero. The library limits the election by the same
+            // timeout, so restore the usual one as soon as the election starts.
             log.BeforeElection = () => ElectionControl.Restore(this, _timeout);
 
-            // An election is void if the library counts it as won without a majority of the newest configuration.
+            // An election is void if the library counts it as won without a majority of the newest configuration. The
+            // library would then not campaign again by itself, so return to following.
             log.OnElectionVoid ??= () =>
                 BackgroundTasks.Forget(
                     "return to following",
@@ -170,7 +176,7 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
     /// </summary>
     public Action<IReadOnlyList<PeerMember>>? OnMembersLeft { get; set; }
 
-    /// <summary>Restarts this node's follower state.</summary>
+    /// <summary>Restarts this node's follower state, by entering and leaving standby mode.</summary>
     public async Task RestartAsFollowerAsync()
     {
         using var permit = await _campaigning.AcquireAsync().ConfigureAwait(false);
@@ -191,8 +197,8 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
     {
         using (await _appends.AcquireAsync(token).ConfigureAwait(false))
         {
-            // Entries that a snapshot covers are committed, so every leader has the same ones. Skip that part of the
-            // request.
+            // The floor is the last entry that was compacted. The entries up to it are committed, so every leader has
+            // the same ones. Skip that part: with the floor at 100, a request for 98 to 105 becomes one for 101 to 105.
             if (AuditTrail is PersistentLog { Floor: var floor } && previousIndex < floor.Index)
             {
                 entries = entries[(int)Math.Min(entries.Length, floor.Index - previousIndex)..];
@@ -207,6 +213,7 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
                 throw new OperationCanceledException("this node is stopping");
             }
 
+            // The leader has no id here if it is a voter by a configuration that this node has yet to receive.
             var result = await AppendEntriesAsync(
                     IdOf(leader) ?? default,
                     term,
@@ -220,8 +227,8 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
                 .ConfigureAwait(false);
 
             // Adopt before responding: a leader that relies on this node having the entries also relies on it using
-            // their configuration. Skip it for a deposed leader's request, because this node may lead, and use a list
-            // that is not in its log yet.
+            // their configuration. A result with a later term means that the sender is deposed. Skip it then, because
+            // this node may lead, and already use a configuration that it is about to append.
             if (result.Term <= term)
             {
                 await Adopt().ConfigureAwait(false);
@@ -254,7 +261,8 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
     }
 
     /// <summary>
-    /// Forgets the last leader contact, so that the next candidate is judged by its log and term alone.
+    /// Forgets the last leader contact, so that the next candidate is judged by its log and term alone. Otherwise the
+    /// library denies its vote for a while after a leader's last request.
     /// </summary>
     public void ForgetLeaderContact() => ElectionControl.ForgetLeaderContact(this);
 
@@ -283,6 +291,7 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
     {
         using (await _appends.AcquireAsync(token).ConfigureAwait(false))
         {
+            // The election has started when this node's term rises.
             var termChanged = ((PersistentLog)AuditTrail).NextTerm;
             await CampaignAsync(term, token).ConfigureAwait(false);
             await termChanged
@@ -314,8 +323,8 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
         var committed = Math.Max(Math.Max(FirstWrite, CommittedBeforeStart), AuditTrail.LastCommittedEntryIndex);
         for (var at = 0; at < entries.Length && entries[at].Index <= committed; at++)
         {
-            // The first write of this node's history is a command. Another kind of entry at its index means another
-            // history.
+            // An entry differs if the log has another term at its index (Contradicts). But two histories can have the
+            // same terms, so also check that the entry at the index of this node's first write is a write.
             var lacksWrite = entries[at].Index == FirstWrite && entries[at].Kind != LogEntryKind.Command;
             if (lacksWrite || (AuditTrail is PersistentLog log && log.Contradicts(entries[at])))
             {

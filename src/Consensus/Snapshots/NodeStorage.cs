@@ -12,6 +12,10 @@ namespace RaftCluster.Node.Consensus.Snapshots;
 /// snapshot installation that a crash interrupted. If the rows or the log are damaged and there are other nodes, they
 /// are set aside and the node is rebuilt from the others. A damaged vote ends the node, because no other node knows it.
 /// </summary>
+/// <remarks>
+/// A node that may have lost what it acknowledged gives no vote until it has caught up with the others. That state must
+/// survive a crash, so each <c>Begin</c> method of <see cref="StoreFolders"/> stores it as a phase in its pointer file.
+/// </remarks>
 public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
 {
     private readonly VoteStore _votes;
@@ -54,8 +58,10 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
 
     internal ConfigurationStore Configurations { get; }
 
+    /// <summary>The file that identifies the cluster's first write, by which nodes tell histories apart.</summary>
     internal FirstWrite FirstWrite { get; private init; } = null!;
 
+    /// <summary>The file that records a committed index, which the rows may lose in a crash.</summary>
     internal CommitMarker CommitMarker { get; private init; } = null!;
 
     /// <summary>
@@ -117,10 +123,12 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
             {
                 SegmentBytes = segmentBytes,
                 Synced = synced,
-                // This file reveals a log that has lost its end. During a rebuild, a short log is expected.
+                // The sync marker is a file that records how far the log was synced, and so reveals a log that has lost
+                // its end. During a rebuild, a short log is expected.
                 SyncMarker = new SyncMarker(LocalDisk.Instance, data, applies: () => !folders.Pointer.IsRebuilding),
             };
             var configurations = ConfigurationStore.Open(LocalDisk.Instance, data, stop);
+            // This has no effect if the folder has a configuration already.
             configurations.Initialize(ConfigurationAt.Initial(initial));
             var hasOthers = configurations.Last!.Configuration.Members.Length > 1;
             // Record why this node may lack data that it once acknowledged: an empty folder, an operator's request, or
@@ -137,6 +145,7 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
             {
                 if (!hasOthers)
                 {
+                    // A single node has no other node to get the lost entries from.
                     throw new LogGoneException(data);
                 }
 
@@ -144,6 +153,7 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
             }
             else if (folders.HasLogAgain())
             {
+                // The original log is back, as when its disk was not mounted at the last start.
                 folders.EndWithoutLog();
                 warn?.Invoke("has its log again, which was gone at an earlier start, and counts as before");
             }
@@ -151,13 +161,13 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
             // At most two attempts: if the first finds damage, the second sets the data aside and opens empty stores.
             for (var mayRebuild = hasOthers; ; mayRebuild = false)
             {
-                var log = Path.Combine(data, LogFolder.Name);
+                var logFolder = Path.Combine(data, LogFolder.Name);
 
                 // A rebuild has begun, now or before a crash, and the old data is not set aside yet.
                 if (folders.Pointer.Phase == RebuildPhase.Clearing)
                 {
-                    LocalDisk.Instance.CreateFolder(log);
-                    var aside = folders.SetAside(log);
+                    LocalDisk.Instance.CreateFolder(logFolder);
+                    var aside = folders.SetAside(logFolder);
                     warn?.Invoke(
                         $"is reset, to be rebuilt from the other nodes: {folders.Pointer.Reason}; "
                             + $"what its log was is in {aside}"
@@ -166,11 +176,12 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
 
                 try
                 {
-                    return await OpenAsync(folders, configurations, log, options, stop, mayRebuild)
+                    return await OpenAsync(folders, configurations, logFolder, options, stop, mayRebuild)
                         .ConfigureAwait(false);
                 }
                 catch (DamageException damage)
                 {
+                    // This switches to an empty folder for the rows, and starts the phase Clearing.
                     folders.BeginRebuild(damage.Message);
                 }
             }
@@ -229,6 +240,7 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
     /// <returns>The message with which to exit.</returns>
     public string RecordDamage(string reason)
     {
+        // A single node can't be rebuilt, so there is nothing to record.
         if (Configurations.Last!.Configuration.Members.Length == 1)
         {
             return reason;
@@ -252,13 +264,13 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
     private static async Task<NodeStorage> OpenAsync(
         StoreFolders folders,
         ConfigurationStore configurations,
-        string folder,
+        string logFolder,
         SegmentedLogOptions options,
         Action<int, string> stop,
         bool mayRebuild
     )
     {
-        var votes = VoteStore.Open(folder, stop);
+        var votes = VoteStore.Open(logFolder, stop);
         RowStore? rows = null;
         SegmentedLog? log = null;
         try
@@ -267,15 +279,16 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
             var opening = Task.Run(() => OpenRows(folders.Current, mayRebuild));
             try
             {
-                log = OpenLog(folder, options, stop, mayRebuild, isNew: folders.Pointer.IsRebuilding);
+                log = OpenLog(logFolder, options, stop, mayRebuild, mayBeGone: folders.Pointer.IsRebuilding);
             }
             finally
             {
+                // Even if the log has failed, so that the handler below can close the rows.
                 rows = await opening.ConfigureAwait(false);
             }
 
             await ReconcileAsync(folders, rows, log, stop, mayRebuild).ConfigureAwait(false);
-            var data = Path.GetDirectoryName(folder)!;
+            var data = Path.GetDirectoryName(logFolder)!;
             var commitMarker = new CommitMarker(LocalDisk.Instance, data);
             return new NodeStorage(folders, configurations, rows, votes, log)
             {
@@ -317,12 +330,16 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
         }
     }
 
+    /// <summary>
+    /// Opens the log. A node that has voted once had a log, so a missing one is damage, unless
+    /// <paramref name="mayBeGone"/> says that the loss is known already.
+    /// </summary>
     private static SegmentedLog OpenLog(
         string folder,
         SegmentedLogOptions options,
         Action<int, string> stop,
         bool mayRebuild,
-        bool isNew
+        bool mayBeGone
     )
     {
         // The log keeps the callback, and reports its failures to it for as long as it is open. If the callback
@@ -346,7 +363,7 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
                         stop(code, message);
                     }
                 },
-                mayBeGone: isNew
+                mayBeGone
             );
             Volatile.Write(ref opened, true);
             return log;

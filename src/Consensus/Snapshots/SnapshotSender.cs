@@ -36,11 +36,16 @@ internal sealed partial class SnapshotSender(
     ILogger logger
 ) : IDisposable
 {
-    /// <summary>Small enough to stay out of the large object heap at both ends.</summary>
+    /// <summary>
+    /// The most bytes in one request. It is small enough to stay out of the large object heap at both ends.
+    /// </summary>
     private const int ChunkBytes = 64 << 10;
 
+    // The timeouts for one request, and for the order to install.
     private static readonly TimeSpan _chunkLimit = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan _installLimit = TimeSpan.FromMinutes(5);
+
+    // The shortest and the usual longest pause after a failed transfer.
     private static readonly TimeSpan _firstPause = TimeSpan.FromMilliseconds(200);
     private static readonly TimeSpan _maxPause = TimeSpan.FromSeconds(30);
 
@@ -103,8 +108,8 @@ internal sealed partial class SnapshotSender(
         catch (SnapshotRejectedException full) when (full.LacksSpace)
         {
             // The follower's disk is too full. Drop the copy: it would pin the space of rows that are deleted
-            // meanwhile, and a later one may fit. Making a copy reads all rows, so pause long enough to spend at most a
-            // tenth of the time on that.
+            // meanwhile, and a later one may fit. Making a copy reads all rows, so pause for ten times as long as this
+            // attempt took: after 20 s of work, for 200 s.
             cache.Expire(_resumable!);
             var cooldown = time.GetElapsedTime(startedAt) * 10;
             _resumable = null;
@@ -151,7 +156,8 @@ internal sealed partial class SnapshotSender(
         }
     }
 
-    // Sends the manifest, then the files from where the receiver asks for them, and finally the order to install.
+    // Sends the manifest (the list of files), then the files, and finally the order to install. The follower steers: a
+    // reply Continue names the file and the offset that it needs next, and Complete says that it has all.
     private async Task SendAsync(CachedSnapshot copy, long term, CancellationToken token)
     {
         var manifest = copy.Manifest;
@@ -190,8 +196,9 @@ internal sealed partial class SnapshotSender(
         }
         catch (SnapshotRejectedException) when (currentTerm() == term)
         {
-            // The follower may have found the copy corrupt. The copy shares its files with this node's rows, so check
-            // them: if they are damaged, this throws a StorageException, which ends the node.
+            // The term is unchanged, so the follower has rejected it, and may have found the copy corrupt. The copy
+            // shares its files with this node's rows, so check them: if they are damaged, this throws a
+            // StorageException, which ends the node.
             await Task.Run(() => RowStore.Verify(copy.Folder), token).ConfigureAwait(false);
             throw;
         }
@@ -258,6 +265,7 @@ internal sealed partial class SnapshotSender(
 
     private async Task<SnapshotReply> CallAsync(byte[] frame, long term, TimeSpan limit, CancellationToken token)
     {
+        // A node leads for one term only.
         if (currentTerm() != term)
         {
             throw new SnapshotRejectedException("this node leads no more");

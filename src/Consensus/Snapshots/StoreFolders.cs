@@ -16,8 +16,13 @@ namespace RaftCluster.Node.Consensus.Snapshots;
 /// </summary>
 /// <remarks>
 /// The pointer is the file that names the folder in use. A rebuild refills a node that has lost data from the others.
-/// After damage, its phases are Clearing (the log is set aside), CatchingUp and None. Until None, the node does not
-/// count: it may have lost what it acknowledged, so it does not vote.
+/// In any phase but None the node "does not count": it may have lost what it acknowledged, so it does not vote, except
+/// to bootstrap a new cluster. The phases are:
+/// <code>
+/// damage        DamageRecorded (if found while running), Clearing (the log is set aside), CatchingUp, None
+/// missing log   WithoutLog, and None once the log is back or the node has caught up
+/// empty folder  New, and None once the node has helped to bootstrap or has caught up
+/// </code>
 /// </remarks>
 internal sealed class StoreFolders
 {
@@ -52,7 +57,7 @@ internal sealed class StoreFolders
     /// <summary>The folder that holds the rows, as a full path.</summary>
     public string Current => Path.Combine(_data, Pointer.Folder);
 
-    /// <summary>Whether the node is drained.</summary>
+    /// <summary>The file that records whether the node is drained.</summary>
     public DrainMark Drain => new(_disk, _data);
 
     /// <summary>A snapshot that was being received when the process ended; null for none.</summary>
@@ -67,11 +72,15 @@ internal sealed class StoreFolders
 
         // An earlier process's last renames may be in the page cache only, and the removals below depend on them.
         disk.SyncFolder(data);
+
+        // A node that has never changed its pointer has no such file, so look for its log and its first rows too.
         var wasEmpty =
             !disk.List(data).Contains(StorePointer.FileName)
             && !disk.ListFolders(data).Any(name => name == LogFolder.Name || name == StorePointer.First.Folder);
         var folders = new StoreFolders(disk, data, StorePointer.Read(disk, data)) { WasEmpty = wasEmpty };
         folders.Incoming = folders.ReadIncoming();
+
+        // The file "incoming" describes a transfer. Remove one that can't be resumed.
         if (folders.Incoming is null && disk.List(data).Contains(IncomingName))
         {
             disk.Delete(Path.Combine(data, IncomingName));
@@ -176,7 +185,8 @@ internal sealed class StoreFolders
     {
         DiscardIncoming();
 
-        // In the phase Clearing, the folder that is set aside belongs to this rebuild, which a crash interrupted.
+        // Remove the logs of earlier rebuilds. In the phase Clearing, a crash has interrupted this very rebuild, so the
+        // log that is set aside is its own, and stays.
         if (Pointer.Phase != RebuildPhase.Clearing)
         {
             foreach (var earlier in Names(AsidePrefix))
@@ -205,6 +215,8 @@ internal sealed class StoreFolders
     public string SetAside(string log)
     {
         Invariant.Holds(Pointer.Phase == RebuildPhase.Clearing, "a log is set aside only when it is damaged");
+
+        // BeginRebuild has removed older folders, so one that exists is from an interrupted run of this method.
         var existing = Names(AsidePrefix).FirstOrDefault();
         var folder = Path.Combine(_data, existing ?? NextFreeName(AsidePrefix));
         var names = LogFolder.Segments(_disk, log);
@@ -283,7 +295,9 @@ internal sealed class StoreFolders
     {
         lock (_stillRead)
         {
+            // The second name is null while no snapshot is being received.
             string?[] retained = [Pointer.Folder, Path.GetFileName(Incoming?.Folder), .. _stillRead];
+
             // A node's first row folder has no number, so the prefix does not find it.
             var rows = !Pointer.IsRebuilding ? Names(StorePrefix).Append(StorePointer.First.Folder) : [];
             foreach (var name in rows.Where(name => !retained.Contains(name)))
@@ -365,7 +379,8 @@ internal sealed class StoreFolders
     }
 
     /// <summary>
-    /// Reads the state of an interrupted transfer. If it is unreadable, the transfer simply starts again.
+    /// Reads the file that <see cref="WriteIncoming"/> wrote, with the offsets given there. Null if it is missing or
+    /// unreadable: the transfer then simply starts again.
     /// </summary>
     private IncomingSnapshot? ReadIncoming()
     {
@@ -391,7 +406,7 @@ internal sealed class StoreFolders
         }
         catch (InvalidDataException)
         {
-            return null; // An earlier version started the transfer.
+            return null; // An earlier version started the transfer, with another format of the manifest.
         }
     }
 }

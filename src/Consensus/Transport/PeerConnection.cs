@@ -13,15 +13,19 @@ namespace RaftCluster.Node.Consensus.Transport;
 /// than a request may.
 /// </summary>
 /// <param name="to">The other node.</param>
-/// <param name="host">Where it is.</param>
+/// <param name="host">Its addresses. After a failure, the next attempt starts with another one.</param>
 /// <param name="channel">What the connection is for.</param>
-/// <param name="identity">Who this node is.</param>
+/// <param name="identity">What this node says in a handshake, and the callbacks for what the other node says.</param>
 /// <param name="clocks">Receives samples of the other node's clock.</param>
 /// <param name="onWelcome">Called with the other node's welcome, for each new connection.</param>
 /// <param name="protection">What protects the connection; null for clear text.</param>
 /// <param name="reconnectDelay">How long to wait after a failed attempt to connect before the next one.</param>
 /// <param name="stepLimit">How long each round trip of an attempt to connect may take.</param>
 /// <param name="logger">Where it logs.</param>
+/// <remarks>
+/// A node's lineage is the times of its history's first and last write. It tells apart two histories with the same
+/// cluster id, as after a majority has restarted with empty folders.
+/// </remarks>
 internal sealed partial class PeerConnection(
     Member to,
     PeerHost host,
@@ -43,13 +47,19 @@ internal sealed partial class PeerConnection(
     // Allows one request at a time.
     private readonly SemaphoreSlim _callLock = new(1, 1);
     private readonly CancellationTokenSource _closing = new();
+
+    // Guards _attempt, the latest attempt to connect, which all callers share.
     private readonly Lock _connecting = new();
     private Task _attempt = Task.CompletedTask;
+
+    // The buffer for responses, which each call reuses.
     private byte[] _reply = new byte[256];
     private PeerSocket? _socket;
 
     // The timestamp at which the last attempt to connect failed; 0 if it did not.
     private long _failedAt;
+
+    // The rejection that was logged last, so that retries don't log it again.
     private string? _lastRejection;
 
     /// <summary>Sends a frame and awaits the response.</summary>
@@ -77,7 +87,8 @@ internal sealed partial class PeerConnection(
             try
             {
                 CloseIfStale();
-                // Closing the link clears the field, and aborts any request on the socket.
+                // Dispose may clear the field at any time, so work with a local copy. A request on a disposed socket
+                // fails.
                 var socket = Volatile.Read(ref _socket);
                 while (socket is null)
                 {
@@ -95,6 +106,7 @@ internal sealed partial class PeerConnection(
                 PeerTraffic.Sent.Add(frame.Length);
                 var (kind, body) = await ReceiveAsync(socket, expiry.Token).ConfigureAwait(false);
                 PeerTraffic.Received.Add(Frame.HeadLength + body.Length);
+                // A frame of another kind carries an error message.
                 return kind == expected
                     ? read(body)
                     : throw new PeerUnavailableException(
@@ -253,18 +265,19 @@ internal sealed partial class PeerConnection(
                 clocks.Now,
                 identity.NodeId,
                 to.Id,
+                // The index of the newest configuration that this node knows.
                 identity.Configuration(),
                 identity.StateVersion,
                 identity.Lineage(),
-                // How far this node has seen the other node's log reach, so that it can detect a rollback.
+                // The testimony: how far this node has seen the other's log reach, by which that detects a rollback.
                 identity.Testify(to.Id)
             );
             var sentAt = clocks.Timestamp;
             await connecting.SendAsync(Frame.Hello(hello), token).ConfigureAwait(false);
             var (kind, body) = await ReceiveAsync(connecting, token).ConfigureAwait(false);
 
-            // A rejection is logged once for each reason. One that reports this node's removal also names the index of
-            // that configuration.
+            // A rejection is logged once for each reason, unless it is transient: the other node is starting or
+            // stopping. If this node was removed, removedBy is the index of the configuration that did it; otherwise 0.
             if (kind != FrameKind.Welcome)
             {
                 var (removedBy, rejection) =
@@ -286,8 +299,8 @@ internal sealed partial class PeerConnection(
             _lastRejection = null;
             var welcome = Frame.ReadWelcome(body.Span);
             connecting.Lineage = welcome.Lineage;
-            // Report what the handshake has shown: a working address, the other node's clock, and what it knows of this
-            // node's log.
+            // Report what the handshake has shown: a working address, the other node's wall clock and cluster time, and
+            // its testimony about this node's log.
             host.RecordSuccess(connecting.Remote);
             clocks.Observe(to.Id, welcome.Clock, sentAt, welcome.Time);
             identity.Testified?.Invoke(to.Id, welcome.Lineage, welcome.Testimony);

@@ -14,6 +14,11 @@ namespace RaftCluster.Node.Consensus.Voting;
 /// <param name="mode">Whether it stands automatically, or only when an operator requests it.</param>
 /// <param name="timeout">The election timeout.</param>
 /// <param name="random">Returns random numbers from 0 up to 1.</param>
+/// <remarks>
+/// In the view, <c>Disk</c> is <c>New</c> if the node's folder was empty at its start, so it is either new or has lost
+/// its disk. <c>Floor</c> is what other nodes' reports demand of a candidate. <c>LastContactAt</c> is when a leader was
+/// last heard: if it differs from a stored value, a leader was heard since.
+/// </remarks>
 internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan timeout, Func<double> random)
 {
     /// <summary>After how many election timeouts without a leader a drained node stands.</summary>
@@ -26,6 +31,8 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
 
     // The open round of requests to the voters; null for none.
     private Poll? _poll;
+
+    // The permission to raise the term, after a won pre-vote or an order to take over; null for none.
     private Clearance? _clearance;
 
     // When the leader was found to have ended, and the last contact at that moment. Any later contact voids it.
@@ -45,6 +52,8 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
 
     // The polls that were lost since the last leader contact.
     private int _failures;
+
+    // Whether this node led when Observe last ran.
     private bool _leads;
 
     // Whether some candidate's log had entries, which shows that the cluster exists already.
@@ -66,7 +75,7 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
 
     /// <summary>
     /// A node's rank: how many voters campaign before it. These are the voters between the last leader and the node,
-    /// going round the list.
+    /// going round the list. With the voters a, b, c and the leader b, c has rank 0, a 1, and b 2.
     /// </summary>
     public static int RankOf(string node, string? leader, string[] voters) =>
         (Array.IndexOf(voters, node) - Array.IndexOf(voters, leader) - 1 + voters.Length) % voters.Length;
@@ -95,7 +104,8 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
             return new Step.Wait(_electingUntil - now);
         }
 
-        // A silent leader is forgotten once this node's campaign is due and has failed, or is not allowed.
+        // Forgetting a silent leader stops client requests from going to it. That happens once this node's campaign is
+        // due and has failed, or is not allowed.
         var dueAt = DueAt(view);
         var namesSilentLeader = view.KnowsLeader && now >= dueAt;
         if (namesSilentLeader && _poll is null && (_failures > 0 || !MayCampaign(view, now)))
@@ -231,7 +241,8 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
     // Tracks when this node last led, and resets the backoff when it leads or has heard from a leader.
     private void Observe(in NodeView view, TimeSpan now)
     {
-        // A leader may be in a later term for a moment before it steps down, so the term of its election is kept.
+        // Record the time while this node leads, and once more just after. A leader may be in a later term for a moment
+        // before it steps down, so the term of its election is kept.
         if (_leads || view.Leads)
         {
             _lastLed = (_leads ? _lastLed!.Value.Term : view.Term, now);
@@ -255,11 +266,13 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
     }
 
     // The time at which this node's campaign is due: when the leader timed out or ended, plus one slot for each rank.
+    // With a timeout of 600 ms a slot is 100 ms, so rank 0 stands 600 ms after the last contact, and rank 1 after 700.
     private TimeSpan DueAt(in NodeView view)
     {
         if (IsCampaignRequested)
         {
-            // Wait for a pause in the leader's requests, because each one would end the poll as it starts.
+            // Wait for a pause in the leader's requests, because each one would end the poll as it starts. Without any
+            // contact so far, the campaign is due at once.
             return view.LastContactAt + _slot ?? TimeSpan.Zero;
         }
 
@@ -270,7 +283,7 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
     private Step BeginPreVote(TimeSpan dueAt, in NodeView view, TimeSpan now)
     {
         // When a whole cluster starts, the first voter need not wait for the timeout. It holds a roll call: a pre-vote
-        // in which all voters must agree.
+        // in which all voters must agree, because one that does not respond may be the leader.
         var neverKnewLeader = view.LastContactAt is null && _lastLed is null;
         var isRollCall = now < dueAt && view.Voters[0] == self && neverKnewLeader;
         if (now < dueAt && !(isRollCall && MayCampaign(view, now)))
@@ -309,6 +322,8 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
                 return now < forgetAt ? new Step.Wait(forgetAt - now) : new Step.ForgetLeader();
             }
 
+            // Wake up when the poll can be decided without a further response: a majority may suffice from
+            // WaitsForAllUntil on, and the poll is lost at its deadline.
             return new Step.Wait((now < poll.WaitsForAllUntil ? poll.WaitsForAllUntil : poll.Deadline) - now);
         }
 
@@ -337,9 +352,9 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
             return new Step.Count(poll.Request.Term, Votes: []);
         }
 
-        // With more than three voters, confirm the votes in a second poll. A voter may lose its disk after voting, and
-        // recover under the old leader before the next voter votes. One that still knows its vote after all have voted
-        // has not done that.
+        // With more than three voters, ask those who voted yes a second time. For example, of five voters, D votes for
+        // E, loses its disk, and follows the old leader A again. Then C votes for E. Now E, D and C would be one
+        // majority, and A, B and D another. But D has forgotten its vote, so it does not confirm it.
         if (poll.Kind == PollKind.Vote && poll.Majority > 2)
         {
             // The first of the votes is this node's own.
@@ -372,8 +387,9 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
         }
         else if (poll.LastContactAt == view.LastContactAt)
         {
-            // No leader was heard meanwhile, so this node will try again. Back off exponentially, from half a slot for
-            // each rank up to the timeout. The random factor separates two candidates that split the votes.
+            // No leader was heard meanwhile, so this node will try again. The first pause is half a slot for rank 0, a
+            // whole one for rank 1, and so on. It doubles with each failure, up to the timeout. The random factor
+            // separates two candidates that split the votes.
             var first = _slot * (1 + RankOf(self, LastLeader(view), view.Voters)) / 2;
             var pause = Backoff.Of(retries: Math.Min(_failures++, 10), first, max: timeout);
             _pausedUntil = now + (pause * (0.5 + random()));
@@ -385,13 +401,14 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
         string[] others = [.. view.Voters.Where(voter => voter != self)];
         var needsAll =
             NeedsAllToBootstrap && view.Disk == DiskState.New && kind is PollKind.RollCall or PollKind.PreVote;
-        return new Poll(kind, request, self, others, needsAll ? view.Voters.Length : (view.Voters.Length / 2) + 1)
+        var neededVotes = needsAll ? view.Voters.Length : (view.Voters.Length / 2) + 1;
+        return new Poll(kind, request, self, others, neededVotes)
         {
             LastContactAt = view.LastContactAt,
             IsBootstrap = view.Disk == DiskState.New,
             Deadline = now + (timeout * 2),
             // Until this time a majority is not enough while a response is missing, because that voter may veto the
-            // poll.
+            // poll. One rejection ends a roll call, and also a bootstrap: it shows that the cluster exists already.
             WaitsForAllUntil = kind switch
             {
                 // An operator's request would time out during a long wait, and the connections are open by then.
@@ -441,9 +458,14 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
             _ => null,
         };
 
+    /// <summary>Whether the cluster is known to exist: some log has entries, or a leader was heard.</summary>
     private bool KnowsOfEntries(in NodeView view) =>
         _knowsOfEntries || view.LastIndex > 0 || view.LastContactAt is not null;
 
+    /// <summary>
+    /// Whether a pre-vote is void: the term has changed, or a leader was heard. A roll call also gives way to an
+    /// operator's request, which needs only an ordinary pre-vote.
+    /// </summary>
     private bool IsOutdated(Poll poll, in NodeView view) =>
         poll.Request.Term != view.Term
         || poll.LastContactAt != view.LastContactAt

@@ -7,9 +7,11 @@ namespace RaftCluster.Node.Consensus.Writes;
 /// <summary>
 /// Applies committed entries to the state machine, in order, one run at a time. Any failure here would make this
 /// replica differ from the others, so it ends the process.
-/// <para> It runs on the thread pool when a caller waits for it: a writer on the leader, or a reader on a follower.
-/// Otherwise it runs on a low-priority thread, because the cluster's writes wait for a follower's log writes and
-/// responses, not for its rows. </para>
+/// <para>
+/// It runs on the thread pool when a caller waits for it: a writer on the leader, or a reader on a follower. Otherwise
+/// it runs on a low-priority thread. That leaves a follower's CPU to appending entries, which every write of the
+/// cluster waits for, while no write waits for that follower's rows.
+/// </para>
 /// </summary>
 /// <remarks>
 /// Callers wait for a log index at <c>progress.Applied</c>, and for a revision at <c>revisions</c>. <c>Advance</c>
@@ -71,10 +73,13 @@ internal sealed class ApplyLoop(
     /// </summary>
     public Func<bool> Leads { private get; init; } = static () => true;
 
-    /// <summary>Called when the history's first write is applied, before any waiter is woken.</summary>
+    /// <summary>
+    /// Called when the cluster's very first write is applied, before any waiter is woken. Nodes record it to tell
+    /// different histories apart.
+    /// </summary>
     public Action<AppliedPosition>? FirstWrite { private get; init; }
 
-    /// <summary>Called with the term of each applied entry.</summary>
+    /// <summary>Called with the term of each applied entry, so that proposals of earlier terms stop waiting.</summary>
     public Action<long>? TermApplied { private get; init; }
 
     // Whether to apply at normal priority: a caller waits, or the backlog is too large.
@@ -94,6 +99,8 @@ internal sealed class ApplyLoop(
             // below.
             var next = IsUrgent ? Runner.Pool : Runner.LowPriority;
             _hasMore = true;
+            // Start a runner if there is none, or take over from the low-priority one. Otherwise the current runner
+            // finds the new entries by _hasMore.
             if (_runner == Runner.None || (_runner == Runner.LowPriority && next == Runner.Pool))
             {
                 StartRunner(next);
@@ -177,7 +184,9 @@ internal sealed class ApplyLoop(
         }
     }
 
-    /// <summary>Whether a runner has more to do. It has not if another runner has taken over.</summary>
+    /// <summary>
+    /// Claims the pending work for a runner. False ends that runner: there is no more, or another has taken over.
+    /// </summary>
     private bool HasWork(Runner runner)
     {
         lock (_gate)
@@ -200,8 +209,9 @@ internal sealed class ApplyLoop(
 
     private void ApplyCommitted(Runner runner)
     {
-        // Wake the waiters that arrived while the low-priority thread applied an entry. That thread must not do it:
-        // their continuations may start threads, which would inherit its priority.
+        // When the pool takes over, first wake the callers that started to wait during the low-priority thread's last
+        // entry. That thread must not wake them: their continuations may start threads, which would inherit its
+        // priority.
         revisions.Advance(machine.Applied.Revision);
         progress.Applied.Advance(machine.Applied.Index);
         var applied = progress.Applied.Reached;
@@ -220,6 +230,7 @@ internal sealed class ApplyLoop(
                 var started = time.GetTimestamp();
                 // The applied time is that of the last write, so it is 0 before the first.
                 var isFirstWrite = entry.Kind == LogEntryKind.Command && machine.Applied.Time == 0;
+                // Other entries (a leader's empty one, a configuration) change no rows, and only move the position.
                 var outcomes = machine.Apply(
                     entry.Index,
                     entry.Term,
@@ -232,6 +243,7 @@ internal sealed class ApplyLoop(
                 }
 
                 applied = entry.Index;
+                // Record the state hash, to compare it with the leader's.
                 states.Applied(machine.Applied);
                 // If the pool has taken over meanwhile, a caller waits, and the pool wakes it (see above).
                 if (_runner == runner)
@@ -243,6 +255,7 @@ internal sealed class ApplyLoop(
                 TermApplied?.Invoke(entry.Term);
                 if (entry.Kind == LogEntryKind.Command)
                 {
+                    // If this node proposed the entry, its writers get their results now.
                     proposer.Applied(entry, outcomes, started);
                 }
             }

@@ -16,9 +16,8 @@ namespace RaftCluster.Node.Consensus.Writes;
 /// no voter has reported.
 /// </param>
 /// <remarks>
-/// A cost is the disk space in bytes that applying a transaction needs (<see cref="EntryCost"/>). The reserve is the
-/// space that is to stay free, and the margin is the part of it that even removals leave free. The working space is
-/// what the store needs to rewrite its files. A disk is low if it has less than the reserve and the working space.
+/// A cost is the disk space in bytes that applying a transaction needs (<see cref="EntryCost"/>). Even a delete has
+/// one, because it copies its rows into the history. The limits for costs are at the end of this file.
 /// </remarks>
 internal sealed class DiskAdmission(
     string self,
@@ -52,6 +51,7 @@ internal sealed class DiskAdmission(
     {
         // Fast path: accept the proposals whose worst-case costs fit together, without reading rows.
         var disk = Measure(refresh: false);
+        // How many of the first proposals fit in that way.
         var count = 0;
         var worst = 0L;
         while (!disk.IsLow && count < waiting.Length)
@@ -75,13 +75,14 @@ internal sealed class DiskAdmission(
             // Without this, a broken invariant would end the process before the handler below could catch it.
             using var tolerance = Invariant.Tolerate();
             // Estimates read the rows. While earlier entries are not applied, the rows are outdated, so estimate only
-            // the first proposal.
+            // the first proposal. Those that the fast path has accepted still pass.
             return isApplied ? AdmitByCost(waiting) : Math.Max(count, AdmitByCost(waiting[..1]));
         }
         catch (Exception unread) when (unread is StorageException or ObjectDisposedException or InvariantException)
         {
-            // The node is stopping, or a caller has cancelled and reused its buffer. Let the first proposal pass
-            // without an estimate: a real fault shows when the entry is applied.
+            // Let the first proposal pass without an estimate. That is safe for each cause. A stopping node applies
+            // nothing more. A real fault of the store shows when the entry is applied. And bytes can't be parsed only
+            // if their caller has cancelled and reused its buffer, in which case Proposer skips that proposal.
             return 1;
         }
     }
@@ -91,7 +92,8 @@ internal sealed class DiskAdmission(
     {
         var disk = Measure(refresh: true);
         using var rows = store.Read();
-        EntryCost? accepted = null;
+        // The total cost of the proposals that were accepted so far; null while there are none.
+        EntryCost? acceptedCost = null;
         for (var at = 0; at < waiting.Length; at++)
         {
             var transaction = EntryReader.ReadStandalone(waiting[at].Transaction.Span);
@@ -105,18 +107,22 @@ internal sealed class DiskAdmission(
 
             // The first accepted transaction has the limit of one that is alone. Later ones are added to its estimate,
             // and the sum must also stay within the limit for a shared entry.
-            var maxCost = accepted is null
+            var isFirst = acceptedCost is null;
+            var maxCost = isFirst
                 ? disk.MaxCostFor(transaction)
                 : Math.Min(disk.MaxTogether, disk.MaxCostFor(transaction));
             // A rough estimate is faster, because it need not look up each row. A low disk needs the exact one.
             var toleratedOverestimate = disk.IsLow ? 0 : disk.MaxTogether / 4;
-            var cost = accepted ?? new EntryCost(rows, Math.Max(maxCost, disk.MaxTogether), toleratedOverestimate);
+            // An estimate stops counting at maxBytes. Later transactions reuse it, so that must cover their limit too.
+            var cost =
+                acceptedCost
+                ?? new EntryCost(rows, maxBytes: Math.Max(maxCost, disk.MaxTogether), slack: toleratedOverestimate);
             cost.Add(transaction);
             if (cost.Bytes <= maxCost)
             {
-                accepted = cost;
+                acceptedCost = cost;
             }
-            else if (accepted is null)
+            else if (isFirst)
             {
                 // It does not fit even alone.
                 waiting[at].Rejection = new Proposal.NoSpace(disk.Node, disk.Free, maxCost);
@@ -133,12 +139,13 @@ internal sealed class DiskAdmission(
 
     /// <summary>
     /// The tighter of this node's disk and the majority's. A follower has the leader's rows, so it needs about the same
-    /// working space.
+    /// working space. Without <paramref name="refresh"/>, it uses the last measurement, and ignores unflushed rows.
     /// </summary>
     private Disk Measure(bool refresh)
     {
         var local = diskSpace(refresh);
         var disk = new Disk(self, local.Free, local, local.IsLow, refresh ? store.UnflushedBytes : 0);
+        // No voter has reported its disk.
         if (majority() is not var (node, other))
         {
             return disk;
@@ -162,11 +169,23 @@ internal sealed class DiskAdmission(
     /// The disk that an entry must fit on. <c>Node</c>, <c>Free</c> and <c>IsLow</c> describe the tighter disk, and
     /// <c>Local</c> is always this node's. <c>Unwritten</c> is the bytes of rows that are still in memory only.
     /// </summary>
+    /// <remarks>
+    /// Three amounts are set aside. The examples use these sizes, and no unwritten rows:
+    /// <code>
+    /// Working   512 MiB   what the store needs to rewrite its files
+    /// Reserve  1024 MiB   what is to stay free besides; a disk with less than both together is low
+    /// Margin     64 MiB   the part of the reserve that even deletes leave free
+    ///
+    /// Free       Left   MaxAlone                  MaxTogether
+    /// 4160       4096   (4096 - 512) / 2 = 1792   (4096 - 512 - 1024) / 4 = 640
+    ///  464, low   400   400 / 8 = 50              16, from AlwaysAllowedBytes
+    /// </code>
+    /// </remarks>
     private readonly record struct Disk(string Node, long Free, DiskSpace Local, bool IsLow, long Unwritten)
     {
         /// <summary>
-        /// The limit for one transaction: half of what is left beyond the working space. An eighth of all that is left
-        /// is always allowed, so that a low disk can be cleared.
+        /// The limit for one transaction: half of what is left beyond the working space. On a low disk that can be
+        /// nothing, so an eighth of all that is left is always allowed, and deletes can still clear the disk in steps.
         /// </summary>
         public long MaxAlone =>
             Math.Max(Math.Max((Left - Local.Working) / 2, Left / 8), IsLow ? 0 : AlwaysAllowedBytes);
@@ -192,7 +211,9 @@ internal sealed class DiskAdmission(
             var endsLeases = transaction.Transaction?.Then is [Operation.EndLeases or Operation.TrimLease];
             if (IsLow && endsLeases)
             {
-                // Lease expiry is not throttled, so it leaves half of the reserve to the rewrites that reclaim space.
+                // Nothing throttles the expiry of leases, so it could use up all that is left. Each step may use only
+                // half of what is free beyond half the reserve, which stays for the rewrites that reclaim space. With
+                // 612 MiB free in the example, that is (612 - 1024 / 2) / 2 = 50 MiB, where MaxAlone allows 68.
                 maxCost = Math.Clamp((Free - Unwritten - (Local.Reserve / 2)) / 2, 0, maxCost);
             }
 

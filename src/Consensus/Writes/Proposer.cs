@@ -42,9 +42,15 @@ internal sealed partial class Proposer(
     private readonly ConcurrentDictionary<RequestId, Batch> _batches = new();
     private readonly Queue<PendingProposal> _waiting = new();
     private long _waitingBytes;
+
+    // How many in-flight slots are taken.
     private int _inFlight;
+
+    // The term of the last applied entry.
     private long _appliedTerm;
     private volatile bool _paused;
+
+    // What the callers of DrainAsync wait for; null while there are none.
     private TaskCompletionSource? _drained;
 #if CHAOS
     private readonly ConcurrentDictionary<long, Batch> _byIndex = new();
@@ -87,7 +93,10 @@ internal sealed partial class Proposer(
     /// <param name="durability">When the response may be given.</param>
     /// <param name="onQueued">Called with the proposal before it is queued; may be null.</param>
     /// <param name="cancellation">Cancels the wait.</param>
-    /// <param name="deferred">Whether it is deferred until the next call of <see cref="ProposeWaiting"/>.</param>
+    /// <param name="deferred">
+    /// Whether to only queue it. A caller with several transactions then calls <see cref="ProposeWaiting"/> once, so
+    /// that they share an entry.
+    /// </param>
     internal async ValueTask<Proposal> ProposeAsync(
         ReadOnlyMemory<byte> transaction,
         Durability durability,
@@ -102,14 +111,15 @@ internal sealed partial class Proposer(
             return Record(new Proposal.NotLeader());
         }
 
-        // A format that every node can apply needs no check of the members. Until this node's first write has passed,
-        // all are checked, because a new cluster must first get its state version.
+        // A format up to FirstStateVersion can be applied by every node. A newer one needs the cluster's state version
+        // raised first. ChecksEveryWrite is true until this node's first write has passed, because a new cluster must
+        // get its state version before any write.
         var format = EntryCodec.FormatOf(transaction.Span);
         if (format > options.FirstStateVersion || versions.ChecksEveryWrite)
         {
             var allowing = versions.AllowAsync(format, cancellation);
-            // If this has to wait, the caller's ProposeWaiting may come before the proposal is queued. So it is then
-            // not deferred.
+            // If this has to wait, the caller's ProposeWaiting may come before the proposal is queued, and miss it. So
+            // it is then not deferred.
             deferred &= allowing.IsCompleted;
             if (await allowing.ConfigureAwait(false) is { } rejection)
             {
@@ -120,6 +130,7 @@ internal sealed partial class Proposer(
         // Queue the proposal. The pause is checked again under the lock, so that a hand-over's drain misses none.
         var pending = new PendingProposal(transaction, durability)
         {
+            // The most disk space that it can need. With enough free space, no closer estimate is made.
             WorstCost = Admission is null ? 0 : EntryCost.MaxCostOf(transaction.Span),
         };
         onQueued?.Invoke(pending);
@@ -144,7 +155,8 @@ internal sealed partial class Proposer(
             ProposeWaiting();
         }
 
-        // Wait for the result. Cancelling does not throw: it completes the proposal as rejected or unknown.
+        // Wait for the result. Cancelling does not throw: a proposal that is still queued is rejected, and one that is
+        // already in an entry gets the outcome unknown.
         Proposal response;
         if (pending.Task.IsCompleted)
         {
@@ -159,6 +171,7 @@ internal sealed partial class Proposer(
         }
 
         Record(response);
+        // Durability.All also waits until every voter has the entry on its disk, and reports whether that happened.
         return durability == Durability.All && response is Proposal.Done done
             ? done with
             {
@@ -229,11 +242,13 @@ internal sealed partial class Proposer(
         }
 
 #endif
+        // No caller waits, as is usual on a follower. This saves reading the entry's header.
         if (_batches.IsEmpty)
         {
             return;
         }
 
+        // Match by request id, not by index, because another leader's entry may have replaced the proposed one.
         if (!_batches.TryRemove(EntryCodec.ReadHeader(entry.Payload.Span).RequestId, out var batch))
         {
             return;
@@ -258,10 +273,11 @@ internal sealed partial class Proposer(
         {
             while (TryAcquireSlot() is { } next)
             {
-                // Check the disk space, outside the lock because that may read rows. The first "admitted" proposals are
-                // then accepted or rejected, and the others wait for a later entry.
-                var admitted = Admission?.Admit(CollectionsMarshal.AsSpan(next), isApplied()) ?? next.Count;
-                if (TakeBatch(CollectionsMarshal.AsSpan(next)[..admitted]) is { } batch)
+                // Check the disk space, outside the lock because that may read rows. Admit decides on the first few
+                // proposals, and marks those of them that don't fit as rejected. The others stay queued. TakeBatch
+                // dequeues the decided ones, and returns null, releasing the slot, if none is accepted.
+                var decided = Admission?.Admit(CollectionsMarshal.AsSpan(next), isApplied()) ?? next.Count;
+                if (TakeBatch(CollectionsMarshal.AsSpan(next)[..decided]) is { } batch)
                 {
                     BackgroundTasks.Forget("proposer", OnFailure.EndNode, ReplicateAsync(batch));
                 }
@@ -275,9 +291,9 @@ internal sealed partial class Proposer(
     }
 
     /// <summary>
-    /// Fails the batches of earlier terms when an entry of this term is applied, because none of them can follow it.
-    /// Otherwise a deposed leader's callers would wait until their deadlines, which for a lock request are long. The
-    /// outcome is unknown, because a snapshot may have included such an entry.
+    /// Called for each applied entry. Once a later term's entry is applied, no entry of an earlier term can follow, so
+    /// the batches of those terms end now. Otherwise a deposed leader's callers would wait until their deadlines. Their
+    /// outcome is unknown, because this node may have received their entry inside a snapshot.
     /// </summary>
     public void TermApplied(long term)
     {

@@ -11,6 +11,10 @@ namespace RaftCluster.Extensions.Caching;
 /// never brings back a removed or older entry. A short value is stored in its entry's row, whose <c>Parts</c> is then
 /// 0. A long value is split into chunks in further rows, and its entry has their <c>Id</c> and their number.
 /// </summary>
+/// <remarks>
+/// Such a table has no transactions. So a long value's chunks are written first, under a new id, then its entry, and
+/// last the chunks of the replaced value are removed.
+/// </remarks>
 public sealed class RaftClusterCache : IBufferDistributedCache
 {
     /// <summary>The maximum size of a value, in bytes: 32 MiB.</summary>
@@ -37,7 +41,7 @@ public sealed class RaftClusterCache : IBufferDistributedCache
     {
         ArgumentNullException.ThrowIfNull(client);
         var cacheOptions = options?.Value ?? new RaftClusterCacheOptions();
-        if (new CacheOptionsValidation().Validate(null, cacheOptions).Failures is { } errors)
+        if (new CacheOptionsValidation().Validate(name: null, cacheOptions).Failures is { } errors)
         {
             throw new OptionsValidationException(Options.DefaultName, typeof(RaftClusterCacheOptions), errors);
         }
@@ -70,8 +74,8 @@ public sealed class RaftClusterCache : IBufferDistributedCache
                 return value;
             }
 
-            // A chunk is missing, so another write may have replaced the entry. Try again, unless the entry is still
-            // the same.
+            // A chunk is missing, so another write may have replaced the entry. Try again with the new entry. If it is
+            // still the same one, its chunk is lost, and that counts as a miss.
             found = await FindAsync(cacheKey, token).ConfigureAwait(false);
             found = found?.Entry.Id == entry.Id ? null : found;
         }
@@ -134,7 +138,8 @@ public sealed class RaftClusterCache : IBufferDistributedCache
             entry = await _chunkedValues.WriteAsync(cacheKey, entry, Now, token).ConfigureAwait(false);
         }
 
-        // Most keys never have a long value, and their writes are one request.
+        // Read the old entry first only if chunks are involved: this value has some, or this process has seen the key
+        // with some. Most keys never have a long value, and their writes are one request.
         var mayHaveChunks = isLong || _chunkedValues.IsKnownChunked(cacheKey);
         var replaced = mayHaveChunks
             ? CacheRow.Read(await _table.GetAsync(cacheKey.Row, token).ConfigureAwait(false))
@@ -144,14 +149,17 @@ public sealed class RaftClusterCache : IBufferDistributedCache
         var written = await _table.PutAsync(cacheKey.Row, entry, expiry.TimeToLive(Now), token).ConfigureAwait(false);
         if (mayHaveChunks)
         {
-            // The revision is the write's time. If it is unknown, 0 makes sure that no chunk is removed for its age.
+            // This also removes chunks that other writers left behind long before this write. In a table without a
+            // leader, the revision is the write's time. If it is unknown, 0 makes sure that no chunk counts as that
+            // old.
             await _chunkedValues
                 .RemoveUnusedAsync(cacheKey, entry, replaced, written?.Revision ?? 0, token)
                 .ConfigureAwait(false);
         }
         else if (written is not null && !_short.ReplacedNoChunks(cacheKey, written))
         {
-            // The replaced entry may have been a long value of another process.
+            // The write neither created the row nor directly followed a short entry that this process knows. So it may
+            // have replaced a long value of another process.
             await _chunkedValues.RemoveReplacedAsync(cacheKey, written.Revision, token).ConfigureAwait(false);
         }
 
@@ -184,8 +192,8 @@ public sealed class RaftClusterCache : IBufferDistributedCache
         // The result is false if a concurrent write has recreated the entry, whose chunks must then stay.
         if (await _table.DeleteAsync(cacheKey.Row, token).ConfigureAwait(false))
         {
-            // Chunks may outlive their entry. A concurrent write that loses its chunks here is ordered before this
-            // removal.
+            // Remove chunks even if there was no entry, because they may outlive it. A concurrent write may lose its
+            // chunks here. It then reads as missing, as if it had come before this removal.
             await _chunkedValues.RemoveAllAsync(cacheKey, token).ConfigureAwait(false);
         }
     }
@@ -206,6 +214,7 @@ public sealed class RaftClusterCache : IBufferDistributedCache
             _short.Add(key, row!.Revision, row.Version);
         }
 
+        // The negation also admits an Until of null, which means no absolute expiration.
         return entry is not null && !(entry.Until <= Now) ? (row!, entry) : null;
     }
 
@@ -234,9 +243,9 @@ public sealed class RaftClusterCache : IBufferDistributedCache
         {
             await _chunkedValues.TouchAsync(key, entry, Now, token).ConfigureAwait(false);
 
-            // Returns the revision of the write whose expiry it has moved; null if it has moved none.
-            var moved = await _table.TouchAsync(key.Row, entry.Expiry.TimeToLive(Now), token).ConfigureAwait(false);
-            if (moved is null || moved == row.Revision)
+            // A touch moves the expiry of whatever entry is there now, and returns its revision; null if it moved none.
+            var touched = await _table.TouchAsync(key.Row, entry.Expiry.TimeToLive(Now), token).ConfigureAwait(false);
+            if (touched is null || touched == row.Revision)
             {
                 return;
             }
@@ -245,7 +254,7 @@ public sealed class RaftClusterCache : IBufferDistributedCache
             // The caller must not cancel this repair, or the wrong expiry would stay.
             if (
                 await FindAsync(key, CancellationToken.None).ConfigureAwait(false) is not { } newer
-                || newer.Row.Revision != moved
+                || newer.Row.Revision != touched
             )
             {
                 return;

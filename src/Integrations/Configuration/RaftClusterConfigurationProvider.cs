@@ -7,8 +7,14 @@ namespace RaftCluster.Extensions.Configuration;
 /// A configuration provider that lists the rows below a prefix, and then follows their changes from that listing's
 /// revision.
 /// </summary>
+/// <remarks>
+/// A running application keeps its last good values through any failure, which is only reported. The start can fail:
+/// when the cluster is unavailable and no values are known, or a row is unreadable, unless the source is
+/// <c>Optional</c>; and when there are no rows, if it has <c>RequireRows</c>.
+/// </remarks>
 internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, IDisposable
 {
+    // The pause after a failure, before the rows are listed again.
     private static readonly TimeSpan _pause = TimeSpan.FromSeconds(2);
 
     private readonly RaftClusterConfigurationSource _source;
@@ -17,7 +23,11 @@ internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, 
     // A file with the last good values, for a start while the cluster is unavailable; null for none.
     private readonly LocalCopy? _copy;
     private readonly Lock _gate = new();
+
+    // Cancels the latest load, and its task that follows the changes.
     private CancellationTokenSource _following = new();
+
+    // The last known rows, from the cluster or the file; null before there are any.
     private ConfigurationRows? _rows;
 
     // The conflicts that were already reported: settings to which two rows give different values.
@@ -123,6 +133,7 @@ internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, 
     // rows again.
     private async Task FollowAsync(long? next, CancellationToken stopped)
     {
+        // The message of the last reported error, until a change arrives.
         string? reported = null;
         for (; !stopped.IsCancellationRequested; next = null)
         {
@@ -167,6 +178,7 @@ internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, 
         }
     }
 
+    /// <summary>Lists all rows, and returns them with the first revision that they do not include.</summary>
     private async Task<(ConfigurationRows Rows, long Next)> ListAsync(CancellationToken stopped)
     {
         var before = _rows ?? ConfigurationRows.None;
@@ -185,6 +197,7 @@ internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, 
         return (rows, page.Revision + 1);
     }
 
+    /// <summary>The rows after a transaction. A change without a value afterwards is a delete.</summary>
     private ConfigurationRows Apply(ChangeEvent transaction) =>
         transaction.Changes.Aggregate(
             _rows ?? ConfigurationRows.None,
@@ -251,11 +264,13 @@ internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, 
     {
         lock (_gate)
         {
+            // A later load has taken over, and its rows must not be overwritten.
             if (stopped.IsCancellationRequested)
             {
                 return false;
             }
 
+            // The rows are immutable, so the same object means that nothing has changed.
             if (!ReferenceEquals(rows, _rows))
             {
                 _copy?.Write(rows);

@@ -17,8 +17,9 @@ internal static partial class StartChecks
         var committed = storage.Committed;
         var newest = storage.Newest.Configuration;
 
-        // A node that is still catching up may be at an old removal, after which it was added again. If it really is
-        // removed, the others will report that.
+        // The committed configuration lacks this node, so it was removed. But a node that is being rebuilt, or began
+        // with an empty folder (IsNew), replays old entries. It may be at an old removal, after which it was added
+        // again. If it really is removed, the others will report that.
         var hasCaughtUp = storage.RebuildReason is null && !storage.IsNew;
         if (hasCaughtUp && committed.Configuration.Find(options.Node) is null)
         {
@@ -29,6 +30,7 @@ internal static partial class StartChecks
             );
         }
 
+        // The cluster uses a newer entry format than this release can apply, as after a downgrade.
         if (newest.StateVersion > options.StateVersion)
         {
             return new StartFault(
@@ -37,7 +39,8 @@ internal static partial class StartChecks
             );
         }
 
-        // --members matches neither the folder's initial members (options.Members) nor the current ones.
+        // --members names neither the initial members (options.Members, which by now come from the data folder) nor the
+        // current ones.
         if (
             options.SpecifiedMembers is { } specified
             && !specified.SequenceEqual(options.Members.Select(member => member.Id))
@@ -65,7 +68,8 @@ internal static partial class StartChecks
             }
         }
 
-        // A rebuild that has already started (it has a reason) may continue.
+        // --rebuild discards the data, so it needs another node to get it from. A rebuild that has already started (it
+        // has a reason) may continue.
         return options.Rebuild && newest.Members.Length == 1 && storage.RebuildReason is null
             ? new StartFault(
                 ExitCode.Usage,
@@ -75,7 +79,8 @@ internal static partial class StartChecks
     }
 
     /// <summary>
-    /// Fills in the addresses that were not specified, from the membership or else from the folder's identity.
+    /// Fills in the addresses that were not specified: from this node's entry in the membership, or without one, from
+    /// the folder's identity, the file that records with which name and addresses the folder was created.
     /// </summary>
     public static NodeOptions WithKnownAddresses(
         NodeOptions options,
@@ -86,7 +91,8 @@ internal static partial class StartChecks
         var known = newest.Find(options.Node)?.Member;
         var http = options.Http;
         var peer = options.Peer;
-        // Without a membership entry, the address is parsed from the identity; a null result means success.
+        // With a membership entry, the body takes its address. Without one, the condition itself parses the identity's
+        // address into the variable; a null result means success.
         if (!options.Specified.Http && (known is not null || Addresses.ReadUrl(identity.Http, out http) is null))
         {
             http = known?.Url ?? http;

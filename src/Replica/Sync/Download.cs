@@ -8,6 +8,10 @@ namespace RaftCluster.Replica.Sync;
 /// Keeps one scope's rows up to date: by a full listing at first, and then by the change feed. Revisions are valid only
 /// within one history, which a restore of the cluster replaces; the scope is then listed again.
 /// </summary>
+/// <remarks>
+/// A <c>history</c> is a token that names the cluster's history. Each request sends it, and is rejected by a cluster
+/// with another one. A listing reads all rows at one revision, page by page, and then sets the feed's cursor after it.
+/// </remarks>
 #pragma warning disable CA1001 // The semaphore has no handle.
 internal sealed class Download(DeviceStore store, ClusterCalls cluster, Scope scope)
 #pragma warning restore CA1001
@@ -82,6 +86,7 @@ internal sealed class Download(DeviceStore store, ClusterCalls cluster, Scope sc
                 return false;
             }
 
+            // Only a catch-up reads the table's definition, so ask for one if a row does not fit the known columns.
             var mayHaveNewColumns = await PullAsync(history, from, wait, cancellation);
             return !mayHaveNewColumns;
         }
@@ -95,11 +100,11 @@ internal sealed class Download(DeviceStore store, ClusterCalls cluster, Scope sc
     // Returns whether the scope has caught up. On false, the caller tries again.
     private async Task<bool> TryCatchUpAsync(string? history, CancellationToken cancellation)
     {
-        var (columns, revision, token) = await cluster.ReadTableAsync(scope.Table, history, cancellation);
+        var (columns, revision, clusterHistory) = await cluster.ReadTableAsync(scope.Table, history, cancellation);
         if (history is null)
         {
             // The device has no history yet. Adopt the cluster's, and repeat the read within it.
-            await store.WriteAsync(() => store.Device.EnterHistory(token), cancellation);
+            await store.WriteAsync(() => store.Device.EnterHistory(clusterHistory), cancellation);
             return false;
         }
 
@@ -110,7 +115,8 @@ internal sealed class Download(DeviceStore store, ClusterCalls cluster, Scope sc
             _hasLoadedListing = true;
         }
 
-        // Discard an interrupted listing if the history or the columns have changed, or if the feed is already past it.
+        // Discard an interrupted listing if the history or the columns have changed. Also discard it if the feed's
+        // cursor has passed its revision, because its rows would then replace newer ones.
         if (
             _listing is not null
             && (_listing.History != history || _listing.Columns != columns || Next > _listing.Revision + 1)
@@ -119,8 +125,8 @@ internal sealed class Download(DeviceStore store, ClusterCalls cluster, Scope sc
             _listing = null;
         }
 
-        // List the scope if it has no cursor, or if its columns have changed. That affects how every row reads, and the
-        // feed does not report it.
+        // List the scope if it has no cursor, or if the columns differ from those that it was listed with (Shape). That
+        // affects how every row reads, and the feed does not report it.
         var state = store.Rows.StateOf(scope);
         if (state.Next is null || state.Shape?.Text != columns)
         {
@@ -129,6 +135,7 @@ internal sealed class Download(DeviceStore store, ClusterCalls cluster, Scope sc
             _listing = null;
         }
 
+        // Follow the feed until the cursor has passed the revision of the read.
         while (Next is { } from && from <= revision)
         {
             await CatchUpByFeedAsync(history, from, cancellation);
@@ -139,6 +146,7 @@ internal sealed class Download(DeviceStore store, ClusterCalls cluster, Scope sc
             }
         }
 
+        // Another task may have left the history or cleared the cursor meanwhile.
         return await store.ReadAsync(() => store.Device.History == history && Next > revision, cancellation);
     }
 
@@ -150,7 +158,7 @@ internal sealed class Download(DeviceStore store, ClusterCalls cluster, Scope sc
     {
         try
         {
-            await PullAsync(history, from, TimeSpan.Zero, cancellation);
+            await PullAsync(history, from, wait: TimeSpan.Zero, cancellation);
             _brokenBatches = 0;
         }
         catch (Exception failure) when (failure is not SqliteException && TransferSize.IsBrokenTransfer(failure))
@@ -173,22 +181,23 @@ internal sealed class Download(DeviceStore store, ClusterCalls cluster, Scope sc
         try
         {
             var (changes, next) = await cluster.FollowAsync(scope, from, history, wait, cancellation);
-            var isMismatch = false;
+            var mayHaveNewColumns = false;
             await store.WriteIfInHistoryAsync(
                 history,
                 () =>
                 {
-                    isMismatch = store.Rows.ApplyChanges(scope, from, changes, next);
+                    mayHaveNewColumns = store.Rows.ApplyChanges(scope, from, changes, next);
 
                     // Local edits that the downloaded rows now include are no longer needed.
                     store.Edits.DropDownloaded();
                 },
                 cancellation
             );
-            return isMismatch;
+            return mayHaveNewColumns;
         }
         catch (RaftClusterException rejected) when (rejected.Code == "compacted")
         {
+            // The cluster no longer has these changes. Clear the cursor, so that the scope is listed again.
             await store.WriteIfInHistoryAsync(history, () => store.Rows.ClearCursor(scope, from), cancellation);
             throw;
         }

@@ -14,14 +14,18 @@ namespace RaftCluster.StateMachine;
 /// </summary>
 /// <remarks>
 /// The other parts of this class are Ranges (removing a whole range at once), Sites (changes from other sites), Imports
-/// (revisions of another store) and Refusals (quotas, and the rules of shared tables).
+/// (revisions of another store) and Refusals, whose <c>FindRejection</c> checks quotas and the rules of shared tables.
 /// </remarks>
 internal sealed partial class EntryApplication
 {
     private readonly IRowChanges _rows;
     private readonly StoredOutcomes _storedOutcomes;
     private readonly DirectWrites _direct;
+
+    // Builds the current revision's record for the change log, and its state hash.
     private readonly ChangeList _changes = new();
+
+    // What is derived from system tables, and kept current by UpdateDerivedState.
     private readonly Guards _guards = new();
     private readonly Quotas _quotas = new();
     private readonly SharedTables _shared = new();
@@ -39,6 +43,7 @@ internal sealed partial class EntryApplication
         _rows = rows;
         _storedOutcomes = new StoredOutcomes(stored);
         _direct = new DirectWrites(rows, _changes, _quotas, _shared);
+
         // Load the in-memory state that is derived from system tables. Empty bounds scan a whole table.
         using var locks = rows.Scan(Encoding.UTF8.GetBytes(SystemTables.Locks), [], [], descending: false);
         while (locks.Next())
@@ -245,7 +250,8 @@ internal sealed partial class EntryApplication
             return new Outcome.Rejected(position.Revision, current.Revision);
         }
 
-        // The fast path writes without an overlay. A count of 0 means that nothing changed, so there is no revision.
+        // The fast path writes without an overlay, if no lease, quota, system table or shared table is in the way. The
+        // count is the new version for a put, and the removed rows for a delete. With 0 there is no revision.
         if (_direct.CanApply(command, current))
         {
             BeginRevision(position);
@@ -325,7 +331,11 @@ internal sealed partial class EntryApplication
         var hasRevision = overlay.Raises;
         if (hasRevision)
         {
-            position = position with { Revision = overlay.Revision - 1 };
+            // BeginRevision takes the number after the position.
+            position = position with
+            {
+                Revision = overlay.Revision - 1,
+            };
             BeginRevision(position);
             _changes.MarkRaised();
         }
@@ -381,7 +391,8 @@ internal sealed partial class EntryApplication
         ref RangeRemoval? cleared
     )
     {
-        // Version 2 of the merge rules replicates the expiry of rows.
+        // If any table is shared, record the rows that have expired. Only from version 2 of the merge rules on is an
+        // expiry replicated as such.
         if (_shared is { Any: true, UsesRulesV2: true } && !isStamped)
         {
             // This comes first: once an unused lease is gone, a client's delete of its last row looks like an expiry.
@@ -447,9 +458,10 @@ internal sealed partial class EntryApplication
                 _shared.OnSiteChanged(row.Id.Key, row.Metadata.Exists ? row.Value.Span : default);
                 break;
             case SystemTables.Conflicts:
+                // The change is 1 for a new row, -1 for a removed one, and otherwise 0.
                 _shared.Conflicts.OnConflictRowChanged(
                     row.Id.Key,
-                    (row.Metadata.Exists ? 1 : 0) - (row.Before.Exists ? 1 : 0)
+                    change: (row.Metadata.Exists ? 1 : 0) - (row.Before.Exists ? 1 : 0)
                 );
                 break;
             case SystemTables.Leases when row.Before.Created != row.Metadata.Created:
@@ -459,12 +471,17 @@ internal sealed partial class EntryApplication
         }
     }
 
+    /// <summary>
+    /// Reports a created or ended lease, for the leader's timers. An event names the lease by its id and the revision
+    /// that created it, because an id can be used again.
+    /// </summary>
     private void RecordLeaseEvents(OverlayRow row)
     {
         var id = LeaseRecord.IdOf(row.Id.Key);
         var lease = row.Metadata.Exists ? LeaseRecord.Read(row.Value.Span) : null;
 
-        // Other sites know this lease too, so its deadline is replicated, and the event has the time left to it.
+        // A lease with a shared id is known at other sites too. Its deadline is replicated, so the event has the time
+        // that is left until then.
         if (lease is { SharedId: not 0 })
         {
             var leftMs = ExpiryLeases.TimeLeft(id, lease, _leaderTime);

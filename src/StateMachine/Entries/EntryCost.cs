@@ -31,7 +31,7 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
     /// </summary>
     public const int PerMergedByte = 5;
 
-    /// <summary>The cost of rewriting the longest row with the longest record.</summary>
+    /// <summary>The cost of rewriting the longest row with the longest version record.</summary>
     private const long MaxRewriteLength = 24 << 20;
 
     /// <summary>
@@ -50,10 +50,14 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
 
     // For each table that was looked at, whether its complete size has been added to the estimate.
     private readonly Dictionary<string, bool> _isCountedInFull = new(StringComparer.Ordinal);
+
+    // False if no shared row has a version record, which saves looking them up.
     private readonly bool _hasVersionRecords = rows.SizeOf(SystemTables.Versions).Rows > 0;
 
     // The longest value so far of a put whose key is generated. Its key is not known here, so no hash can track it.
     private long _maxValueWithGeneratedKey;
+
+    // The part of the slack that tables which are counted in full have not used up yet.
     private long _slack = slack;
 
     // The factor by which written bytes may grow. It is 1 for the first transaction, whose rows no earlier transaction
@@ -85,16 +89,17 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
         }
         else if (transaction.Clearing is { } clearing)
         {
-            // A clearing removes a range at once. Its rows stay in place until there is free space, so they cost
-            // nothing now. But a shared table is cleared row by row, because other sites must receive each delete.
+            // A clearing removes a range at once. Its rows move to the history only later, when there is free space, so
+            // they cost nothing now. But a shared table is cleared row by row, because other sites must receive each
+            // delete.
             if (IsShared(clearing.Table))
             {
                 CountRangeRemoval(clearing.Table, clearing.Range);
             }
             else if (clearing.First.Then.Any(static one => one is Operation.Delete { Table: SystemTables.Tables }))
             {
-                // The clearing also deletes the definition, so it drops the table. Its lost versions are then removed
-                // one by one.
+                // First is the transaction that accompanies the clearing. It deletes the definition, so this drops the
+                // table, whose lost versions are then removed one by one.
                 CountRangeRemoval(SystemTables.Conflicts, SharedRows.KeysOf(clearing.Table));
             }
         }
@@ -119,6 +124,10 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
         }
     }
 
+    /// <summary>
+    /// The most that an operation can cost. A new definition is unbounded too, because it may end the sharing of a
+    /// table (see <see cref="CountEndOfSharing"/>).
+    /// </summary>
     private static long MaxCostOf(Operation operation) =>
         operation switch
         {
@@ -147,6 +156,7 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
                 CountRangeRemoval(range.Table, new KeyRange(range.Start, range.End));
                 break;
             case Operation.Put { Key.IsEmpty: true } generated:
+                // An empty key is generated when the put is applied. The row is new, so it replaces nothing.
                 _maxValueWithGeneratedKey = Math.Max(_maxValueWithGeneratedKey, generated.Value.Length);
                 Bytes += StoredLength(generated.Value.Length);
                 break;
@@ -212,16 +222,21 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
     }
 
     /// <summary>
-    /// Counts a row that moves into the history. Its version record may retain the old content, so that is counted as
-    /// written again.
+    /// Counts a row that moves into the history, and the bytes that replace it. Its version record counts twice: it
+    /// moves too, and the new record may retain the old content. For example, a first put of 200 bytes over an unshared
+    /// row of 1,000 costs 128 + 1,000 + 200.
     /// </summary>
     private void CountReplacement(string table, ReadOnlySpan<byte> key, int writtenBytes)
     {
+        // A table that is counted in full includes this row already.
         var row = TryCountInFull(table) ? 0 : LengthOfRow(table, key);
         Bytes += BytesPerChange + row + (2 * LengthOfVersionRecord(table, key)) + AddGrowth(table, key, writtenBytes);
     }
 
-    /// <summary>Counts a row that is written again in full, while the old version moves into the history.</summary>
+    /// <summary>
+    /// Counts a row that is written again in full, while the old version moves into the history. For example, a first
+    /// patch of 10 bytes to an unshared row of 1,000 costs 128 + 2 × 1,010.
+    /// </summary>
     private void CountRewrite(string table, ReadOnlySpan<byte> key, int writtenBytes) =>
         Bytes +=
             BytesPerChange
@@ -236,7 +251,8 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
             4 * (LengthOfVersionRecord(row.Table, row.Key.Span) + AddGrowth(row.Table, row.Key.Span, writtenBytes: 0));
 
     /// <summary>
-    /// Counts changes from another site. For staged changes, the link has already counted the rows that they replace.
+    /// Counts changes from another site. Changes that are too long for one entry are staged: their earlier chunks are
+    /// rows under the prefix <c>Staged</c>. For those, the link has already counted the rows that they replace.
     /// </summary>
     private void CountChangesFromSite(Operation.MergeChanges merge)
     {

@@ -9,7 +9,8 @@ namespace RaftCluster.StateMachine;
 /// <remarks>
 /// An encoded transaction is a single command (a put, a delete or a range delete), a general transaction with branches,
 /// or a clearing, which removes a whole range at once. Its frame, with the idempotency key and the fences, is added
-/// later.
+/// later. A transaction runs its branch <c>Then</c> or <c>Else</c>, and <c>Choose</c> nests a further pair. Which of
+/// them runs is not known yet, so these methods assume the worst.
 /// </remarks>
 public static class Growth
 {
@@ -27,8 +28,8 @@ public static class Growth
     }
 
     /// <summary>
-    /// Whether a transaction may create or rewrite rows in user tables. The changes of another site and the upload of a
-    /// device do so, although their operations name a system table.
+    /// Whether a transaction may create or rewrite rows in user tables. The changes of another site
+    /// (<c>MergeChanges</c>) and the upload of a device do so, although their operations name a system table.
     /// </summary>
     public static bool MayGrowUserTables(in TransactionView transaction) =>
         transaction.Kind == CommandKind.Put
@@ -95,6 +96,7 @@ public static class Growth
         var read = EntryReader.ReadStandalone(transaction);
         if (read.Kind is CommandKind.Put or CommandKind.Delete)
         {
+            // A single put or delete removes no range, and only a put stores its key.
             var ofLongKey = read.Kind == CommandKind.Put ? LengthIfLong(read.Key.Length) : 0;
             return new KeyMemory(ToRemove: 0, OfLongKeys: ofLongKey);
         }
@@ -124,6 +126,7 @@ public static class Growth
     /// <param name="maxBytes">The limit in bytes.</param>
     public static bool RemovesMoreThan(ReadOnlySpan<byte> transaction, IStateMachine store, long maxBytes)
     {
+        // MemoryOfKeys counts only ranges here. The rows of leases that end are counted below.
         if (AsEndLeases(transaction) is not { } end)
         {
             return MemoryOfKeys(transaction, store, leases: null, maxBytes).ToRemove > maxBytes;
@@ -155,6 +158,10 @@ public static class Growth
             : null;
     }
 
+    /// <summary>
+    /// The total length of the long keys that a transaction may write. <c>Touches</c> lists the keys of an operation,
+    /// and a single key is in <c>Start</c>.
+    /// </summary>
     private static long BytesOfLongKeys(Transaction transaction) =>
         Flatten(transaction.Then.Concat(transaction.Else))
             .Where(Grows)
@@ -210,7 +217,10 @@ public static class Growth
     private static bool MayPutOnLease(ImmutableArray<Operation> branch) =>
         branch.Any(static operation => operation is Operation.Choose || LeaseAndRowOf(operation).Lease > 0);
 
-    /// <summary>The memory needed to end the costliest of the leases that a transaction puts rows on.</summary>
+    /// <summary>
+    /// The memory needed to end the costliest of the leases that a transaction puts rows on, with those rows added. The
+    /// group with the lease 0 has the operations that put no row on a lease, and is skipped.
+    /// </summary>
     private static long MemoryOfLeases(Transaction transaction, IRowReader rows, LeaseMemory leases, long maxBytes) =>
         Flatten(transaction.Then.Concat(transaction.Else))
             .Select(LeaseAndRowOf)
@@ -227,6 +237,7 @@ public static class Growth
             _ => default,
         };
 
+    /// <summary>Replaces each nested choice with the operations of both its branches.</summary>
     private static IEnumerable<Operation> Flatten(IEnumerable<Operation> operations) =>
         operations.SelectMany(static operation =>
             operation is Operation.Choose choose ? Flatten(choose.Then.Concat(choose.Else)) : [operation]

@@ -5,9 +5,12 @@ namespace RaftCluster.StateMachine;
 
 /// <summary>
 /// Estimates, before transactions are proposed, how long each node will need to apply them. The unit is scanning one
-/// short row, about a microsecond. A long row counts by its length, and a tombstone as a short row. Both branches
-/// count. The counting methods are lazy: they add to <see cref="Total"/> while they are enumerated, and each yielded
-/// value only marks one step.
+/// short row, about a microsecond. A long row counts by its length, and a tombstone (here RocksDB's marker of a deleted
+/// key, which a scan must skip) as a short row. Both branches of a transaction count.
+/// <para>
+/// The counting methods are lazy, so that the caller can pause or stop between two steps. They add to
+/// <see cref="Total"/> while they are enumerated, and each yielded <c>true</c> only marks a step.
+/// </para>
 /// </summary>
 /// <param name="rows">The rows as they are now.</param>
 public sealed class TransactionWork(IRowReader rows)
@@ -20,7 +23,8 @@ public sealed class TransactionWork(IRowReader rows)
 
     private const int RowsPerStep = 1024;
 
-    // How many bytes of a row make one unit of work when they are only read, and when they are parsed as JSON.
+    // How many bytes of a row make one unit of work when they are only read, and when they are parsed as JSON. A row of
+    // 4 KiB thus costs 1 + 2 units to read, and 1 + 16 to parse.
     private const int BytesPerUnit = 2048;
     private const int ParsedBytesPerUnit = 256;
 
@@ -28,16 +32,16 @@ public sealed class TransactionWork(IRowReader rows)
     private readonly Dictionary<(string Table, string Start, string End), (long Work, long Bytes)> _costByRange = [];
     private readonly List<Operation.DeleteRange> _deletes = [];
 
-    // The most tombstones (RocksDB's markers of deleted keys) that any one scan has skipped.
+    // The most tombstones that any one scan has skipped.
     private long _maxTombstones;
 
     /// <summary>All work so far.</summary>
     public long Total { get; private set; }
 
     /// <summary>
-    /// The part of the work that a short request can multiply. It excludes the first visit of each named row and the
-    /// first removal of each range, which other limits bound, and the tombstones of one scan, which no caller can
-    /// avoid.
+    /// The part of the work that a short request can multiply, as by naming one long row or range a hundred times. It
+    /// excludes the first visit of each named row and the first removal of each range, which other limits bound, and
+    /// the tombstones of one scan, which no caller can avoid.
     /// </summary>
     public long Limited { get; private set; }
 
@@ -115,6 +119,7 @@ public sealed class TransactionWork(IRowReader rows)
 
     private IEnumerable<bool> Add(Condition condition)
     {
+        // A condition with an end applies to all rows of a range.
         if (condition.End is { } end)
         {
             return ScanAll(condition.Table, new KeyRange(condition.Key, end));
@@ -130,9 +135,9 @@ public sealed class TransactionWork(IRowReader rows)
             Operation.Choose choose => Add(choose.If, choose.Then, choose.Else),
             Operation.Range range => Read(range),
             Operation.DeleteRange delete => Delete(delete),
-            Operation.Patch patch => Change(patch.Table, patch.Key, isParsed: true, patch.Value.Length),
+            Operation.Patch patch => Change(patch.Table, patch.Key, isParsed: true, growth: patch.Value.Length),
             Operation.Add add => Change(add.Table, add.Key, isParsed: true, growth: 0),
-            Operation.Append append => Change(append.Table, append.Key, isParsed: false, append.Value.Length),
+            Operation.Append append => Change(append.Table, append.Key, isParsed: false, growth: append.Value.Length),
             Operation.Rewrite rewrite => Change(rewrite.Table, rewrite.Key, isParsed: false, growth: 0),
             Operation.Get get => Read(get.Table, get.Key),
             Operation.Put put => Put(put),
@@ -208,6 +213,8 @@ public sealed class TransactionWork(IRowReader rows)
         {
             yield return true;
             bytes += row.Key.Length + (range.KeysOnly ? 0 : row.Value.Length);
+
+            // A count visits all rows, whatever the limit is.
             if (!hasLimit || range.CountOnly)
             {
                 continue;
@@ -243,7 +250,8 @@ public sealed class TransactionWork(IRowReader rows)
         return count is not null;
     }
 
-    // Counts the rows that a range delete removes, in steps.
+    // Counts the rows that a range delete removes, in steps. SkippedTombstones is a running total of the current
+    // thread, so the difference of two readings is what one step has skipped.
     private IEnumerable<bool> ScanToRemove(string table, KeyRange keys)
     {
         var hasMoreRows = true;
@@ -302,7 +310,7 @@ public sealed class TransactionWork(IRowReader rows)
             var before = rows.SkippedTombstones;
             var hasRow = iterator.MoveNext();
             var skipped = rows.SkippedTombstones - before;
-            CountTombstones(skipped, tombstones);
+            CountTombstones(skipped, earlier: tombstones);
             tombstones += skipped;
             if (!hasRow)
             {

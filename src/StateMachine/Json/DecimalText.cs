@@ -34,10 +34,10 @@ internal readonly struct DecimalText
 
     public static DecimalText Zero => new(negative: false, digits: [], fraction: 0, exponent: 0);
 
-    // The value is the digits, read as an integer, divided by 10^Scale.
+    // The value is the digits, read as an integer, divided by 10^Scale. So 0.0250e3, which is 25.0, has the scale 1.
     private long Scale => _fraction - _exponent;
 
-    // The absolute value is at least 10^(Magnitude - 1) and less than 10^Magnitude.
+    // The absolute value is at least 10^(Magnitude - 1) and less than 10^Magnitude: 2 for 25.0, and -1 for 0.025.
     private long Magnitude => _digits.Length - Scale;
 
     /// <summary>Parses the whole text as a number.</summary>
@@ -86,7 +86,7 @@ internal readonly struct DecimalText
         }
 
         var order = Magnitude.CompareTo(other.Magnitude);
-        // With equal magnitudes the first digits have the same weight, so the digits compare like text.
+        // With equal magnitudes the first digits have the same place value, so the digits compare like text.
         if (order == 0)
         {
             order = _digits.AsSpan().TrimEnd((byte)'0').SequenceCompareTo(other._digits.AsSpan().TrimEnd((byte)'0'));
@@ -95,7 +95,10 @@ internal readonly struct DecimalText
         return Math.Sign(order) * sign;
     }
 
-    /// <summary>A canonical text, which is the same exactly for equal numbers.</summary>
+    /// <summary>
+    /// A text that is the same exactly for equal numbers: 25.0 and 2.5e1 both give <c>25e2</c>. That is an identity,
+    /// and not the number in JSON, because the part after the <c>e</c> is the magnitude.
+    /// </summary>
     public string CanonicalText() =>
         _digits.Length == 0
             ? "0"
@@ -117,6 +120,8 @@ internal readonly struct DecimalText
             return false;
         }
 
+        // Add as integers, and put the point back afterwards: 1.50 + 1 is 150 + 100 at the scale 2. The padding keeps a
+        // digit before the point, as in 0.05.
         var scale = (int)Math.Max(0, Math.Max(Scale, other.Scale));
         var integer = ToScaledInteger(scale) + other.ToScaledInteger(scale);
         var digits = BigInteger.Abs(integer).ToString(NumberFormatInfo.InvariantInfo).PadLeft(scale + 1, '0');

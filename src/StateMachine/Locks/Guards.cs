@@ -10,12 +10,19 @@ namespace RaftCluster.StateMachine.Locks;
 /// holder may write. A write to a table without guards needs no prefix lookup; otherwise it needs one for each distinct
 /// prefix length. Only the applying thread uses the index.
 /// </summary>
+/// <remarks>
+/// For example, with guards on <c>a/</c>, <c>b/</c> and <c>jobs/</c>, a write of <c>jobs/7</c> looks up its first 2 and
+/// its first 5 bytes. It finds the lock that guards <c>jobs/</c>, so it must come with that lock's fence.
+/// </remarks>
 internal sealed class Guards
 {
     /// <summary>The memory overhead of one guard.</summary>
     private const int BytesOfGuard = 320;
 
+    // Each lock's current guards, so that Update can remove them from the index.
     private readonly Dictionary<string, ImmutableArray<Guard>> _guardsByLock = [];
+
+    // The index, by the table's name in UTF-8. The second field looks a name up in it without allocating an array.
     private readonly Dictionary<byte[], Guarded> _tables = new(Bytes.Comparer);
     private readonly Dictionary<byte[], Guarded>.AlternateLookup<ReadOnlySpan<byte>> _tablesBySpan;
     private long _memory;
@@ -73,6 +80,7 @@ internal sealed class Guards
         var first = (string?)null;
         foreach (var (length, prefixes) in guarded.ByLength)
         {
+            // The lengths ascend, so no further prefix can match.
             if (length > key.Length)
             {
                 break;

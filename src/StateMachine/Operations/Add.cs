@@ -5,17 +5,18 @@ using RaftCluster.StateMachine.Json;
 namespace RaftCluster.StateMachine;
 
 /// <summary>
-/// The stored values of a column that reads hide, because they were left by a dropped column of the same name.
+/// The stored values of a column that reads hide, because they were left by a dropped column of the same name. For
+/// example, a text column is dropped and added again as a number. Its old texts stay in the rows, but count as missing.
 /// </summary>
 public enum HiddenValues
 {
     /// <summary>None.</summary>
     None = 0,
 
-    /// <summary>All but numbers and null.</summary>
+    /// <summary>All but numbers and null. This is for a nullable column.</summary>
     OtherTypes = 1,
 
-    /// <summary>All but numbers.</summary>
+    /// <summary>All but numbers. This is for a column that shows a fixed value in older rows instead of null.</summary>
     OtherTypesAndNull = 2,
 }
 
@@ -32,7 +33,10 @@ public abstract partial record Operation
     /// <param name="MustExist">
     /// Whether a missing row is a failure. Otherwise a row with only this member is created.
     /// </param>
-    /// <param name="Missing">The JSON number to assume if the row lacks the member; empty for 0.</param>
+    /// <param name="Missing">
+    /// The JSON number to assume if an existing row lacks the member: what reads show in rows from before the column
+    /// was added. Empty for 0.
+    /// </param>
     public sealed record Add(
         string Table,
         ReadOnlyMemory<byte> Key,
@@ -58,8 +62,10 @@ public abstract partial record Operation
 
         internal override string Label => "add";
 
+        /// <summary>The oldest entry format that can encode it. A long key or hidden values need a later one.</summary>
         internal override byte Format => Hides == HiddenValues.None ? FormatOf(Key) : EntryFormats.OfHiddenSummands;
 
+        /// <summary>It needs disk space, so it is rejected when the disk is full.</summary>
         internal override bool Grows => true;
 
         /// <inheritdoc/>
@@ -105,6 +111,9 @@ public abstract partial record Operation
             }
         }
 
+        /// <summary>
+        /// Performs the addition. Null, here and in the methods below, means that the transaction fails.
+        /// </summary>
         internal override OperationResult? Evaluate(in OperationContext context)
         {
             var row = context.Rows.Find(Table, Key.Span);
@@ -155,6 +164,7 @@ public abstract partial record Operation
                 return null;
             }
 
+            // Choose the number to add to: the stored member, or else Missing. A visible null and a new row start at 0.
             var isPresent = json.RootElement.TryGetProperty(column, out var member) && !IsHidden(member.ValueKind);
             ReadOnlySpan<byte> number = "0"u8;
             if (isPresent && member.ValueKind != JsonValueKind.Null)
@@ -179,6 +189,7 @@ public abstract partial record Operation
             patch.Write(":"u8);
             patch.Write(sum);
             patch.Write("}"u8);
+            // A missing row is patched as if it were an empty object.
             row ??= new Row(Key, EmptyObject, SystemTables.ContentType, Revision: 0, Created: 0, Version: 0);
             return Patch.Merge(rows, Table, row, patch.WrittenMemory, keepNulls: false) is { } version
                 ? new OperationResult.Added(sum, version)

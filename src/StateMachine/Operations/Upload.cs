@@ -11,9 +11,11 @@ public abstract partial record Operation
     /// Merges a device's writes into the rows, each write atomically. The device's last outcome is stored until the
     /// device is forgotten, so an upload is applied only once, however late it is retried.
     /// </summary>
-    /// <param name="Sender">The device; null if no outcome is to be stored.</param>
+    /// <param name="Sender">
+    /// The device, with this upload's number and a hash of its content; null if no outcome is to be stored.
+    /// </param>
     /// <param name="MaxRowLength">The maximum length of a merged row, in bytes.</param>
-    /// <param name="Tables">The tables of its rows.</param>
+    /// <param name="Tables">The tables of its rows. A row names its table by an index into this list.</param>
     /// <param name="Writes">The writes, in order. Each sees what those before it did.</param>
     /// <param name="Rejected">
     /// The writes that the leader has already rejected. They are stored with the rejections found here.
@@ -51,7 +53,7 @@ public abstract partial record Operation
 
         internal override void Write(ByteWriter writer) => UploadCodec.Write(writer, this);
 
-        // Guards are checked for each write, and reject only that write.
+        // No guard fails the whole operation. FindKeyRejection checks them for each write, and rejects only that write.
         internal override string? FindGuard(in OperationContext context) => null;
 
         internal override OperationResult? Evaluate(in OperationContext context)
@@ -105,8 +107,8 @@ public abstract partial record Operation
             json.WriteNumber("writes", Writes.Length);
         }
 
-        // The result for an upload that must not be applied: a retry of the device's last one, or one out of sequence.
-        // Null for the next one.
+        // The result for an upload that must not be applied; null for the next one. For example, after upload 7, number
+        // 8 is applied, and 7 with the same hash is a retry. Anything else, even 7 with other content, is out of step.
         private static OperationResult.Uploaded? ResultIfNotNext(Overlay rows, UploadSender sender)
         {
             var row = rows.Find(SystemTables.Devices, sender.Key.Span);
@@ -175,7 +177,7 @@ public abstract partial record Operation
                 var merge = new ThreeWayMerge(table.Columns, row.Base, row.Value, row.Generated);
                 // An empty value represents an absent row. With Wins, the write also overwrites changes that the device
                 // has not seen. A row that the merge leaves unchanged needs no case.
-                switch (merge.MergeInto(stored?.Value ?? default, write.Wins))
+                switch (merge.MergeInto(stored?.Value ?? default, overwrites: write.Wins))
                 {
                     case MergeResult.Conflict conflict:
 #if CHAOS

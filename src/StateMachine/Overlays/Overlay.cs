@@ -13,6 +13,8 @@ namespace RaftCluster.StateMachine;
 /// <param name="position">The entry's index, term and time, and the revision before this transaction.</param>
 internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITransactionRows, IRowLookup
 {
+    // The touched rows, which are those that this transaction has put or deleted: by table and key, and in the order in
+    // which they were first touched. Each has its metadata from before and from now.
     private readonly Dictionary<string, OverlayTable> _tables = new(StringComparer.Ordinal);
     private readonly List<OverlayRow> _touched = [];
 
@@ -20,8 +22,8 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
     public long Revision => position.Revision + 1;
 
     /// <summary>
-    /// The id of a lease, or the fence, that this transaction creates. The offset keeps such numbers rising after a
-    /// restore or a recovery, when revisions are used again.
+    /// The id of a lease, or the fence, that this transaction creates. A restore or a recovery uses revisions again, so
+    /// it sets an offset that lifts these numbers above all that the old cluster gave out.
     /// </summary>
     public long NewId => Revision + rows.IdOffset;
 
@@ -45,7 +47,8 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
     public long ImplicitLease { get; set; }
 
     /// <summary>
-    /// The lease that is being trimmed: its rows are removed as at its end, but it stays. 0 for none.
+    /// The lease that is being trimmed: some of its rows are removed as if it had ended, but it stays. A lease with
+    /// very many rows ends in such steps. 0 for none.
     /// </summary>
     public long TrimmedLease { get; set; }
 
@@ -70,6 +73,7 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
     public RowMetadata GetMetadata(string table, ReadOnlySpan<byte> key) =>
         FindTouched(table, key) is { } touched ? touched.Metadata : rows.Find(Utf8(table), key);
 
+    /// <summary>Reads a row as this transaction sees it; null if there is none.</summary>
     public Row? Find(string table, ReadOnlySpan<byte> key)
     {
         if (FindTouched(table, key) is { } touched)
@@ -105,7 +109,8 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
             return 0;
         }
 
-        // The index counts the stored rows. Add those that this transaction has inserted, and subtract its deletes.
+        // The index counts the stored rows. Add those that this transaction has inserted, and subtract its deletes. The
+        // sum is null if the count from the index is.
         var touched = TableOf(table).Between(range.Start.Span, range.End.Span, descending: false);
         return rows.CountFromIndex(table, range)
             + touched.Sum(static row => (row.Metadata.Exists ? 1 : 0) - (row.Before.Exists ? 1 : 0));
@@ -148,6 +153,7 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
             }
             else if (touched.Current.ToRow(withValues) is { } row)
             {
+                // ToRow is null for a row that this transaction has deleted, which is skipped.
                 yield return row;
             }
 
@@ -197,8 +203,8 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
     /// <summary>Removes a row; false when there was none.</summary>
     public bool Delete(string table, ReadOnlySpan<byte> key)
     {
-        // One lookup for each row, because ending a lease deletes many. An absent row must not be marked as touched,
-        // because the order of touched rows affects the state hash.
+        // This does not use Touch, which would also add an absent row. If the transaction put that row later, it would
+        // come too early in the order of changes, which affects the state hash.
         var touched = TableOf(table);
         var row = touched.Find(key);
         if (row is null && rows.Find(touched.Name, key) is { Exists: true } metadata)

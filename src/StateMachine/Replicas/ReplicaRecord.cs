@@ -21,6 +21,7 @@ namespace RaftCluster.StateMachine.Replicas;
 /// <see cref="ConflictRule.Merge"/> the third or fourth, and the others the second.
 /// </summary>
 /// <remarks>
+/// The origins and numbers of kind 2 are the row's version vector, <c>Seen</c>.
 /// Kinds 3 and 4 are two forms of a row that is merged column by column. Kind 3 is the older one, with a single set of
 /// columns for all writes. Kind 4 has a branch for each concurrent write: the columns and the expiry as that write left
 /// them. So one write can be deleted or expire while the others stay.
@@ -48,11 +49,17 @@ public static class ReplicaRecord
     private const int MaxOriginsOfDelete = 2 * MaxOrigins;
 
     private const byte Format = 1;
+
+    // The kinds of records.
     private const byte One = 1;
     private const byte Several = 2;
     private const byte Merged = 3;
     private const byte Branched = 4;
+
+    // The flag of a version that is a delete.
     private const byte Deleted = 1;
+
+    // The format and the kind of a record; the flags, the time and the origin of a version.
     private const int HeadLength = 1 + 1;
     private const int VersionHeadLength = 1 + 8 + 8;
 
@@ -108,9 +115,9 @@ public static class ReplicaRecord
     public static byte[]? EncodeWithinLimits(RowVersions row, RowVersions before, bool isDelete = false)
     {
         var originLimit = isDelete ? MaxOriginsOfDelete : MaxOrigins;
-        // While the row ends up with at most 200 origins (half of MaxOrigins), a write may add several, as its context
-        // can. Above that it may add only one, and only up to the limit. For example, a row with 10 origins may grow to
-        // 200, a row with 250 to 251, and a row with 400 gets another origin only from a delete.
+        // A write adds its own origin, and those in the context that its client sent. It may take the row to 200
+        // origins (half of MaxOrigins) at once. Beyond that it may add only one, up to the limit. So a row with 10
+        // origins may grow to 200, a row with 250 to 251, and a row with 400 only by a delete.
         var allowedOrigins = Math.Max(MaxOrigins / 2, Math.Min(before.Seen.Origins.Length + 1, originLimit));
         if (row.Seen.Origins.Length > allowedOrigins)
         {
@@ -184,8 +191,8 @@ public static class ReplicaRecord
             // Outside this scope, an InvariantException ends the process before it can be caught.
             using var tolerance = Invariant.Tolerate();
             var row = Read(record);
-            // Each branch has its own expiry. Give the row's single version the latest of them. That also decodes the
-            // head of every branch, so a damaged one is detected here.
+            // Each branch has its own expiry, in its head (its metadata). Give the row's single version the latest of
+            // them. That also decodes the head of every branch, so a damaged one is detected here.
             if (row.Merged is { IsBranched: true, Exists: true } merged)
             {
                 return row.WithContent(MergedRowExpiry.VersionOf(merged).Content);
@@ -217,7 +224,7 @@ public static class ReplicaRecord
             return mine;
         }
 
-        // The rule "newest": the later version wins.
+        // Two records of kind 1 (the rule "newest"): the version with the later stamp wins, without decoding more.
         if (OnlyVersionOf(mine) is { } myVersion && OnlyVersionOf(other) is { } otherVersion)
         {
             return myVersion >= otherVersion ? mine : other;
@@ -245,6 +252,7 @@ public static class ReplicaRecord
             }
         }
 
+        // Return one of the inputs if the result equals it, so that the caller can tell that nothing was added.
         var merged = Encode(MergeVersions(left, right));
         if (merged.AsSpan().SequenceEqual(mine.Span))
         {
@@ -311,7 +319,11 @@ public static class ReplicaRecord
         return null;
     }
 
-    /// <summary>Merges two decoded rows, without losing a change of the expiry that only one of them has.</summary>
+    /// <summary>
+    /// Merges two decoded rows, without losing a change of the expiry that only one of them has. For example, one
+    /// replica extends the expiry to 13:00, while another patches the row and inherits 12:00. The patch's branch
+    /// replaces the other one, and must get 13:00.
+    /// </summary>
     private static RowVersions MergeVersions(RowVersions left, RowVersions right)
     {
         var both = left.Merge(right);

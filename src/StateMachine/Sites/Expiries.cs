@@ -12,6 +12,12 @@ namespace RaftCluster.StateMachine.Sites;
 /// A row's last version does not vanish when it expires. It becomes a delete with the same stamp, and its expiry stays
 /// listed here. So two sites can each expire it by their own clocks, and produce the same tombstone. That tombstone is
 /// no new write, so it can't replace a version that another site has written meanwhile.
+/// <para>
+/// An expiry is never, or a deadline (<c>IsTimed</c>), or the end of a client's lease, which only that lease's site
+/// knows (<c>IsOnClientLease</c>). <c>Expiry.Later</c> orders them in that way, so "never" is its lowest value, and
+/// adds nothing to a merge. For a row that is merged by columns (<c>Merged</c>), the listed stamps are those of its
+/// live concurrent writes (<c>Writes</c>).
+/// </para>
 /// </remarks>
 public sealed class Expiries
 {
@@ -61,7 +67,8 @@ public sealed class Expiries
 
     /// <summary>
     /// Finds a version that a keep-alive has saved from expiry. That is the newest live version, if all versions are on
-    /// the same lease, and its deadline is later than those of the expired ones. Otherwise null.
+    /// the same lease, and its deadline is later than those of the expired ones. Otherwise null. For example, a version
+    /// expired at site A at 10:05, while site B has a live one on the same lease, renewed until 10:09.
     /// </summary>
     public RowVersion? FindKeptAlive(RowVersions row)
     {
@@ -126,7 +133,7 @@ public sealed class Expiries
     public Expiries AlignedByLease() => _all.Aggregate(this, (all, one) => all.With(one.Key, LatestOfLease(one.Value)));
 
     /// <summary>Returns a copy in which the versions on a lease have its new deadline.</summary>
-    /// <param name="lease">The lease.</param>
+    /// <param name="lease">The lease's expiry after a keep-alive.</param>
     /// <param name="except">The versions whose deadlines stay; null for none.</param>
     public Expiries RenewedTo(Expiry lease, IEnumerable<Stamp>? except = null) =>
         _all.Where(one => one.Value.SharedId == lease.SharedId && except?.Contains(one.Key) != true)
@@ -150,6 +157,7 @@ public sealed class Expiries
             return merged.Writes.Aggregate(None, (all, stamp) => all.With(stamp, Of(stamp)));
         }
 
+        // An expired version keeps its own deadline, so that a later one still shows that it was kept alive elsewhere.
         return row.Versions.Aggregate(
             None,
             (all, one) => all.With(one.Stamp, one.IsDelete ? Of(one.Stamp) : LatestOfLease(Of(one.Stamp)))
@@ -201,7 +209,8 @@ public sealed class Expiries
         var expiries = stamps.Select(stamp => Of(stamp)).ToList();
         var longest = expiries.Aggregate(default(Expiry), Expiry.Later);
 
-        // It is unknown whether a client's lease outlasts another expiry, so a row with both does not expire.
+        // It is unknown whether a client's lease outlasts another expiry, so a row with both does not expire. "Never"
+        // needs its own check, because Later ranks it lowest.
         var isLongestUnknown = longest.IsOnClientLease && expiries.Exists(one => one != longest);
         return isLongestUnknown || expiries.Exists(static one => one.IsNever) ? default : longest;
     }

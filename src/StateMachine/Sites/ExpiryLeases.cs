@@ -19,6 +19,11 @@ namespace RaftCluster.StateMachine.Sites;
 /// renews the local lease for an expiry. The default <see cref="Expiry"/> means never. Deadlines and other times are in
 /// microseconds since 1970.
 /// </para>
+/// <para>
+/// An implicit lease's deadline is its <c>Created</c> time plus its TTL. A keep-alive in the log recreates the lease,
+/// with a later <c>Created</c> and a stored <c>SharedId</c>. So a stored id of 0 means that the log has seen none. A
+/// proxy lease is stored as an implicit one, whose deadline is a special value (<c>IsOnClientLease</c>).
+/// </para>
 /// </remarks>
 public static partial class ExpiryLeases
 {
@@ -40,8 +45,8 @@ public static partial class ExpiryLeases
 
     /// <summary>The expiry to send to the other sites with a row on a lease; never if its end is unknown.</summary>
     /// <remarks>
-    /// A lease without a shared id is kept alive in the leader's memory, so the log has only its original deadline. If
-    /// it still exists after that, its real deadline is unknown. The other sites then keep the row until its expiry
+    /// A lease without a stored shared id may have been kept alive in the leader's memory only. If it still exists
+    /// after its original deadline, its real deadline is unknown. The other sites then keep the row until its expiry
     /// arrives as a delete.
     /// </remarks>
     public static Expiry ExpiryOf(long id, LeaseRecord lease, long now)
@@ -57,7 +62,7 @@ public static partial class ExpiryLeases
     public static Expiry OfClientLease(string site, long id, LeaseRecord lease) =>
         lease.Implicit ? default : Expiry.OfClientLease(site, lease.TtlMs, SharedIdOf(id, lease));
 
-    /// <summary>The milliseconds that a leader must still give a lease that other sites know.</summary>
+    /// <summary>The milliseconds from <paramref name="now"/> until a lease that other sites know ends.</summary>
     /// <remarks>
     /// The result is at most one TTL. A site whose log's time is ahead of its clock sets deadlines in the far future,
     /// and its rows would otherwise stay here long after the keep-alives have ended.
@@ -101,26 +106,28 @@ public static partial class ExpiryLeases
     {
         if (Find(rows, id) is not { Implicit: true } lease)
         {
+            // The row is on a client's lease, or on none, for which this returns never.
             return OfLocalClientLease(rows, shared, id);
         }
 
         var expiry = ExpiryOf(id, lease, rows.Time);
+        // "Never" here means that the lease is past its deadline. Keep that deadline if the row's record has it.
         if (!expiry.IsNever || rows.Find(SystemTables.Versions, recordKey) is not { } stored)
         {
             return expiry;
         }
 
-        // The lease is past its deadline. Keep that deadline only if the row's record already has it.
-        var due = ExpiryOf(id, lease);
-        return SharedRecord.ExpiriesOf(stored.Value.Span).Has(due) ? due : expiry;
+        var overdue = ExpiryOf(id, lease);
+        return SharedRecord.ExpiriesOf(stored.Value.Span).Has(overdue) ? overdue : expiry;
     }
 
     /// <summary>
     /// The leases in a view whose deadlines are replicated with shared rows. Their keep-alives are in the log, so a new
-    /// leader knows when they end.
+    /// leader knows when they end. <c>Created</c> is the revision that created the lease.
     /// </summary>
     public static IEnumerable<(long Id, long Created, long Deadline)> WithReplicatedDeadline(IRowReader view)
     {
+        // Before version 2 of the merge rules, no deadline is replicated.
         if (!SharedRows.UsesRulesV2(view))
         {
             yield break;
@@ -156,6 +163,7 @@ public static partial class ExpiryLeases
     /// <summary>Whether a row was removed by the end of its lease, rather than by a writer.</summary>
     internal static bool WasRemovedByLease(Overlay rows, OverlayRow row)
     {
+        // Before is the row's metadata before the running transaction, and Metadata is its metadata now.
         var lease = row.Before.Lease;
         if (row.Metadata.Exists || lease <= 0)
         {
@@ -193,7 +201,8 @@ public static partial class ExpiryLeases
     {
         if (shared.Find(row.Table) is null)
         {
-            // The record of an open conflict is on the lease of one of the row's concurrent versions.
+            // The table is not shared. Of those, only $conflicts counts: the entry for a row with several concurrent
+            // versions is on the lease of one of them, whose deadline is replicated.
             return row.Table == SystemTables.Conflicts;
         }
 

@@ -54,6 +54,7 @@ internal static class LocalWrites
             return null;
         }
 
+        // rows.Revision is the revision of the running transaction, so a record that has it was written just now.
         var record = rows.Find(SystemTables.Versions, SharedRows.RecordKeyOf(table.Name, key));
         if (record?.Revision == rows.Revision)
         {
@@ -68,6 +69,8 @@ internal static class LocalWrites
         }
 
         var mustResolveConflicts = table.Rule == ConflictRule.Prompt;
+
+        // A row is in conflict while its record has several concurrent versions.
         if (mustResolveConflicts && record is not null && SharedRecord.Read(record.Value).Versions.Versions.Length > 1)
         {
             return (
@@ -131,7 +134,7 @@ internal static class LocalWrites
     )
     {
         var stamp = Stamp.At(time, shared.OriginIn(table));
-        // No time can exceed long.MaxValue, so a row that already has it is exempt.
+        // Seen is the row's version vector. No time can exceed long.MaxValue, so a row that already has it is exempt.
         var latest = SharedRows.LatestTimeIn(before.Seen);
         Invariant.Holds(
             time > latest || latest == long.MaxValue,
@@ -149,7 +152,7 @@ internal static class LocalWrites
         var expiries = Expiries.None.With(MergedWrites.ExpiryStampOf(versions), expiry);
 
         // If the new version has an expiry, its record continues to list the earlier writes that have expired here.
-        // Another site may have kept one of them alive, which then revives it.
+        // Another site may have kept one of them alive, and only a listed write can be revived by its later deadline.
         var keepsExpiredWrites = shared.UsesRulesV3 && before.Newest is not null && !expiry.IsNever;
         if (keepsExpiredWrites && rows.Find(SystemTables.Versions, recordKey) is { } stored)
         {
@@ -167,9 +170,10 @@ internal static class LocalWrites
             return SharedRecord.Read(record.Value).Versions;
         }
 
-        // A row without a record is from before the sharing, or else new. A new row starts with the table's vector of
-        // forgotten tombstones. Its key may have been deleted earlier, and the write must also replace what that delete
-        // replaced.
+        // A row that existed without a record is from before the sharing. It counts as one write of the table's base
+        // origin, which any real write replaces. Otherwise the row is new. Its key may have been deleted earlier, with
+        // a tombstone that is forgotten by now. So it starts with the table's vector of forgotten tombstones, and the
+        // write replaces all that such a delete replaced.
         return row.Before.Exists
             ? SharedRows.Of(row.Id.Key, record: null, rows.ValueBefore(row), table.BaseOrigin).Versions
             : RowVersions.Of(table.Forgotten(rows), versions: []);

@@ -11,6 +11,10 @@ namespace RaftCluster.StateMachine.Sites;
 /// b2 is a real loss. To tell that, a lost version records its winners: the writes that it lost to, here a1. It is
 /// dropped when a write replaces it that had seen none of them. Winners are recorded from version 2 of the merge rules
 /// on.
+/// <para>
+/// <c>Seen</c> is a row's version vector. A vector <c>Has</c> a write that it has seen, and <c>Covers</c> another
+/// vector if it has all of its writes. A lost version is stored as a record with only that version, its <c>Newest</c>.
+/// </para>
 /// </remarks>
 internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTable table, ReadOnlyMemory<byte> key)
 {
@@ -65,7 +69,8 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
         // says whether the version was seen. It must cover the winners too, because a forgotten delete can still lose
         // to a new write from a restored site.
         var forgotten = table.Forgotten(rows);
-        var isSuperseded = local.Versions.Newest is null
+        var isGoneHere = local.Versions.Newest is null;
+        var isSuperseded = isGoneHere
             ? forgotten.Has(lost.Stamp) && forgotten.Covers(winners)
             : HasMovedPast(local, lost.Stamp);
         // In a table that merges by columns, a version is always stored if the site that wrote it sends it. The merge
@@ -124,11 +129,13 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
             return false;
         }
 
+        // A row that is merged by columns has something of the write while any column has its value.
         if (row.Versions.Merged is { } merged)
         {
             return !ColumnConflicts.HasValueFrom(merged, write);
         }
 
+        // Only from version 3 of the merge rules on does a record list the writes that have expired.
         var isGone = row.Versions.Versions.All(one => one.Stamp != write);
         return isGone && !(shared.UsesRulesV3 && ExpiredWrites.ListedIn(row).Contains(write));
     }
@@ -142,7 +149,9 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
     private List<SharedRecord> FindReplaceable(RowVersions local, RowVersions remote)
     {
         var candidates = new List<Row?>();
-        // The incoming vector's entries for which the local row has seen a later write of the same origin.
+        // The incoming vector's entries for which the local row has seen a later write of the same origin. An entry's
+        // number is a time, so adding 1 asks for any later write. Other entries are the local ones, or too new to have
+        // lost here.
         var earlier = remote.Seen.Origins.Where(one => local.Seen.Has(Stamp.At(one.Number + 1, one.Origin)));
         foreach (var (origin, time) in local.Seen.Origins.Concat(earlier))
         {

@@ -5,6 +5,9 @@ namespace RaftCluster.StateMachine.Sites;
 // Decides when a row expires after a merge. A replicated deadline needs no care: it comes with the version, and
 // ExpiryLeases finds a lease for it. The hard case is a row on a lease whose end only this site knows, such as a
 // client's lease. That end removes the row, so the row must leave the lease once another site's write is part of it.
+// Example: a client of site A puts a row on its lease, and B then replaces the row. The lease's end must not remove it.
+//
+// An expiry is never (IsNever), a deadline (IsTimed), or the end of a client's lease. OfRow is that of the visible row.
 internal readonly partial struct RowMerge
 {
     /// <summary>
@@ -57,8 +60,9 @@ internal readonly partial struct RowMerge
         bool keepsLease;
         if (clientLease.IsNever)
         {
-            // Other sites do not know this lease as a client's. If the row has or gets an expiry, ExpiryLeases chooses
-            // its lease by that. Otherwise it stays, unless another site has added to it.
+            // The lease is implicit, or the merge rules are older. If the row has or gets an expiry, the caller finds
+            // its lease by that, which may be the same one. Without any, the lease's end is known only here, so the row
+            // stays unless another site has added to it.
             keepsLease = before.IsNever && after.IsNever && HasNothingFromOtherSites(local, result);
         }
         else
@@ -70,6 +74,7 @@ internal readonly partial struct RowMerge
 
         if (keepsLease)
         {
+            // This adds nothing if clientLease is "never".
             expiries = expiries.WithRow(result, clientLease);
         }
 
@@ -90,13 +95,15 @@ internal readonly partial struct RowMerge
             return isSameWrite;
         }
 
-        // The copy is stamped as a row from before the sharing. Or, if the other sites went on sharing among
-        // themselves, it still has this site's old stamp.
-        var isFromBeforeSharing = SharedRows.IsBeforeSharing(local.Newest.Stamp);
+        // A copy has one of two stamps. Usually it is that of a row from before the sharing. But if the other sites
+        // went on sharing among themselves, it still has this site's old stamp, while the local row has lost its record
+        // and so counts as from before the sharing.
+        var isLocalFromBeforeSharing = SharedRows.IsBeforeSharing(local.Newest.Stamp);
+        // A local function in a struct can't capture the struct's parameters.
         var localOrigin = shared.Origin;
         bool MayBeCopy(Stamp write) =>
             SharedRows.IsBeforeSharing(write)
-            || (isFromBeforeSharing && SiteNames.AreOfOneSite(write.Origin, localOrigin));
+            || (isLocalFromBeforeSharing && SiteNames.AreOfOneSite(write.Origin, localOrigin));
 
         // A row that is not merged by columns shows only its newest write.
         if (result.Merged is not { } merged)
@@ -115,7 +122,8 @@ internal readonly partial struct RowMerge
             return true;
         }
 
-        // Sums are not compared, because they add up when a row is merged with its copy.
+        // Each write that the merge has added must look like a copy, and the values must be unchanged. Sums are not
+        // compared, because they add up when a row is merged with its copy.
         return merged.Writes.Except(before.Writes).All(MayBeCopy) && merged.IsSameExceptSums(before);
     }
 
@@ -134,7 +142,8 @@ internal readonly partial struct RowMerge
             return expiries.IsEmpty ? expiries : ExpiredWrites.AfterWrite(expiries, result, stored);
         }
 
-        // In a row that is merged by columns, a keep-alive also applies to concurrent patches on the same lease.
+        // In a row that is merged by columns, a keep-alive also applies to concurrent patches on the same lease. So
+        // each write gets the latest deadline of its lease.
         var aligned = result.Merged is null ? expiries : expiries.AlignedByLease();
         return ExpiredWrites.AfterMerge(aligned, result, stored, remote);
     }

@@ -5,19 +5,22 @@ using RaftCluster.StateMachine.Versions.Merging;
 namespace RaftCluster.StateMachine.Sites;
 
 // Decides which versions of a row remain after a merge or a resolution, and stores those that lose.
+// Seen is a row's version vector. "table" is the shared table, and Losses stores its lost versions in $conflicts.
+// UsesRulesV2 and UsesRulesV3 are false only under older merge rules, whose log entries must keep their exact effect.
+// Read them as true to see the newest behaviour.
 internal readonly partial struct RowMerge
 {
-    /// <summary>
-    /// Merges the versions of two records. That can leave none: for example, site A has expired a1 and still has b1,
-    /// while B has expired b1 and still has a1. Unless a keep-alive has saved one, the row is then gone, and the newest
-    /// version becomes its tombstone. Restoring both instead could let a replaced value return.
-    /// </summary>
+    /// <summary>Merges the versions of two records. Most of this handles the rare case that none is left.</summary>
+    /// <remarks>
+    /// Example: a1 and b1 are concurrent. Site A has expired a1 and still has b1, while B has expired b1 and still has
+    /// a1. Each side has seen the other's version and lacks it, so the merge removes both. Unless a keep-alive has
+    /// saved one, the newest then becomes the tombstone. Restoring both instead could let a replaced value return.
+    /// </remarks>
     private RowVersions MergeVersions(SharedRecord local, SharedRecord remote, ref Expiries expiries)
     {
         var result = local.MergeVersions(remote, revives: shared.UsesRulesV3);
 
-        // Usually a version is left. Version 1 of the merge rules does not handle the other case, and its log entries
-        // must keep their effect.
+        // Usually a version is left. Version 1 of the merge rules does not handle the other case.
         if (result.Newest is not null || !shared.UsesRulesV2)
         {
             return result;
@@ -26,8 +29,8 @@ internal readonly partial struct RowMerge
         var all = RowVersions.Of(result.Seen, [.. local.Versions.Versions, .. remote.Versions.Versions]);
         if (!table.Rule.KeepsConcurrentVersions())
         {
-            // Only the rules that keep concurrent versions drop a version when it expires. Here all are returned, and
-            // the table's rule decides.
+            // Under this rule a row has one version, and expiry never drops it. So none of these has been removed by an
+            // expiry. Return all, and let the rule choose.
             return all;
         }
 
@@ -39,19 +42,22 @@ internal readonly partial struct RowMerge
         var newest = all.Newest!;
         if (!newest.IsDelete && !expiries.Of(newest.Stamp).IsTimed)
         {
-            // Mark the tombstone as an expiry that no keep-alive can undo.
+            // A tombstone without an expiry would look like a client's delete. This version has no deadline to list, so
+            // give it Final, an expiry that no keep-alive can undo.
             expiries = expiries.With(newest.Stamp, Expiry.Final);
         }
 
         return RowVersions.Of(result.Seen, [new RowVersion(newest.Stamp, IsDelete: true, Content: default)]);
     }
 
-    // Stamps a client's write that resolves a conflict, and removes the versions that the client had read.
+    // Stamps a client's write that resolves a conflict, and removes the versions that the client had read. The write's
+    // Seen is the client's context, and its only version has the new value.
     private RowVersions Resolve(RowVersions local, RowVersions write)
     {
         // A row without versions may have had a tombstone that was since forgotten, so the write must follow all of the
         // table's forgotten tombstones.
         var seen = local.Newest is null ? table.Forgotten(rows) : local.Seen;
+        // The entry's time, but later than every write that the row has seen.
         var time = Math.Max(rows.Time, SharedRows.LatestTimeIn(seen) + 1);
         var written = write.Newest! with { Stamp = Stamp.At(time, shared.OriginIn(table)) };
         // The client's version vector only selects among the local versions. Adding it to the row's vector could
@@ -82,8 +88,8 @@ internal readonly partial struct RowMerge
             var remoteLosses = LostBy(remoteRow, localRow, expiries);
             if (shared.UsesRulesV2)
             {
-                // Drop the lost versions of earlier merges that the other site's writer has since replaced. That
-                // includes one whose origin now loses with a later write, which is stored below instead.
+                // Drop the lost versions of earlier merges that the other site's writer has since replaced. Also drop
+                // one whose origin loses again with a later write: that one is stored below, with the whole row.
                 var revived = received with
                 {
                     Versions = remote,
@@ -91,7 +97,8 @@ internal readonly partial struct RowMerge
                 Losses.DropReplaced(
                     local,
                     revived,
-                    earlier => remoteLosses.Exists(loss => loss.Lost.Origin == earlier.Origin && loss.Lost > earlier)
+                    losesAgain: earlier =>
+                        remoteLosses.Exists(loss => loss.Lost.Origin == earlier.Origin && loss.Lost > earlier)
                 );
             }
 
@@ -105,7 +112,7 @@ internal readonly partial struct RowMerge
     /// <summary>The writes of one side that lose against the other side, each with its winner.</summary>
     private List<(Stamp Lost, Stamp Winner)> LostBy(MergedRow side, MergedRow otherSide, Expiries expiries)
     {
-        // A merged row expires by a delete. If that loses to a write, no client's write is lost.
+        // A merged row expires by a delete whose stamp (Last) has an expiry. If that loses, no client's write is lost.
         var hasExpired = !side.Exists && !expiries.Of(side.Last).IsNever;
         if (hasExpired)
         {
@@ -148,7 +155,8 @@ internal readonly partial struct RowMerge
         {
             // All versions stay, except for the expired ones. If all have expired, the newest is the tombstone.
             var live = distinct.FindAll(version => !expiries.IsExpiredVersion(version));
-            // For the metrics, count the versions that this merge adds. A row's first version is no conflict.
+            // For the metrics, count the versions that this merge adds. A row's first version is no conflict: going
+            // from none or one to three versions counts two.
             shared.Conflicts.Add(table.Rule, Math.Max(0, live.Count - Math.Max(1, before.Versions.Length)));
             return (RowVersions.Of(result.Seen, live.Count > 0 ? live : [newest]), []);
         }

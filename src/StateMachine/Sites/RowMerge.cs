@@ -49,6 +49,7 @@ internal readonly partial struct RowMerge(
             return false;
         }
 
+        // A resolution is a local write, so this site must be the row's home, if the row has one.
         if (remote.IsResolution && shared.RejectUnlessHome(found, remote.Key.Span) is { } rejection)
         {
             rows.Fail(FailureKind.NotHome, rejection);
@@ -63,10 +64,12 @@ internal readonly partial struct RowMerge(
         var recordKey = SharedRows.RecordKeyOf(table.Name, key.Span);
         var row = rows.Find(table.Name, key.Span);
         var storedRecord = rows.Find(SystemTables.Versions, recordKey)?.Value;
-        // The row's value is stored in the table, and the rest of its record in $versions. Put them together.
+        // The row's value is stored in the table, and the rest of its record in $versions. Put them together. A row
+        // from before the sharing has no record, and counts as one write of the sharing's base origin.
         var stored = SharedRows.Of(key, storedRecord, row?.Value, table.BaseOrigin);
-        // The row has expired here, and the sender would revive it without some writes that expired with it. Skip the
-        // change. The sender sends the row again once it has those writes.
+        // Example: writes a1 and b1 have expired here, while the sender has kept b1 alive and has not received a1.
+        // Reviving only b1 would let a client overwrite a1 without having read it. So skip the change. The sender sends
+        // the row again once it has a1.
         if (shared.UsesRulesV3 && !remote.IsResolution && stored.MustDelayRevival(remote))
         {
             return false;
@@ -77,7 +80,7 @@ internal readonly partial struct RowMerge(
         var localExpiries = ExpiriesOf(stored, currentLease);
         var expiries = localExpiries.With(remote.Expiries);
 
-        // 1. Find the versions that neither side has replaced.
+        // 1. Find the versions that neither side has replaced. Stored lost versions may have been replaced too.
         DropReplacedLosses(local, remote);
         var result = CombineVersions(stored, remote, ref expiries);
         // A resolution has no TTL of its own. It lasts as long as the version whose value it takes, or else as the
@@ -85,6 +88,7 @@ internal readonly partial struct RowMerge(
         if (shared.UsesRulesV2 && remote.IsResolution && remote.Versions.Newest is { IsDelete: false } written)
         {
             expiries = expiries.With(
+                // The stamp that the resolution has just got.
                 MergedWrites.ExpiryStampOf(result),
                 localExpiries.OfResolution(local, written.Content)
             );
@@ -94,7 +98,7 @@ internal readonly partial struct RowMerge(
         result = InjectBugs(local, remote, result);
 #endif
 
-        // 2. If there are several, they are concurrent, and the table's rule decides.
+        // 2. If there are several, they are concurrent, and the table's rule decides, unless it has done so before.
         ImmutableArray<Stamp> duplicates = [];
         if (result.Versions.Length > 1 && !result.IsSame(local))
         {
@@ -102,13 +106,14 @@ internal readonly partial struct RowMerge(
             (result, duplicates) = ApplyConflictRule(local, result, expiries);
         }
 
-        // 3. Decide when the remaining versions expire.
+        // 3. Decide when the remaining versions expire, and whether the row stays on its current lease.
         expiries = expiries.RetainOnly(result);
         var keepsLease = TryKeepLease(currentLease, local, localExpiries, result, ref expiries);
         // The record also lists the writes that have expired here, so that a keep-alive can still revive them.
         expiries = WithExpiredWrites(expiries, result, stored, remote);
 
-        // 4. Unless nothing has changed, store the record and the row.
+        // 4. Store the record and the row, unless nothing has changed, or no version is left, as when a forgotten
+        // tombstone covers all that was sent.
         if (result.Newest is null || (result.IsSame(local) && expiries.IsSame(stored.Expiries)))
         {
             return false;
@@ -129,8 +134,9 @@ internal readonly partial struct RowMerge(
     }
 
     /// <summary>
-    /// If the sender has not seen all local writes, it may have replaced a version that is stored here as lost, without
-    /// knowing that it lost. That is no real loss any more: see <see cref="RowLosses"/>.
+    /// Drops lost versions that their own site has since replaced. Example: b1 lost here to a1. Now b2 arrives, which
+    /// replaced b1 before B knew of a1, so b1 is no real loss. That requires a sender that has not seen all local
+    /// writes. A table that is merged by columns does this in <see cref="MergeColumns"/>.
     /// </summary>
     private void DropReplacedLosses(RowVersions local, SharedRecord remote)
     {
@@ -172,6 +178,7 @@ internal readonly partial struct RowMerge(
             return;
         }
 
+        // A row that does not keep its lease moves to the local lease for its expiry: 0 if it does not expire.
         var lease = keepsLease
             ? currentLease
             : ExpiryLeases.FindOrCreate(rows, record.Expiries.OfRow(result), currentLease);

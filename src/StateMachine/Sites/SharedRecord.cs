@@ -18,7 +18,10 @@ namespace RaftCluster.StateMachine.Sites;
 /// In the stored form, the newest version has no content, because the row itself holds it.
 /// </summary>
 /// <param name="Key">The row's key.</param>
-/// <param name="Versions">The versions, and their version vector.</param>
+/// <param name="Versions">
+/// The concurrent versions, newest first, and their version vector <c>Seen</c>. <c>Merged</c> has the columns of a row
+/// that is merged by columns, and is null for any other row.
+/// </param>
 public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions)
 {
     /// <summary>
@@ -43,9 +46,8 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
 
     /// <summary>
     /// The stamps of the concurrent versions that this merge dropped because a later one has the same value, which is
-    /// no conflict. A site that got the writes in another order may have stored them as lost. So a page has a
-    /// <see cref="SiteChangeKind.Replaced"/> change for each of them, which drops it there. The list itself is never
-    /// sent.
+    /// no conflict. A site that got the writes in another order may have stored them as lost. So it is sent a
+    /// <see cref="SiteChangeKind.Replaced"/> change for each, which drops it there. The list itself is never sent.
     /// </summary>
     public ImmutableArray<Stamp> Agreed { get; init; } = [];
 
@@ -123,7 +125,10 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
     public static SharedRecord Resolve(ReadOnlyMemory<byte> key, VersionVector seen, ReadOnlyMemory<byte>? value) =>
         new(key, RowVersions.Of(seen, [new RowVersion(Stamp.At(1, Unstamped), value is null, value ?? default)]));
 
-    /// <summary>Encodes the record in the stored form, which omits the newest version's content.</summary>
+    /// <summary>
+    /// Encodes the record in the stored form, which omits the newest version's content. A row that is merged by columns
+    /// is stored in full.
+    /// </summary>
     public byte[] ToStored() =>
         Versions.Merged is null && Versions.Newest is { Content.IsEmpty: false }
             ? (this with { Versions = Versions.WithContent(default) }).ToArray()
@@ -153,7 +158,7 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
     /// <param name="other">The other record.</param>
     /// <param name="revives">
     /// Whether a write that has expired in one record returns if the other has a later deadline for it (see
-    /// <see cref="ExpiredWrites"/>). The row's only version returns in that case even without this.
+    /// <see cref="ExpiredWrites"/>). With false, that happens only if it was the row's only version.
     /// </param>
     public RowVersions MergeVersions(SharedRecord other, bool revives) =>
         RevivedBy(other, revives).Merge(other.RevivedBy(this, revives));
@@ -166,6 +171,7 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
     /// </summary>
     public bool MustDelayRevival(SharedRecord other)
     {
+        // There is something to revive only if the row has expired here, and still has a value at the other site.
         var hasExpired = !Expiries.IsEmpty && !HasValue;
         if (!hasExpired || !other.HasValue)
         {
@@ -232,7 +238,8 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
             return row;
         }
 
-        // The only version is the tombstone of an expiry. The other site's form replaces it if its deadline is later.
+        // The only version has expired, which turned it into a tombstone with the same stamp. If the other site has a
+        // later deadline for that stamp, its version replaces the tombstone.
         var isRenewed = other.Expiries.Of(ended.Stamp).Deadline > Expiries.Of(ended.Stamp).Deadline;
         if (isRenewed && other.Versions.Versions.FirstOrDefault(one => one.Stamp == ended.Stamp) is { } alive)
         {

@@ -8,6 +8,10 @@ namespace RaftCluster.StateMachine.Storage;
 /// in the log, and is expanded into a delete for each row unless <see cref="ShowsRanges"/> is set. The floor is the
 /// oldest revision that is still readable.
 /// </summary>
+/// <remarks>
+/// The caller calls <see cref="NextTransaction"/>, and then <see cref="NextChange"/> until it returns false. The log
+/// has one record for each revision, with keys but no values, so a row's versions are read only on request.
+/// </remarks>
 internal sealed class ChangeIterator : IChangeIterator
 {
     /// <summary>The overhead that each row of a cleared range adds to <see cref="Length"/>.</summary>
@@ -22,11 +26,14 @@ internal sealed class ChangeIterator : IChangeIterator
 
     // The offset of the next change in the current transaction's record; 0 for its start.
     private int _nextOffset;
+
+    // The length of the table's name in _rowKey, and how much of that buffer is in use.
     private int _tableLength;
     private int _rowKeyLength;
 
     // The revision of the version that the current change replaced or removed.
     private long _previousRevision;
+
     private long _nextRevision;
     private bool _started;
     private WritingSites? _sites;
@@ -91,6 +98,9 @@ internal sealed class ChangeIterator : IChangeIterator
 
     private ReadOnlySpan<byte> StoredKey => _rowKey.AsSpan(0, _rowKeyLength);
 
+    /// <summary>
+    /// Declares which rows the caller needs, so that the other rows of a cleared range can be skipped.
+    /// </summary>
     public void Narrow(byte[]? table, KeyRange keys)
     {
         _wantedTable = table;
@@ -129,6 +139,8 @@ internal sealed class ChangeIterator : IChangeIterator
     public bool NextChange()
     {
         Invariant.Holds(Revision > 0, "the iterator is positioned on a transaction");
+
+        // Inside a cleared range, return its next row. After its last one, continue with the change behind the range.
         if (_cleared is not null)
         {
             if (NextOfRange())
@@ -147,6 +159,7 @@ internal sealed class ChangeIterator : IChangeIterator
             return false;
         }
 
+        // The recursive call returns the range's first row, or the next change if none of its rows is wanted.
         if (record.Kind == ChangeOperation.Clear && !ShowsRanges)
         {
             OpenRange(record);
@@ -163,6 +176,7 @@ internal sealed class ChangeIterator : IChangeIterator
         return true;
     }
 
+    /// <summary>Goes back before the current transaction's first change.</summary>
     public void Rewind()
     {
         Invariant.Holds(Revision > 0, "the iterator is positioned on a transaction");
@@ -210,6 +224,7 @@ internal sealed class ChangeIterator : IChangeIterator
             return null;
         }
 
+        // The version is usually still the current one. Otherwise a later change has moved it to the history.
         var row =
             ReadCurrent(Revision, out var present)
             ?? (_history.FindWritten(StoredKey, present, Revision) ? ReadFromHistory() : null);
@@ -235,6 +250,8 @@ internal sealed class ChangeIterator : IChangeIterator
         byte[] start = _resumeAfterKey.IsEmpty ? record.Key.ToArray() : [.. _resumeAfterKey.Span, 0];
         _resumeAfterKey = default;
         var (from, to) = RowKey.Range(record.Table, new KeyRange(start, record.End.ToArray()));
+
+        // Intersect it with the wanted keys. Row keys start with their table, so another table leaves nothing.
         var (wantedFrom, wantedTo) = RowKey.Range(_wantedTable ?? record.Table, _wantedKeys);
         from = from.AsSpan().SequenceCompareTo(wantedFrom) < 0 ? wantedFrom : from;
         to = to.AsSpan().SequenceCompareTo(wantedTo) > 0 ? wantedTo : to;
@@ -246,7 +263,7 @@ internal sealed class ChangeIterator : IChangeIterator
 
         _tableLength = record.Table.Length;
         // Write only the table. NextOfRange appends each key.
-        _rowKeyLength = RowKey.Write(ref _rowKey, record.Table, default);
+        _rowKeyLength = RowKey.Write(ref _rowKey, record.Table, key: default);
         _cleared = new ClearedRows(_view, from, to, Revision);
     }
 

@@ -14,14 +14,18 @@ namespace RaftCluster.StateMachine.Storage;
 /// The runs are derived from the history alone, so it is harmless if an older version writes to the store, or a crash
 /// loses the newest runs. A run is stored as one record that describes it, and blocks with its keys. The keys of both
 /// start with a prefix for their kind and the run's name, which sorts by its last revision. For one thread at a time.
+/// <para>
+/// The cover is the chain of the longest runs from revision 0 on. For example, after the runs 0-10, 10-20 and so on up
+/// to 90, the first eight are merged, and the cover is 0-80 and 80-90.
+/// </para>
 /// </remarks>
 internal sealed class CountIndex
 {
     private const int MergedAtOnce = 8;
 
     /// <summary>
-    /// The runs below the floor are merged once at least one in this many of their keys is cancelled, which means that
-    /// a later run has removed it again.
+    /// The runs below the floor are merged once a quarter of their keys are cancelled: added by one run, and removed by
+    /// a later one. Merging drops such keys.
     /// </summary>
     private const int CancelledShare = 4;
 
@@ -69,14 +73,17 @@ internal sealed class CountIndex
 
     /// <summary>Indexes new changes, except for the last ones, which are too few for a run.</summary>
     /// <param name="view">The newest view.</param>
-    /// <param name="minRevision">A revision that the index must reach, even with a short run.</param>
+    /// <param name="minRevision">
+    /// A revision that the index must reach, even with a short run, because the changes before it are about to be
+    /// dropped; 0 for none.
+    /// </param>
     /// <param name="shouldStop">Whether to end early.</param>
     /// <returns>Whether it has written anything.</returns>
     public bool CatchUp(ReadView view, long minRevision, Func<bool> shouldStop)
     {
         var before = (End, _cover.Count, _trimmedUpTo);
         // Without the first change in the change log, the index can't be built from that log, so start from the rows.
-        var mustStartFromRows = End == 0 && view.Position.Revision > 0 && !HasChange(1);
+        var mustStartFromRows = End == 0 && view.Position.Revision > 0 && !HasChange(revision: 1);
         if (mustStartFromRows && !TryBuildFromRows(view, shouldStop))
         {
             return false;
@@ -98,6 +105,8 @@ internal sealed class CountIndex
     private static List<CountRun>? TryReadCover(Database database)
     {
         var prefix = CountRun.RunPrefix;
+
+        // The snapshot 0 reads the newest state.
         using var runs = new Cursor(database, Family.Meta, snapshot: 0, prefix, CountRun.EndOfPrefix(prefix));
         try
         {
@@ -116,7 +125,7 @@ internal sealed class CountIndex
     {
         while (_cover.Count >= MergedAtOnce && _cover[^MergedAtOnce].Level == _cover[^1].Level)
         {
-            if (!TryMerge(_cover.Count - MergedAtOnce, MergedAtOnce, _cover[^1].Level + 1, shouldStop))
+            if (!TryMerge(first: _cover.Count - MergedAtOnce, MergedAtOnce, level: _cover[^1].Level + 1, shouldStop))
             {
                 return;
             }
@@ -134,7 +143,7 @@ internal sealed class CountIndex
     {
         // The highest level keeps it out of ordinary merges. Only DropBelow rewrites it.
         using var writer = StartRun(new CountRun(Start: 0, view.Position.Revision) { Level = byte.MaxValue });
-        using var rows = view.OpenCursor(Family.Rows, [], []);
+        using var rows = view.OpenCursor(Family.Rows, from: [], to: []);
         for (var isValid = rows.First(); isValid; isValid = rows.Next())
         {
             if (shouldStop())
@@ -187,6 +196,7 @@ internal sealed class CountIndex
             }
         }
 
+        // There are no new changes, or too few to be worth a run yet. CountQuery reads those from the change log.
         if (end == start || !(isFull || isForced))
         {
             return false;
@@ -243,7 +253,7 @@ internal sealed class CountIndex
             return;
         }
 
-        // A key that one run added and a later one removed or cleared is cancelled: merging the runs drops it.
+        // Merge only when enough keys are cancelled, because that rewrites all of these runs.
         var removed = old.Sum(static run => run.Removed);
         if (removed > 0 && removed >= old.Sum(static run => run.Keys) / CancelledShare)
         {

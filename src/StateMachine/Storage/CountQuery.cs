@@ -10,7 +10,8 @@ namespace RaftCluster.StateMachine.Storage;
 /// </summary>
 /// <remarks>
 /// For example, the runs end at revision 2,000 and give 70 rows for the range. If revisions 2,001 to 2,010 insert 5 of
-/// its rows and delete 2, the count at revision 2,010 is 73.
+/// its rows and delete 2, the count at revision 2,010 is 73. A row key is a key with its table in front. A clear is the
+/// removal of a whole range at once: it names the range, but not the keys that were in it.
 /// </remarks>
 internal sealed class CountQuery
 {
@@ -25,7 +26,7 @@ internal sealed class CountQuery
     private readonly byte[] _to;
     private readonly CountBlock _block = new();
 
-    // The clears (removals of a whole range at once) in the change log that overlap the counted range.
+    // The clears in the change log that overlap the counted range.
     private readonly List<ClearedRange> _clears = [];
 
     // The parts of the range that no later run or change has cleared.
@@ -43,7 +44,7 @@ internal sealed class CountQuery
     /// <param name="view">The view.</param>
     /// <param name="from">The first row key.</param>
     /// <param name="to">The exclusive end, as a row key.</param>
-    /// <param name="revision">From the view's floor to its revision.</param>
+    /// <param name="revision">Any revision that the view can still read.</param>
     public static long? Run(ReadView view, byte[] from, byte[] to, long revision) =>
         CountIndex.IsIndexed(RowKey.TableOf(from)) ? new CountQuery(view, from, to).At(revision) : null;
 
@@ -65,18 +66,20 @@ internal sealed class CountQuery
             return null;
         }
 
-        // The runs reach beyond the revision, so subtract the later changes. A clear can't be subtracted, because it
-        // does not list its keys.
+        // The runs reach beyond the revision, so subtract the later changes. A clear can't be subtracted, because its
+        // keys are unknown, so the caller must then scan.
         if (end > revision)
         {
             var later = SumChanges(revision, end, collectsClears: true);
             return later is null || _clears.Count > 0 ? null : SumRuns(cover) - later;
         }
 
+        // The runs end at or before the revision, so add the changes since.
         var since = SumChanges(end, revision, collectsClears: true);
         if (since is not null && _clears.Count > 0)
         {
-            // Sum again, now that the clears are known, to leave out the changes that they undid.
+            // Sum again, now that the clears are known, to leave out the changes that they undid. The cleared ranges
+            // must not be counted in the runs either.
             since = SumChanges(end, revision, collectsClears: false);
             _clears.ForEach(clear => ExcludeRange(clear.From, clear.To));
         }
@@ -178,6 +181,8 @@ internal sealed class CountQuery
         for (var at = cover.Count - 1; at >= 0; at--)
         {
             var run = cover[at];
+
+            // A run without keys has no blocks to read, but it may still have clears.
             foreach (var (from, to) in run.Keys == 0 ? [] : _subranges)
             {
                 sum += SumBefore(blocks, run, to) - SumBefore(blocks, run, from);

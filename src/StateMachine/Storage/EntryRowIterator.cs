@@ -7,6 +7,8 @@ namespace RaftCluster.StateMachine.Storage;
 internal sealed class EntryRowIterator : IRowIterator
 {
     private readonly PendingRows _pending;
+
+    // Ranges that were removed at once. Their rows are still stored, and must be skipped.
     private readonly ClearedRanges _cleared;
     private readonly bool _descending;
 
@@ -15,10 +17,11 @@ internal sealed class EntryRowIterator : IRowIterator
     private readonly List<ReadOnlyMemory<byte>> _pendingKeys = [];
     private bool _started;
 
-    // Whether the cursor is on a row, the index of the current or next pending key, and whether the current row is the
-    // pending one (_row) rather than the cursor's.
+    // The positions in the two sources: whether the cursor is on a row, and the index into _pendingKeys.
     private bool _hasStored;
     private int _next;
+
+    // Whether the current row is the pending one, which is then in _row, rather than the cursor's.
     private bool _onPending;
     private PendingRow _row;
 
@@ -91,6 +94,7 @@ internal sealed class EntryRowIterator : IRowIterator
     /// <summary>The row's record; valid until the next move.</summary>
     public ReadOnlySpan<byte> Record => _onPending ? _row.Record.Span : _cursor!.Value;
 
+    /// <summary>Moves to the next row; false after the last.</summary>
     public bool Next()
     {
         if (_cursor is null)
@@ -121,7 +125,7 @@ internal sealed class EntryRowIterator : IRowIterator
                 return true;
             }
 
-            // Skip a changed row that was removed, singly or with a range.
+            // Skip a pending row that the entry has removed, singly or with a range. TryGet also loads _row.
             Invariant.Holds(_pending.TryGet(_pendingKeys[_next].Span, out _row), "a listed row is pending");
             if (_row.Metadata.Exists && _cleared.RevisionOf(_pendingKeys[_next].Span, _row.Metadata.Revision) == 0)
             {
@@ -136,6 +140,9 @@ internal sealed class EntryRowIterator : IRowIterator
 
     public void Dispose() => _cursor?.Dispose();
 
+    /// <summary>
+    /// Advances the source that supplied the current row. The first call positions the cursor instead.
+    /// </summary>
     private void Move()
     {
         if (!_started)

@@ -4,6 +4,10 @@ namespace RaftCluster.StateMachine.Storage;
 /// Iterates in key order over the rows of a range as of a revision. It uses a row's current version if that is old
 /// enough, and otherwise the history, which also supplies the rows that have been removed since.
 /// </summary>
+/// <remarks>
+/// For example, at revision 10, a row last written at 8 is returned as it is. One created at 5 and changed at 12 gets
+/// its earlier version. One created at 11 is skipped, and one removed at 13 comes from the history.
+/// </remarks>
 internal sealed class RangeIterator : IDisposable
 {
     private readonly ReadView _view;
@@ -20,7 +24,8 @@ internal sealed class RangeIterator : IDisposable
     // Finds the old version of a row that has changed since. Like _removedRows, it is null at the view's own revision.
     private readonly HistoryLookup? _earlierVersions;
 
-    // Jumps over rows that were inserted later. It is opened on demand, and _maySkip is false if it is not available.
+    // Jumps over rows that were inserted after the revision, using the count index, which lists the keys that earlier
+    // revisions added. It is opened on demand, and _maySkip is false if that index is not available.
     private KeySkip? _skip;
     private bool _maySkip;
 
@@ -89,8 +94,9 @@ internal sealed class RangeIterator : IDisposable
 
         while (true)
         {
-            // A removed row that sorts before the next current row comes first. NextBefore skips the current row's own
-            // history, because its version is already known.
+            // A removed row that sorts before the next current row comes first. NextBefore moves to such a row, or
+            // returns false; an empty bound means none. It skips the current row's own history, because SkipNewer has
+            // already chosen that row's version.
             _onCurrent = _removedRows is null || !_removedRows.NextBefore(_hasCurrent ? _current.Key : default);
             if (!_onCurrent)
             {
@@ -137,6 +143,7 @@ internal sealed class RangeIterator : IDisposable
         var skipped = 0L;
         while (isValid && _earlierVersions is not null && RowRecord.RevisionOf(_current.Value) > _revision)
         {
+            // The row was written after the revision. If it existed then, look up the version that it had.
             var present = RowRecord.Read(_current.Value).Metadata;
             _usesEarlierVersion =
                 present.Created <= _revision && _earlierVersions.FindAt(_current.Key, present, _revision);

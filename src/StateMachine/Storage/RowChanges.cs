@@ -3,16 +3,20 @@ using System.Buffers.Binary;
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// Collects one entry's row changes in its write batch. A lookup tries the entry's own changes, the cache of recently
-/// written rows, the prefetched rows, and then RocksDB. Not thread-safe.
+/// Collects one entry's row changes in its write batch. One instance serves all entries in turn. Not thread-safe.
 /// </summary>
 /// <remarks>
-/// The other parts of this class are Clearing (ranges that are removed at once), Notes (metadata outside the rows) and
-/// Progress (the records of subscriptions). A group is the key prefix that all versions of one row share in the
-/// history.
-/// <para>
 /// Writing takes two steps: <see cref="Find"/> selects a row, and <see cref="Write"/> or <see cref="Remove(long)"/>
-/// changes it.
+/// changes it. After the batch is written, <see cref="Accept"/> confirms the entry, and <see cref="Clear"/> always ends
+/// it.
+/// <para>
+/// A row's record is its stored form: metadata, content type and value. The current record is in the column family
+/// <c>Rows</c>. A replaced one moves to <c>History</c>, under the row's group (a key prefix for all its versions) and
+/// its revision, or to <c>Former</c>, under the revision that replaced it.
+/// </para>
+/// <para>
+/// The other parts of this class are Clearing (ranges that are removed at once), Notes (metadata outside the rows) and
+/// Progress (the records of subscriptions).
 /// </para>
 /// </remarks>
 internal sealed partial class RowChanges(
@@ -25,10 +29,16 @@ internal sealed partial class RowChanges(
     long revision
 ) : IRowChanges, IDisposable
 {
+    // Memory for records and keys, which lasts until the entry ends.
     private readonly ByteArena _arena = new();
+
+    // A lookup tries these three in order, and then RocksDB: the entry's own changes, the cache of recently written
+    // rows, and the prefetched rows.
     private readonly PendingRows _pending = new();
     private readonly HotRows _recentRows = new();
     private readonly FetchedRows _fetched = new(database);
+
+    // Reused buffers for the found row's key, and for a key in the history.
     private byte[] _key = new byte[RowKey.UsualLength];
     private byte[] _historyKey = new byte[HistoryKey.UsualLength];
     private readonly LeaseIndex _leases = new(database, batch);
@@ -40,7 +50,7 @@ internal sealed partial class RowChanges(
 
     private bool _hasTransactionPrefetched;
 
-    // Whether the cache of hot rows has changes that are not yet written.
+    // Whether _recentRows has changes that are not yet written.
     private bool _hasUnwrittenCacheChanges;
 
     // The row found last: its key, its metadata, and its record, either pinned in RocksDB or copied.
@@ -53,6 +63,7 @@ internal sealed partial class RowChanges(
 
     public ReadOnlySpan<byte> FoundValue => RowRecord.Read(FoundRecord).Value;
 
+    /// <summary>Whether some row may be on a lease.</summary>
     public bool HasLeases => _leases.IsInUse;
 
     /// <summary>The oldest revision that can be read once this entry is written.</summary>
@@ -79,10 +90,11 @@ internal sealed partial class RowChanges(
     /// <summary>Keeps bytes until the entry is written: in memory while its budget lasts, and then in a file.</summary>
     public ReadOnlyMemory<byte> Retain(ReadOnlyMemory<byte> bytes) => memory.Retain(bytes);
 
+    /// <summary>Keeps part of a response in the same way, but for as long as it is referenced.</summary>
     public ReadOnlyMemory<byte> RetainForResponse(ReadOnlyMemory<byte> bytes) => memory.RetainForResponse(bytes);
 
     /// <summary>
-    /// Switches the store to the format with <see cref="Family.Former"/>, which older versions can't open.
+    /// Switches the store to the format with <see cref="Family.Former"/>, which older releases can't open.
     /// </summary>
     public void UseNewestFormat()
     {
@@ -126,8 +138,8 @@ internal sealed partial class RowChanges(
         _keyLength = RowKey.Write(ref _key, table, key);
         var rowKey = _key.AsSpan(0, _keyLength);
         _found = LookUp(rowKey);
-        // A row of a range that was removed at once may still be stored. It is moved to the history now, and reported
-        // as absent.
+        // A large range delete only records its range in Cleared, so its rows may still be stored. Such a row is moved
+        // to the history now ("settled"), and reported as absent.
         return Cleared.Any ? SettleIfCleared(rowKey) : _found;
     }
 
@@ -154,6 +166,7 @@ internal sealed partial class RowChanges(
         return _stored.Found ? RowRecord.Read(_stored.Bytes).Metadata : RowMetadata.None;
     }
 
+    /// <summary>Creates or replaces the row that was found last.</summary>
     public void Write(in RowMetadata after, ReadOnlySpan<byte> contentType, ReadOnlySpan<byte> value)
     {
         var rowKey = _key.AsSpan(0, _keyLength);
@@ -164,8 +177,9 @@ internal sealed partial class RowChanges(
                 ? new TableSize(Rows: 0, value.Length - oldValueLength)
                 : new TableSize(Rows: 1, RowKey.KeyOf(rowKey).Length + value.Length)
         );
-        // Keep the replaced version for reads at old revisions: in the Former family, which is faster to write, or else
-        // in the History family.
+        // Keep the replaced version for reads at old revisions. Former is faster to write, but a reader must step back
+        // through it from a newer version. So it accepts only short rows, and leaves every eighth version to History,
+        // which bounds those steps.
         if (_usesFormer && FormerVersions.Accepts(_found, after, rowKey.Length + oldValueLength))
         {
             batch.Put(Family.Former, FormerVersions.KeyOf(ref _historyKey, after.Revision, rowKey), FoundRecord);
@@ -176,12 +190,13 @@ internal sealed partial class RowChanges(
         }
 
         var length = RowRecord.LengthOf(after, contentType, value);
-        var fits = memory.TryReserve(length);
-        var record = fits ? _arena.Allocate(length) : GC.AllocateUninitializedArray<byte>(length);
+        var fitsBudget = memory.TryReserve(length);
+        var record = fitsBudget ? _arena.Allocate(length) : GC.AllocateUninitializedArray<byte>(length);
         RowRecord.Write(record.Span, after, contentType, value);
         batch.Put(Family.Rows, rowKey, record.Span);
-        // The entry's later transactions must see the new record. Beyond the memory budget it is kept in a file.
-        AddPending(rowKey, new PendingRow(after, fits || _isLastTransaction ? record : memory.Spill(record.Span)));
+        // The entry's later transactions must see the new record. Beyond the memory budget it is spilled to a file.
+        var mustSpill = !fitsBudget && !_isLastTransaction;
+        AddPending(rowKey, new PendingRow(after, mustSpill ? memory.Spill(record.Span) : record));
 
         // Release the found row first, because updating the cache overwrites its copy.
         Release();
@@ -189,6 +204,7 @@ internal sealed partial class RowChanges(
         _recentRows.Set(rowKey, after, record.Span);
     }
 
+    /// <summary>Removes the row that was found last, which must exist.</summary>
     public void Remove(long revision) => Remove(_key.AsSpan(0, _keyLength), _found, FoundRecord, revision);
 
     public IRowIterator Scan(
@@ -205,6 +221,7 @@ internal sealed partial class RowChanges(
     /// <summary>Adds a row to a lease's list of rows, or removes it.</summary>
     public void SetListed(long lease, in RowId row, bool listed) => _leases.Set(lease, row, listed);
 
+    /// <summary>Removes the rows of a range one by one, lists them in the changes, and returns their number.</summary>
     public long RemoveRange(
         ReadOnlySpan<byte> table,
         ReadOnlySpan<byte> start,
@@ -245,8 +262,8 @@ internal sealed partial class RowChanges(
         Unindexed += CountedChanges.WeightOf(new ChangeReader(record).Count, record.Length);
         if (record.Length == ChangeList.HeaderLength)
         {
-            // A record without changes comes from a jump of the revision number. Raise the format, so that versions
-            // which do not know such jumps can't open this store.
+            // A record without changes comes from a jump of the revision number, as after a restore. Raise the format,
+            // so that releases which do not know such jumps can't open this store.
             UseNewestFormat();
         }
     }
@@ -272,6 +289,7 @@ internal sealed partial class RowChanges(
             _hasUnwrittenCacheChanges = false;
         }
 
+        // Return to what the store has. After Accept, that includes this entry.
         Cleared = _storedCleared;
         _usesFormer = database.UsesFormer;
         _pending.Clear();
@@ -297,15 +315,16 @@ internal sealed partial class RowChanges(
     }
 
     /// <summary>
-    /// Records in the history that a row was removed. It uses the key that <see cref="Supersede"/> wrote.
+    /// Records in the history that a row was removed. It reuses the group that <see cref="Supersede"/> has left in
+    /// <c>_historyKey</c>.
     /// </summary>
-    private void PutTombstone(int group, long revision)
+    private void PutTombstone(int groupLength, long revision)
     {
         Span<byte> tombstone = stackalloc byte[RowRecord.TombstoneLength];
         RowRecord.WriteTombstone(tombstone, revision);
         batch.Put(
             Family.History,
-            _historyKey.AsSpan(0, HistoryKey.WriteRevision(_historyKey, group, revision)),
+            _historyKey.AsSpan(0, HistoryKey.WriteRevision(_historyKey, groupLength, revision)),
             tombstone
         );
     }
@@ -319,9 +338,10 @@ internal sealed partial class RowChanges(
             return 0;
         }
 
-        var group = HistoryKey.WriteGroup(ref _historyKey, rowKey);
-        var length = HistoryKey.WriteRevision(_historyKey, group, metadata.Revision);
-        // A version from before this entry is still in RocksDB, so the batch may refer to it instead of copying it.
+        var groupLength = HistoryKey.WriteGroup(ref _historyKey, rowKey);
+        var length = HistoryKey.WriteRevision(_historyKey, groupLength, metadata.Revision);
+        // A large entry is journaled in a file. A version from before this entry is still in RocksDB, so the journal
+        // may refer to it instead of copying it.
         if (metadata.Revision <= _revisionBeforeEntry)
         {
             batch.PutStoredVersion(_historyKey.AsSpan(0, length), rowKey, record);
@@ -331,7 +351,7 @@ internal sealed partial class RowChanges(
             batch.Put(Family.History, _historyKey.AsSpan(0, length), record);
         }
 
-        return group;
+        return groupLength;
     }
 
     private void AddPending(ReadOnlySpan<byte> rowKey, in PendingRow row)

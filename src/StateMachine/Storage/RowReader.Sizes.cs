@@ -3,6 +3,10 @@ using System.Text;
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>The counts and sizes of tables and ranges.</summary>
+/// <remarks>
+/// <c>view</c> is the snapshot that is read, and its floor is the oldest revision that it still has. A range whose
+/// bounds are both empty is the whole table. <c>IsEmpty</c> is true for a range that ends at or before its start.
+/// </remarks>
 internal sealed partial class RowReader
 {
     /// <summary>A known size that is older than this many revisions is counted again.</summary>
@@ -19,6 +23,8 @@ internal sealed partial class RowReader
     public long? CountFromIndex(string table, KeyRange range, long revision)
     {
         Check(revision);
+
+        // Revision 0 is the empty store, before the first write.
         if (IsEmpty(range) || revision == 0)
         {
             return 0;
@@ -30,8 +36,8 @@ internal sealed partial class RowReader
             return SizeOf(table).Rows;
         }
 
-        // Try a short scan first. That is not done while the rows of a cleared range are still in place, because it
-        // might have to skip any number of them.
+        // Try a short scan first, unless a range was cleared (removed at once) recently. Its rows stay stored for a
+        // while, and the scan might have to skip any number of them.
         if (isNow && !view.Cleared.Any && CountFew(table, range) is { } few)
         {
             return few;
@@ -79,11 +85,13 @@ internal sealed partial class RowReader
     /// </summary>
     public long MemoryToRemove(string table, KeyRange range, bool isClearing, long max)
     {
-        // Skip the scan if the whole table is negligible: so small that a transaction would stay within the limit even
-        // if each of its operations removed all of it. The bound counts every row as leased, and all bytes as keys.
+        // An upper bound for removing the whole table: as if every row were on a lease, and all its bytes were keys.
         var all = SizeOf(table);
         var bound = (all.Rows * RemovalMemory.OfLeasedRow(keyLength: 0)) + RemovalMemory.OfLeasedRow(all.Bytes);
-        if (IsEmpty(range) || bound <= max / Transaction.MaximumOperations)
+
+        // Skip the scan if a transaction would stay within the limit even if each of its operations needed that much.
+        var maxPerOperation = max / Transaction.MaximumOperations;
+        if (IsEmpty(range) || bound <= maxPerOperation)
         {
             return 0;
         }
@@ -129,7 +137,7 @@ internal sealed partial class RowReader
         var name = Encoding.UTF8.GetBytes(table);
 
         // Scan the index of all leased rows, which is ordered by lease and not by key.
-        using var cursor = view.OpenCursor(Family.LeaseRows, [], []);
+        using var cursor = view.OpenCursor(Family.LeaseRows, from: [], to: []);
         for (var isValid = cursor.First(); isValid && sum <= max; isValid = cursor.Next())
         {
             var rowKey = LeaseIndex.RowKeyOf(cursor.Key);
@@ -143,7 +151,7 @@ internal sealed partial class RowReader
     }
 
     private static TableSize SizeOf(Row? row) =>
-        row is null ? default : new TableSize(1, row.Key.Length + row.Value.Length);
+        row is null ? default : new TableSize(Rows: 1, row.Key.Length + row.Value.Length);
 
     private TableSize SumByScan(string table, KeyRange range, long maxRows)
     {
@@ -151,7 +159,7 @@ internal sealed partial class RowReader
         using var iterator = Open(table, range, view.Position.Revision, descending: false);
         while (size.Rows < maxRows && iterator.Next())
         {
-            size += new TableSize(1, iterator.Key.Length + iterator.Record.Value.Length);
+            size += new TableSize(Rows: 1, iterator.Key.Length + iterator.Record.Value.Length);
         }
 
         return size;
@@ -161,6 +169,8 @@ internal sealed partial class RowReader
     private TableSize? UpdateKnownSize(string table, KeyRange range, KnownSize known)
     {
         var now = view.Position.Revision;
+
+        // The update reads each changed row as it was at the known revision, so this view must have that revision.
         if (known.Revision < view.Floor || known.Revision > now || now - known.Revision > MaxKnownSizeAge)
         {
             return null;
@@ -169,6 +179,8 @@ internal sealed partial class RowReader
         var size = known.Size;
         var name = Encoding.UTF8.GetBytes(table);
         var seen = new HashSet<ReadOnlyMemory<byte>>(KeysByBytes.Instance);
+
+        // With ShowsRanges, a clear appears as one change, and is not expanded into a delete for each row.
         using var iterator = new ChangeIterator(view, new ChangePosition(known.Revision + 1)) { ShowsRanges = true };
         while (iterator.NextTransaction())
         {

@@ -4,6 +4,11 @@ namespace RaftCluster.StateMachine.Storage;
 /// Cleanup in three stages. A large range delete only marks its range as cleared, and settling later moves those rows
 /// into the history. Sweeping deletes the history below the floor, which is the oldest readable revision. Reclaiming
 /// has RocksDB rewrite its files to free disk space.
+/// <para>
+/// A view is a RocksDB snapshot, and new readers share the newest one, <c>_view</c>. A rewrite keeps whatever an open
+/// view shows. <c>_generation</c> is the open database with its state, and is replaced when the node installs a
+/// snapshot from another node. <c>_filesLock</c> keeps that from happening while files are being created.
+/// </para>
 /// </content>
 public sealed partial class RowStore
 {
@@ -15,7 +20,7 @@ public sealed partial class RowStore
     // RocksDB's sequence number when HasLongReader last renewed the view; the maximum before its first call.
     private ulong _renewedAt = ulong.MaxValue;
 
-    /// <inheritdoc/>
+    /// <summary>Whether no cleared range has rows left to move into the history.</summary>
     public bool IsSettled => !_generation.Cleared.Any;
 
     /// <summary>
@@ -54,8 +59,9 @@ public sealed partial class RowStore
                 _sweep = new HistorySweep(database);
             }
 
-            // The count index is built from the changes, so sweep only those that it has read, up to the revision
-            // "indexed". With a floor of 1 there is nothing to sweep, and so nothing to index first.
+            // The index for counting rows is built from the changes, so a change must stay until it is indexed.
+            // IndexCounts catches up, and returns the last revision that it covers. With a floor of 1 there is nothing
+            // to sweep, and so nothing to index first.
             var floor = StoreFormat.ReadFloor(database);
             var indexed = floor > 1 ? IndexCounts(floor, stop) : 0;
             return _sweep.Run(Math.Min(floor, indexed + 1), _generation.Cleared, max, stop);
@@ -83,7 +89,8 @@ public sealed partial class RowStore
                     return false;
                 }
 
-                // Find a range that is dense with deletion markers, and whose rewrite fits the free space.
+                // Find a range that is dense with deletion markers, and whose rewrite fits the free space; null if
+                // there is none.
                 var dense = removed.Take((from, to) => database.BytesBetween(Family.Rows, from, to), freeSpace());
                 if (dense is not var (first, last))
                 {
@@ -99,7 +106,7 @@ public sealed partial class RowStore
             });
     }
 
-    /// <inheritdoc/>
+    /// <summary>The free bytes that a rewrite needs, because it deletes the old files last.</summary>
     public long WorkingSpace => OnDatabase(static database => database.Space.WorkingSpace);
 
     /// <summary>
@@ -109,6 +116,7 @@ public sealed partial class RowStore
     public void SetAvailableSpace(long freeSpace) =>
         OnDatabase(database =>
         {
+            // The result is unused; OnDatabase only needs one.
             database.Space.Set(freeSpace - database.MemtableBytes());
             return true;
         });
@@ -125,7 +133,8 @@ public sealed partial class RowStore
         {
             return OnDatabase(database =>
             {
-                // To free all that is possible, also drop the versions that the floor itself has superseded.
+                // To free all that is possible, also drop the versions that the floor's own revision has replaced. Only
+                // the change feed shows them, as previous values. This copies nothing, so it needs no space.
                 if (all)
                 {
                     while (
@@ -137,7 +146,7 @@ public sealed partial class RowStore
                 }
 
                 // A rewrite keeps whatever an open view shows, so renew the view. It also sees only flushed removals,
-                // so flush.
+                // so flush, if the disk has space for that.
                 var lastRemovalSequence = RenewViewAfterIndexing(database);
                 if (all || SpaceReclaim.HasManyUnflushedRemovals(database))
                 {
@@ -162,7 +171,8 @@ public sealed partial class RowStore
 
     /// <summary>Moves some rows of the oldest cleared range into the history.</summary>
     /// <param name="keepsVersionsAtFloor">
-    /// Whether rows that the oldest revision itself cleared must stay readable as previous values.
+    /// Whether rows that were cleared exactly at the floor stay in the history, for the change feed's previous values.
+    /// False is for freeing space: nothing is then copied into the history.
     /// </param>
     /// <param name="freeSpace">The available disk space.</param>
     /// <param name="max">The maximum number of rows to process.</param>
@@ -180,18 +190,19 @@ public sealed partial class RowStore
                 return false;
             }
 
-            // The rows' last versions are needed only if revisions before the clearing are still readable. Copying them
-            // takes disk space, so the range waits while space is being reclaimed, or the copy would use more than half
-            // of the free space.
-            var withVersions =
+            // The rows must be copied into the history if a revision before the clearing is still readable. Otherwise
+            // they are just deleted. With the floor at 100, a range cleared at 120 is copied, and one cleared at 90 is
+            // not.
+            var mustCopyVersions =
                 oldest.Revision > _generation.Floor || (keepsVersionsAtFloor && oldest.Revision == _generation.Floor);
+            // The copy waits while space is being freed, or if it would take more than half of the free space.
             var mayCopyVersions = keepsVersionsAtFloor && freeSpace / 2 >= oldest.Bytes;
-            if (withVersions && !mayCopyVersions)
+            if (mustCopyVersions && !mayCopyVersions)
             {
                 return false;
             }
 
-            _generation.Settle(withVersions, max, out rows);
+            _generation.Settle(mustCopyVersions, max, out rows);
             return true;
         }
     }
@@ -201,16 +212,17 @@ public sealed partial class RowStore
     /// </summary>
     private bool HasLongReader(Database database)
     {
-        var earlier = _renewedAt;
+        var previousRenewal = _renewedAt;
         _renewedAt = RenewViewAfterIndexing(database);
-        return database.HasSnapshotBefore(Math.Min(earlier, _renewedAt));
+        // On the first call there is no previous renewal, so the minimum is the one just made.
+        return database.HasSnapshotBefore(Math.Min(previousRenewal, _renewedAt));
     }
 
     /// <summary>
     /// Replaces the newest view with a fresh one, while the count index is idle. The indexer's view would otherwise be
     /// mistaken for a long reader's.
     /// </summary>
-    /// <returns>The last write that the new view is certain to have.</returns>
+    /// <returns>RocksDB's sequence number of the last write that the new view is certain to have.</returns>
     private ulong RenewViewAfterIndexing(Database database)
     {
         lock (_indexing)
@@ -231,6 +243,7 @@ public sealed partial class RowStore
             ObjectDisposedException.ThrowIf(_disposed, this);
             var old = _view;
             Volatile.Write(ref _view, new ReadView(old.Database, old.Position, old.Floor, old.Cleared));
+            // The old snapshot is released when its last reader has left too.
             old.Leave();
         }
     }

@@ -10,12 +10,14 @@ namespace RaftCluster.Node.Core.Leases;
 internal readonly record struct DueLease(long Id, long Created)
 {
     /// <summary>
-    /// The operation that ends leases. A generated id equals the revision that created the lease. If that holds for all
-    /// of them, the revisions are left out, which is the form that older members can apply too.
+    /// The operation that ends leases. It has an effect only in <paramref name="raftTerm"/>, because a leader that was
+    /// deposed in between may have missed keep-alives.
     /// </summary>
     public static Operation.EndLeases End(List<DueLease> leases, long raftTerm) =>
         new([.. leases.Select(static lease => lease.Id)], raftTerm)
         {
+            // A generated id equals the revision that created the lease. If that holds for all of them, the revisions
+            // are left out, which is the form that members of older releases can apply too.
             Created = leases.TrueForAll(static lease => lease.Id == lease.Created)
                 ? []
                 : [.. leases.Select(static lease => lease.Created)],
@@ -30,6 +32,10 @@ internal readonly record struct DueLease(long Id, long Created)
 /// <remarks>
 /// For example, a lease with a TTL of 10 s is added at second 0, and kept alive at second 6. Its heap item still says
 /// 10. At second 10, <c>TakeDue</c> finds that it now expires at 16, and queues it again for then.
+/// <para>
+/// A lease that is taken as due is "ending" until its end is applied and it is removed, or the proposal has certainly
+/// failed and it is put back. <c>created</c>, the revision that created a lease, tells apart leases with the same id.
+/// </para>
 /// </remarks>
 internal sealed class LeaseExpiries
 {
@@ -67,9 +73,9 @@ internal sealed class LeaseExpiries
     }
 
     /// <summary>
-    /// Extends a lease of shared rows to at least <c>expiresAt</c>, and adds it if it is unknown. It also revives a
-    /// lease whose end was proposed. <c>created</c> is the revision of the renewal, so one that is not newer than the
-    /// known revision changes nothing.
+    /// Extends a lease of shared rows to at least <c>expiresAt</c>, and adds it if it is unknown. Such a lease is
+    /// renewed in the log, by recreating its row, so <c>created</c> is the revision of the renewal. One that is not
+    /// newer than the known revision changes nothing.
     /// </summary>
     public void Renew(long id, long created, TimeSpan ttl, TimeSpan expiresAt)
     {
@@ -84,6 +90,7 @@ internal sealed class LeaseExpiries
             known.ExpiresAt = Later(known.ExpiresAt, expiresAt);
             if (known.IsEnding)
             {
+                // The proposed end names the old creation revision, and so will have no effect.
                 known.IsEnding = false;
                 _due.Enqueue(id, known.ExpiresAt);
             }
@@ -91,8 +98,8 @@ internal sealed class LeaseExpiries
     }
 
     /// <summary>
-    /// Keeps a lease from expiring on this site, because another site decides when its rows expire. This adds a hold
-    /// that is never released, so the lease always reports its full TTL.
+    /// Keeps a proxy lease from expiring, because another site decides when its rows expire. This adds a hold (see
+    /// <see cref="Hold"/>) that is never released, so the lease always reports its full TTL.
     /// </summary>
     public void Pin(long id, long created)
     {
@@ -273,6 +280,7 @@ internal sealed class LeaseExpiries
         // Whether it has expired, and its end is being proposed.
         public bool IsEnding { get; set; }
 
+        // Whether this leader has seen a keep-alive or a request's hold for it.
         public bool WasKeptAlive { get; set; }
     }
 }

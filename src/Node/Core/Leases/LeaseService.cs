@@ -11,7 +11,7 @@ namespace RaftCluster.Node.Core.Leases;
 /// Tracks the expiry of leases on the leader, and proposes the end of expired ones, so that all nodes end them at the
 /// same revision. Keep-alives are not written to the log; instead a new leader gives every lease its full TTL before it
 /// ends any. One timer serves all leases. The state of one term as leader is a <see cref="Tenure"/>, which is discarded
-/// when that term ends.
+/// when that term ends. Its <c>Expiries</c> hold the time at which each lease ends.
 /// </summary>
 public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
 {
@@ -38,6 +38,8 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
     private readonly ITimer _timer;
     private readonly CancellationTokenSource _stopping = new();
     private readonly Lock _gate = new();
+
+    // Null while this node does not lead.
     private Tenure? _tenure;
     private Task _running = Task.CompletedTask;
 
@@ -87,8 +89,8 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
     public void Start() => _running = WhileLeading.RunAsync("leases", _consensus, LeadAsync, _fail, _stopping.Token);
 
     /// <summary>
-    /// Gives a lease its full TTL from this call on. The leadership is confirmed by a round that starts after the call,
-    /// so no later leader can have started counting before it.
+    /// Gives a lease its full TTL from this call on. A majority confirms the leadership after the call has started. So
+    /// any later leader is elected after that, and the full TTL that it gives ends no earlier than this one.
     /// </summary>
     /// <param name="id">The lease.</param>
     /// <param name="cancellation">Cancelled when the caller waits no longer.</param>
@@ -129,6 +131,7 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
 
     /// <summary>
     /// Keeps a lease alive, as long as this node leads, until the result is disposed. It has its full TTL from then on.
+    /// A request that waits for a lock uses this.
     /// </summary>
     /// <returns>Null when this node does not lead, or the lease is gone or being ended.</returns>
     public async ValueTask<IDisposable?> HoldAsync(long id, CancellationToken cancellation)
@@ -201,6 +204,7 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
         using var ending = leadershipEnded.Register(() => SetTenure(null));
         try
         {
+            // Loading reads all leases, so it runs on the thread pool.
             await Task.Run(() => ServeAsync(tenure), CancellationToken.None).ConfigureAwait(false);
         }
         finally
@@ -216,15 +220,16 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
         {
             Load(tenure);
 
-            // The leases of shared rows end at their replicated deadlines, and not after a full TTL.
+            // Load has given each lease its full TTL. But shared rows must expire at all sites alike, so shorten their
+            // leases to the replicated deadlines.
             await ApplyDeadlinesAsync(tenure).ConfigureAwait(false);
 
             // A restored site must first get its new id, because the expiry of a shared row may be stamped with it.
             await WaitForSiteId(tenure.Cancellation).ConfigureAwait(false);
 
             // Three loops run until the tenure ends. They end expired leases, end those that had to wait for disk
-            // space, and apply the deadlines again when the cluster's time moves forward. The first failure is
-            // rethrown.
+            // space, and apply the deadlines again when the cluster's time jumps forward. The second await rethrows the
+            // failure of the loop that ended first.
             await await Task.WhenAny(EndDueAsync(tenure), EndPostponedAsync(tenure), RecountOnRequestAsync(tenure))
                 .ConfigureAwait(false);
         }
@@ -234,6 +239,7 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
         }
     }
 
+    /// <summary>Reads all leases into the tenure, each with its full TTL from now.</summary>
     private void Load(Tenure tenure)
     {
         List<(long, long, TimeSpan)> leases;
@@ -247,7 +253,8 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
         lock (_gate)
         {
             tenure.Load(leases, Now);
-            // Another site decides when these rows expire, so their leases must not expire here.
+            // A proxy stands for a client's lease at another site, which decides when it ends. Pin keeps it from
+            // expiring here.
             remoteLeases.ForEach(proxy => tenure.Expiries.Pin(proxy.Id, proxy.Created));
             ScheduleTimer();
         }

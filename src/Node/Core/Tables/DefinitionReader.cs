@@ -19,7 +19,8 @@ namespace RaftCluster.Node.Core.Tables;
 /// </summary>
 /// <remarks>
 /// An error's text follows its path and says what is expected, as in "columns is an array". The path "" means the value
-/// being read, and the caller puts its own path in front.
+/// being read, and the caller puts its own path in front. <c>reader.Parse</c> reads one member with a parser, returns
+/// <c>absent</c> if it is missing, and keeps the first error in <c>reader.Fault</c>.
 /// </remarks>
 internal static class DefinitionReader
 {
@@ -42,6 +43,7 @@ internal static class DefinitionReader
             );
         }
 
+        // This is no member of a definition either, but it gets a better message than "unknown".
         if (reader.Has("history"))
         {
             const string Detail = "can't be specified for one table: a node's --keep-history is for all";
@@ -53,6 +55,7 @@ internal static class DefinitionReader
             reader.Fail("name", $"is not the name in the path, '{table}'");
         }
 
+        // This stays null if it is omitted, because a plain table may not specify even the default rule.
         var conflicts = reader.Parse<ConflictRule?>("conflicts", LeaderlessDefinition.Read, absent: null);
 
         // Without "columns" the array stays default, which means any JSON object, unlike an empty one.
@@ -141,6 +144,7 @@ internal static class DefinitionReader
             reader.Fail(new ValidationError(name is null ? "name" : "type", "is missing"));
         }
 
+        // ValueInOlderRows is what rows from before the column was added show in it. A caller can't specify that.
         column = new Column(name ?? "", type ?? ColumnType.Any, nullable, defaultValue, ValueInOlderRows: null)
         {
             Merge = merge,
@@ -148,6 +152,7 @@ internal static class DefinitionReader
         return reader.Fault ?? MergeDefinition.Check(column) ?? CheckDefault(column);
     }
 
+    /// <summary>Checks that a column's default has the column's type.</summary>
     private static ValidationError? CheckDefault(Column column)
     {
         switch (column.Default)
@@ -208,11 +213,14 @@ internal static class DefinitionReader
             : new ValidationError("", "is an integer from 0, or null for no limit");
     }
 
+    /// <summary>
+    /// Reads where keys come from: the caller gives them, or each is the revision that created its row.
+    /// </summary>
     private static ValidationError? ReadKey(JsonElement json, out TableKey key)
     {
-        var revision = json.ValueKind == JsonValueKind.String && json.ValueEquals("revision");
-        key = revision ? TableKey.Revision : TableKey.Given;
-        return revision || (json.ValueKind == JsonValueKind.String && json.ValueEquals("given"))
+        var isRevision = json.ValueKind == JsonValueKind.String && json.ValueEquals("revision");
+        key = isRevision ? TableKey.Revision : TableKey.Given;
+        return isRevision || (json.ValueKind == JsonValueKind.String && json.ValueEquals("given"))
             ? null
             : new ValidationError("", "is \"given\" or \"revision\"");
     }

@@ -135,6 +135,9 @@ internal static class HomeDefinition
         }
 
         var oldHomes = before?.Homes ?? [];
+
+        // A prefix can move, but not disappear: Merge only adds and replaces homes, so another site would bring it
+        // back.
         if (oldHomes.FirstOrDefault(home => requested.Homes.All(other => other.Prefix != home.Prefix)) is { } omitted)
         {
             return new ValidationError(
@@ -153,10 +156,12 @@ internal static class HomeDefinition
                 continue;
             }
 
-            // The home moves, or the prefix is new. Only the site that writes these keys now may give them away, and
-            // not while it still waits to hear from all other sites (IsHeld). If the table had no homes before, its
-            // rows belong to this site.
+            // The home moves, or the prefix is new. Only the site that writes these keys now may give them away. If the
+            // table had no homes before, that is this site.
             var currentSite = oldHomes.IsEmpty ? localSite : SiteOf(oldHomes, Encoding.UTF8.GetBytes(home.Prefix));
+
+            // IsHeld blocks this site's writes, as after a restore, until it has caught up with the other sites. They
+            // may have writes of its rows that it has lost, so it can't hand over all of them yet.
             if (currentSite == localSite && before is { Sharing.IsHeld: true } && !isForced)
             {
                 return new ValidationError(
@@ -178,7 +183,7 @@ internal static class HomeDefinition
             // writes it must wait for; a home that is taken by force waits for none.
             var turn = (existingHome?.Turn ?? FirstTurn) + 1;
             var isHandedOver = currentSite == localSite && before is not null && home.Site != localSite;
-            decided.Add(new TableHome(home.Prefix, home.Site, turn, isHandedOver ? localSite : null));
+            decided.Add(new TableHome(home.Prefix, home.Site, turn, From: isHandedOver ? localSite : null));
         }
 
         homes = decided.ToImmutable();

@@ -13,6 +13,11 @@ namespace RaftCluster.Node.Core.Tables;
 /// Each member may be left out. w and r are the write and read quorums, where null means a majority. A placed table
 /// also has n, the number of replicas, and its number of partitions. A TTL of 0 means no expiry.
 /// </summary>
+/// <remarks>
+/// The quorum "all" is the number -1 (<c>LeaderlessSettings.All</c>). A table with 0 partitions is not placed: every
+/// voter stores all its rows. A table is shared if its <c>Sites</c> is not empty. The methods that validate return the
+/// error, or null.
+/// </remarks>
 internal static class LeaderlessDefinition
 {
     /// <summary>Reads what a caller sent as <c>leaderless</c>.</summary>
@@ -23,7 +28,7 @@ internal static class LeaderlessDefinition
         var partitions = reader.Parse("partitions", PlacedDefinition.ReadPartitions, absent: 0);
         var w = reader.Parse<int?>("w", ReadQuorum, absent: null);
         var r = reader.Parse<int?>("r", ReadQuorum, absent: null);
-        settings = new LeaderlessSettings(w, r, reader.Flag("sloppy"), n)
+        settings = new LeaderlessSettings(w, r, Sloppy: reader.Flag("sloppy"), n)
         {
             TtlMs = reader.Parse("ttl", ReadTtl, absent: 0L),
             Partitions = partitions,
@@ -37,6 +42,7 @@ internal static class LeaderlessDefinition
     {
         rule = null;
         var name = json.ValueKind == JsonValueKind.String ? json.GetString() : null;
+        // Find the rule's own spelling, so that any letter case is accepted.
         var word = ConflictRules.Names.FirstOrDefault(each => each.Equals(name, StringComparison.OrdinalIgnoreCase));
         if (ConflictRules.TryParse(word, out var known))
         {
@@ -56,7 +62,8 @@ internal static class LeaderlessDefinition
     {
         if (definition.Leaderless is null)
         {
-            // A table with a leader needs to be shared to have a conflict rule, except for the rule merge.
+            // Only a shared table with a leader has concurrent writes, and so a conflict rule. The exception is merge,
+            // by which a plain table also merges the writes that devices upload.
             return conflicts is null or ConflictRule.Merge || !definition.Sites.IsEmpty
                 ? null
                 : new ValidationError(
@@ -117,6 +124,8 @@ internal static class LeaderlessDefinition
             );
         }
 
+        // The rule determines how a row's versions are stored. A table that starts or stops being shared has none to
+        // keep, so only then may its rule change.
         var staysShared = !before.Sites.IsEmpty && !requested.Sites.IsEmpty;
         var storesByConflictRule = staysShared || before.Leaderless is not null;
         if (before.Conflicts != requested.Conflicts && storesByConflictRule)
@@ -137,7 +146,8 @@ internal static class LeaderlessDefinition
     /// <param name="json">The output.</param>
     /// <param name="definition">The definition.</param>
     /// <param name="numbersOnly">
-    /// Whether "all" is written as -1. The client of 0.2.0 reads only numbers, and one table must not break its list.
+    /// Whether "all" is written as -1. The client of release 0.2.0 reads only numbers here, and would fail to list any
+    /// table if one had the word.
     /// </param>
     public static void Write(Utf8JsonWriter json, TableDefinition definition, bool numbersOnly)
     {
@@ -174,7 +184,7 @@ internal static class LeaderlessDefinition
         json.WriteString("conflicts", definition.Conflicts.Name());
     }
 
-    /// <summary>Reads the members of a stored definition.</summary>
+    /// <summary>Reads a stored definition, which needs no validation. Returns null for a table with a leader.</summary>
     public static LeaderlessSettings? Stored(JsonElement definition, out ConflictRule conflicts)
     {
         conflicts = ConflictRule.Newest;
@@ -189,11 +199,11 @@ internal static class LeaderlessDefinition
         }
 
         return new LeaderlessSettings(
-            settings.TryGetProperty("w", out var w) ? StoredQuorum(w) : null,
-            settings.TryGetProperty("r", out var r) ? StoredQuorum(r) : null,
+            W: settings.TryGetProperty("w", out var w) ? StoredQuorum(w) : null,
+            R: settings.TryGetProperty("r", out var r) ? StoredQuorum(r) : null,
             // This member is written only if it is true.
-            settings.TryGetProperty("sloppy", out _),
-            settings.TryGetProperty("n", out var n) ? n.GetInt32() : null
+            Sloppy: settings.TryGetProperty("sloppy", out _),
+            N: settings.TryGetProperty("n", out var n) ? n.GetInt32() : null
         )
         {
             Partitions = settings.TryGetProperty("partitions", out var partitions) ? partitions.GetInt32() : 0,
@@ -201,7 +211,9 @@ internal static class LeaderlessDefinition
         };
     }
 
-    /// <summary>The oldest entry format whose readers understand all of these settings.</summary>
+    /// <summary>
+    /// The oldest entry format whose readers understand all these settings. The newest feature decides.
+    /// </summary>
     public static byte FormatOf(LeaderlessSettings? settings) =>
         settings switch
         {
@@ -213,6 +225,7 @@ internal static class LeaderlessDefinition
 
     private static ValidationError? ReadTtl(JsonElement json, out long milliseconds)
     {
+        // 0 means no expiry, and null an invalid value.
         var read = json.ValueKind switch
         {
             JsonValueKind.Null => 0,
@@ -223,6 +236,7 @@ internal static class LeaderlessDefinition
         return read is null ? new ValidationError("", $"is {RowTtl.Form}") : null;
     }
 
+    // A majority (null) is the default, and is left out.
     private static void WriteQuorum(Utf8JsonWriter json, string name, int? count, bool numbersOnly)
     {
         if (count == LeaderlessSettings.All && !numbersOnly)
@@ -235,6 +249,7 @@ internal static class LeaderlessDefinition
         }
     }
 
+    // The only word that is stored is "all".
     private static int StoredQuorum(JsonElement json) =>
         json.ValueKind == JsonValueKind.String ? LeaderlessSettings.All : json.GetInt32();
 
@@ -247,7 +262,7 @@ internal static class LeaderlessDefinition
             return null;
         }
 
-        // All is -1, which clients that read only numbers send back.
+        // Accept -1 too, because a client that was sent "all" as that number sends it back.
         count = WholeNumber.IntOf(json) is { } read && read is >= 1 or LeaderlessSettings.All ? read : null;
         return count is not null
             ? null

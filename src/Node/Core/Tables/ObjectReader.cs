@@ -11,9 +11,10 @@ namespace RaftCluster.Node.Core.Tables;
 internal delegate ValidationError? ValueParser<T>(JsonElement json, out T value);
 
 /// <summary>
-/// Reads and validates the members of a JSON object in a request, each at most once. It records the first error in
-/// <see cref="Fault"/>, and values read after that are meaningless. <see cref="End"/> rejects any member that was not
-/// read.
+/// Reads and validates the members of a JSON object in a request. Reading a member consumes it, so a second read finds
+/// it missing. The reader throws nothing: it records the first error in <see cref="Fault"/>, and values read after that
+/// are meaningless. A caller reads all members that it knows, calls <see cref="End"/> to reject any others, and then
+/// checks <see cref="Fault"/> once.
 /// </summary>
 internal sealed class ObjectReader
 {
@@ -22,7 +23,11 @@ internal sealed class ObjectReader
     // The names that the caller has read or tried to read, whether or not the object has them.
     private readonly List<string> _requestedNames = [];
     private readonly bool _inTextOrder;
+
+    // How many of the requested members were present.
     private int _readCount;
+
+    // The index, among the object's members, of the one that Fault is about; 0 without text order.
     private int _faultPosition;
 
     /// <summary>Starts reading an object, which was already checked to be strict JSON.</summary>
@@ -35,6 +40,7 @@ internal sealed class ObjectReader
     {
         if (json.ValueKind != JsonValueKind.Object)
         {
+            // The empty path means the value itself. _json stays undefined, so every member counts as missing.
             Fault = new ValidationError("", $"is {ColumnTypes.Describe(json)}: an object is expected");
             return;
         }
@@ -58,7 +64,7 @@ internal sealed class ObjectReader
     /// <summary>Records an error, unless there is an earlier one.</summary>
     public void Fail(ValidationError fault) => Fault ??= fault;
 
-    /// <summary>Records an error, and the member that determines its position in the text.</summary>
+    /// <summary>Records an error about a member. With text order, it replaces an error about a later member.</summary>
     public void Fail(string name, ValidationError fault)
     {
         // Without text order, all errors have position 0, so the first one found stays. With it, a missing member comes
@@ -81,6 +87,7 @@ internal sealed class ObjectReader
 
         if (parse(json, out var value) is { } fault)
         {
+            // In puts the member's name in front of the error's path.
             Fail(name, fault.In(name));
         }
 
@@ -230,9 +237,10 @@ internal sealed class ObjectReader
         }
 
         // Each requested name accounts for one member. The first member that is left over has a name that was never
-        // requested, or that an earlier member has used up.
-        var unseen = _requestedNames.ToHashSet();
-        var name = _json.EnumerateObject().First(member => !unseen.Remove(member.Name)).Name;
+        // requested, or that an earlier member has used up. With "a" requested, that is "b" in {"a":1,"b":2}, and the
+        // second "a" in {"a":1,"a":2}.
+        var unusedNames = _requestedNames.ToHashSet();
+        var name = _json.EnumerateObject().First(member => !unusedNames.Remove(member.Name)).Name;
         var detail = _requestedNames.Contains(name)
             ? "is specified twice"
             : $"is unknown " + $"here{NearestName.Hint(name, _requestedNames)}";

@@ -7,13 +7,16 @@ namespace RaftCluster.Node.Core.Tables;
 
 /// <summary>The facts about the cluster that a table's replica counts are validated against.</summary>
 /// <param name="Voters">How many voters it has.</param>
-/// <param name="Members">How many of its members have a weight, and so can be given partitions.</param>
+/// <param name="Members">
+/// How many of its members can be given partitions: those whose weight, their share of the partitions, is above 0.
+/// </param>
 /// <param name="SupportsPlacement">Whether every member's version supports placed tables.</param>
 internal readonly record struct ClusterSize(int Voters, int Members, bool SupportsPlacement);
 
 /// <summary>
 /// Reads and validates the settings of a placed table: a table without a leader whose rows are each stored on <c>n</c>
-/// of the members instead of on all voters, grouped into <c>partitions</c>.
+/// of the members instead of on all voters, grouped into <c>partitions</c>. The quorums <c>w</c> and <c>r</c> are how
+/// many replicas a write and a read need. Each method returns the validation error, or null.
 /// </summary>
 internal static class PlacedDefinition
 {
@@ -85,7 +88,8 @@ internal static class PlacedDefinition
                 N = null,
             };
 
-        // A table on all voters may keep the quorums that it had before the cluster shrank.
+        // A quorum can't exceed the replicas. But a table on all voters may keep an unchanged one from before the
+        // cluster shrank, as w = 4 after going from five voters to three.
         var (replicas, what) = isPlaced ? (requested.N!.Value, "which is n") : (cluster.Voters, "the number of voters");
         if (requested.W > replicas && (isPlaced || requested.W != before?.W))
         {
@@ -108,7 +112,7 @@ internal static class PlacedDefinition
                 "leaderless.n",
                 $"can't become all, since the table is placed: state a number, or {RecreateAdvice}"
             ),
-            // In a smaller cluster, the next case reports the lower limit that applies there.
+            // With fewer than 15 members, the next case reports their number as the limit instead.
             { N: > MaxReplicas } when cluster.Members >= MaxReplicas => new ValidationError(
                 "leaderless.n",
                 $"is at most {MaxReplicas}"

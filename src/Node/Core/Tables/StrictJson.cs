@@ -9,7 +9,8 @@ namespace RaftCluster.Node.Core.Tables;
 
 /// <summary>
 /// Rejects JSON that is grammatical, but that parsers could read differently: duplicate members (some take the first
-/// and some the last), unpaired surrogates, numbers longer than any sum, and nesting deeper than some parsers allow.
+/// and some the last), unpaired surrogates, extremely long or large numbers, and nesting deeper than some parsers
+/// allow. An error names the path of the wrong value; an empty path means the whole text.
 /// </summary>
 internal static class StrictJson
 {
@@ -19,7 +20,10 @@ internal static class StrictJson
     /// </summary>
     public const int MaximumDepth = 48;
 
-    /// <summary>The maximum length of a number: that of the longest sum, with its sign and point.</summary>
+    /// <summary>
+    /// The maximum length of a number. It fits the longest value of a sum column: 1,000 digits on each side of the
+    /// point, the point, and a sign.
+    /// </summary>
     public const int MaxNumberLength = 2002;
 
     /// <summary>The maximum absolute value of an exponent.</summary>
@@ -32,8 +36,8 @@ internal static class StrictJson
     private const int ParserDepth = MaximumDepth + 8;
 
     /// <summary>
-    /// The maximum number of values, names and brackets. A parsed document takes 12 bytes for each, in a buffer that
-    /// doubles, and the pool keeps every size of that buffer for each thread.
+    /// The maximum number of values, names and brackets, which depends on the node's memory. A short text can need much
+    /// of it: a parsed document takes 12 bytes for each token, in a pooled buffer that grows by doubling.
     /// </summary>
     private static readonly long _maxTokens = MemoryPlan.OfProcess.JsonTokens;
 
@@ -119,6 +123,7 @@ internal static class StrictJson
                 {
                     if (level.Names is null)
                     {
+                        // The level is an array. An error before its first item is reported at index 0.
                         path = JsonPaths.Item(path, Math.Max(0, level.At));
                     }
                     else if (level.Name is not null)
@@ -131,6 +136,7 @@ internal static class StrictJson
             }
         }
 
+        /// <summary>Checks the reader's current token, and updates the path. Returns the error, or null.</summary>
         public ValidationError? Visit(ref Utf8JsonReader reader)
         {
             switch (reader.TokenType)
@@ -158,6 +164,7 @@ internal static class StrictJson
             }
         }
 
+        /// <summary>Enters an object, with an empty set for its names, or an array, with null.</summary>
         private ValidationError? Begin(HashSet<string>? names)
         {
             Count();
@@ -237,15 +244,15 @@ internal static class StrictJson
             return $"is a number of {number.Length} characters: at most {MaxNumberLength} are kept";
         }
 
-        var mark = number.IndexOfAny((byte)'e', (byte)'E');
-        if (mark < 0)
+        var exponentAt = number.IndexOfAny((byte)'e', (byte)'E');
+        if (exponentAt < 0)
         {
             return null;
         }
 
         var isBounded =
             int.TryParse(
-                number[(mark + 1)..],
+                number[(exponentAt + 1)..],
                 NumberStyles.AllowLeadingSign,
                 CultureInfo.InvariantCulture,
                 out var exponent

@@ -13,7 +13,11 @@ namespace RaftCluster.Node.Features.Etcd;
 /// Serves etcd's clients on the HTTP port: gRPC, the JSON gateway, and the endpoints that tools probe first. For each
 /// call it finds the method, authenticates the caller, applies the deadline and sends the response.
 /// </summary>
-/// <remarks>Each path records the method and its status in <c>call.Etcd</c>, for the request's metrics.</remarks>
+/// <remarks>
+/// The three transports (gRPC, JSON and WebSocket) each build an <see cref="IEtcdStream"/>, and meet in
+/// <c>ServeAsync</c>. Each records the method and its status in <c>call.Etcd</c>, for the request's metrics. A public
+/// method is one that needs no token.
+/// </remarks>
 /// <param name="api">The node's services.</param>
 internal sealed class EtcdServer(Http.HttpServices api)
 {
@@ -146,6 +150,7 @@ internal sealed class EtcdServer(Http.HttpServices api)
 
     private async ValueTask RespondWithSocketAsync(Call call, EtcdMethod method)
     {
+        // CORS does not cover WebSockets, so reject the pages of foreign origins here.
         if (BrowserGuard.RejectSocket(call.Request, api.Options.HttpHosts) is { } foreign)
         {
             await call.RejectAsync(foreign);
@@ -177,7 +182,8 @@ internal sealed class EtcdServer(Http.HttpServices api)
         var length = reply.Message?.CalculateSize() ?? 0;
         if (!call.AdmitsResponse(length))
         {
-            // A write may have been applied, so its client must be told that the outcome is unknown.
+            // Only a read of rows has certainly changed nothing. Any other call may have been applied, so it gets
+            // TimedOut, which etcd's clients take as an unknown outcome.
             return method is { AccessesRows: true, IsWrite: false } ? EtcdStatus.TooManyRequests : EtcdStatus.TimedOut;
         }
 
@@ -225,7 +231,8 @@ internal sealed class EtcdServer(Http.HttpServices api)
         var credentials = EtcdAccess.ReadCredentials(http.Request, api.Options.Security);
         if (!method.IsPublic)
         {
-            // Authenticate the caller, admit the call under the caller's rate limits, and then check its rights.
+            // Authenticate the caller, admit the call under the caller's rate limits, and then check its rights. The
+            // caller is null if it is rejected, or if authentication is off.
             (http.Caller, var rejection) = await _access.AuthenticateAsync(credentials);
             if (http.Caller is not null && http.EnterAccount(http.Caller, method.Kind) is { } limited)
             {
@@ -233,6 +240,7 @@ internal sealed class EtcdServer(Http.HttpServices api)
                 return EtcdRejections.Of(limited);
             }
 
+            // A capability is a part of the API, which a token can be denied whatever its rights are.
             rejection ??= http.Caller is { } caller
                 ? EtcdRejections.OfAny(
                     Permissions.Check(caller, method.RequiredRight) ?? caller.Require(method.Capability)
@@ -245,20 +253,21 @@ internal sealed class EtcdServer(Http.HttpServices api)
             }
         }
 
-        // A long-lived call must reserve memory. ReserveStream returns an error if there is none.
+        // A call that may stay open, a stream or a wait for a lock, reserves memory. The result is an error, or null.
         if (method.StaysOpen && OpenRequests.ReserveStream(http) is not null)
         {
             return EtcdStatus.TooManyRequests;
         }
 
-        // Record that etcd's clients use this cluster, so that a restore raises the revision for them.
+        // Record that etcd's clients use this cluster. A restore then raises the revision, so that they never see it go
+        // back.
         if (method.IndicatesUsage)
         {
             _usageMarker.Record();
         }
 
-        // The deadline bounds the waits of one request, and is never longer than MaxWait. A stream outlives it, and
-        // ends only at its client's own timeout, if it has one (streamLimit).
+        // The deadline bounds the waits of one request: the client's timeout, or MaxWait if that is shorter or the
+        // client has sent none. A stream outlives it, and ends only at its client's own timeout (streamLimit).
         var usesClientTimeout = clientTimeout < EtcdLimits.MaxWait;
         using var deadline = Deadline.Start(usesClientTimeout ? clientTimeout!.Value : EtcdLimits.MaxWait, api.Time);
         using var streamLimit = method.IsStream && clientTimeout is { } time ? CancelAfter(time, http.Aborted) : null;
@@ -271,8 +280,8 @@ internal sealed class EtcdServer(Http.HttpServices api)
         };
         try
         {
-            // With the header "hasleader", a client wants an error from a node that has no leader. Wait for an
-            // election first.
+            // With the header "hasleader", a client wants an error from a node that has no leader. First wait up to
+            // MaxLeaderless, a few seconds, in case an election is just running.
             if (
                 call.NeedsLeader
                 && api.Consensus.Leadership.Leader is null
@@ -284,7 +293,8 @@ internal sealed class EtcdServer(Http.HttpServices api)
 
             var reply = await method.RespondAsync(call, stream);
             reply = call.HasReservedResponse ? reply : ReserveResponse(http, method, reply);
-            // The client's own deadline was too short, so do not report the cluster as unavailable.
+            // A wait that times out reports Unavailable. If it was the client's own deadline that ended it, report that
+            // instead, because the cluster may be well.
             var hasTimedOut =
                 usesClientTimeout
                 && !method.IsStream

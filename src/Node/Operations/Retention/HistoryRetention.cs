@@ -12,6 +12,11 @@ namespace RaftCluster.Node.Operations.Retention;
 /// oldest readable revision (the floor) alike on every node. Each node then removes the older data by itself, in small
 /// background steps, and reclaims the disk space.
 /// </summary>
+/// <remarks>
+/// The store has four kinds of cleanup. Settling moves the rows of a large range delete into the history. Sweeping
+/// deletes the history below the floor. Reclaiming rewrites files, which is what frees their disk space. Tidying
+/// rewrites the files of a range with many deleted rows, so that lists need not skip those.
+/// </remarks>
 public sealed partial class HistoryRetention : IAsyncDisposable
 {
     /// <summary>How often the leader checks whether history has grown too old.</summary>
@@ -41,10 +46,13 @@ public sealed partial class HistoryRetention : IAsyncDisposable
     /// </summary>
     private const int TidyPauseFactor = 20;
 
+    /// <summary>How long the leader waits for the outcome of a proposed compaction.</summary>
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(5);
 
     private readonly RetentionPolicy _policy;
     private readonly IReadOnlyList<IHistoryHolder> _holders;
+
+    // How many versions and changes one sweep step may remove: a tenth of the rate per second.
     private readonly long _maxPerStep;
     private readonly IConsensus _consensus;
     private readonly IStateMachine _store;
@@ -67,7 +75,7 @@ public sealed partial class HistoryRetention : IAsyncDisposable
     private TimeSpan _pause = LowDiskReclaimInterval;
     private bool _hasWarnedIncomplete;
 
-    // Whether the rows of a large range delete are being moved into history, which the store calls settling.
+    // Whether settling is making progress. Tidying waits meanwhile, because more rows are about to be removed.
     private volatile bool _isSettling;
 
     /// <summary>Starts the background tasks.</summary>
@@ -204,6 +212,7 @@ public sealed partial class HistoryRetention : IAsyncDisposable
             _holders,
             _policy,
             _time.GetUtcNow(),
+            // If any voter's disk is low, holding history for subscriptions and sites comes second.
             HeldHistory.IsDiskLow(_consensus, _readSpace?.Invoke())
         );
         return floor > view.OldestRevision ? floor : null;
@@ -221,6 +230,7 @@ public sealed partial class HistoryRetention : IAsyncDisposable
             revision = view.Position.Revision;
         }
 
+        // IsSettled means that no range delete has rows left to move.
         _isSettling &= !_store.IsSettled;
         if (_store.IsSettled && floor == _swept)
         {
@@ -228,7 +238,7 @@ public sealed partial class HistoryRetention : IAsyncDisposable
             return IdleInterval;
         }
 
-        // Reads the disk, which may take a while.
+        // Something is left to remove. The store's calls block on the disk, so they run as separate tasks.
         var diskSpace = _readSpace?.Invoke();
         var max = diskSpace is { IsLow: true } ? _maxPerStep * LowDiskRateFactor : _maxPerStep;
         if (!_store.IsSettled)
@@ -243,8 +253,8 @@ public sealed partial class HistoryRetention : IAsyncDisposable
                 return SweepInterval;
             }
 
-            // Nothing was settled, because the rows do not fit into the free space. They wait for a higher floor, and
-            // the other steps continue meanwhile.
+            // Nothing was settled, because the rows do not fit into the free space. Once the floor has passed their
+            // delete, they need no copy in the history. The other steps continue meanwhile.
             if (floor == _swept)
             {
                 await ReclaimSpaceAsync(revision, floor);
@@ -272,11 +282,13 @@ public sealed partial class HistoryRetention : IAsyncDisposable
         }
 
         var startedAt = _time.GetTimestamp();
+        // The argument returns how many bytes a rewrite may use.
         var hasRewritten = await Task.Run(() =>
             _store.Tidy(() =>
                 _readSpace?.Invoke() is { } diskSpace ? diskSpace.Free - diskSpace.Reserve : long.MaxValue
             )
         );
+        // A rewrite of half a second is followed by a pause of 10 s. The pause is between a second and a minute.
         var pause = hasRewritten ? _time.GetElapsedTime(startedAt) * TidyPauseFactor : IdleInterval;
         return TimeSpan.FromTicks(Math.Clamp(pause.Ticks, IdleInterval.Ticks, ReclaimInterval.Ticks));
     }
@@ -296,7 +308,8 @@ public sealed partial class HistoryRetention : IAsyncDisposable
         }
 
         var isLow = diskSpace().IsLow;
-        // On a low disk, try again soon after any write. Otherwise try rarely, and only after the floor has moved.
+        // On a low disk, the checks above suffice: it tries again soon after any write. Otherwise it also waits for
+        // ReclaimInterval, and until the floor has moved.
         if (
             _time.GetElapsedTime(_reclaimedAt) < (isLow ? _pause : ReclaimInterval)
             || (isLow ? _reclaimed == (revision, floor) : _reclaimed.Floor == floor)
@@ -305,7 +318,7 @@ public sealed partial class HistoryRetention : IAsyncDisposable
             return;
         }
 
-        var before = diskSpace().Free;
+        var freeBefore = diskSpace().Free;
         bool Reclaim() => _store.ReclaimSpace(() => diskSpace().Free, all: isLow, _stopping.Token);
         if (await Task.Run(() => _budget.TryReclaim(Reclaim)) is not { } isComplete)
         {
@@ -315,11 +328,12 @@ public sealed partial class HistoryRetention : IAsyncDisposable
 
         _reclaimedAt = _time.GetTimestamp();
         _reclaimed = isComplete ? (revision, floor) : default;
-        // A failed attempt still costs reading the data, so back off.
+        // An attempt is incomplete if a rewrite did not fit the free space. It still costs reading the data, so double
+        // the pause, up to ReclaimInterval.
         _pause = isComplete ? LowDiskReclaimInterval : Backoff.Next(_pause, ReclaimInterval);
         if (isLow && isComplete)
         {
-            LogGivenBack(_logger, before, diskSpace().Free);
+            LogGivenBack(_logger, freeBefore, diskSpace().Free);
         }
 
         if (isLow && !isComplete && !_hasWarnedIncomplete)

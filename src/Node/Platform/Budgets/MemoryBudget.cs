@@ -9,8 +9,8 @@ namespace RaftCluster.Node.Platform.Budgets;
 /// </summary>
 /// <remarks>
 /// An owner is the caller that a reservation is charged to. An owner gets more only if it then holds no more than
-/// remains available. So one owner takes at most half of a pool, a second one half of the rest, and something is left
-/// for the next.
+/// remains available, which is called its share. So of a pool of 100 MiB, one owner gets at most 50, a second one 25,
+/// and something is left for the next.
 /// </remarks>
 internal sealed class MemoryBudget
 {
@@ -26,6 +26,8 @@ internal sealed class MemoryBudget
     private readonly Lock _gate;
     private readonly MemoryBudget? _root;
     private readonly List<MemoryBudget> _pools = [];
+
+    // The total that each owner has reserved.
     private readonly Dictionary<string, long> _owners = [];
     private readonly LinkedList<Waiter> _waiters = [];
     private long _used;
@@ -67,7 +69,8 @@ internal sealed class MemoryBudget
     public long ShareWaiverThreshold { get; private init; } = long.MaxValue;
 
     /// <summary>
-    /// The effective maximum, which is lower than <see cref="Maximum"/> if the root can't lend that much.
+    /// The effective maximum: the pool's guarantee plus what the root guarantees to no pool, but at most
+    /// <see cref="Maximum"/>.
     /// </summary>
     public long Limit =>
         _root is null
@@ -94,6 +97,8 @@ internal sealed class MemoryBudget
                 return Maximum - used;
             }
 
+            // A pool can get the unused part of its guarantee, and what the root has not promised. For example, a root
+            // of 100 guarantees 30 to each of two pools. While one uses 50, 20 are borrowable, so the other can get 50.
             var borrowable = Math.Max(0, _root.Maximum - Volatile.Read(ref _root._promised));
             return Math.Min(Maximum - used, Math.Max(0, Guaranteed - used) + borrowable);
         }
@@ -126,7 +131,10 @@ internal sealed class MemoryBudget
         return pool;
     }
 
-    /// <summary>The largest reservation that an owner gets from an empty tree without overdrawing it.</summary>
+    /// <summary>
+    /// The largest reservation that an owner gets from an empty tree without overdrawing it. It must leave the reserve
+    /// for small ones, and stay within the owner's share: a half, an eighth or all (see <see cref="WeightOf"/>).
+    /// </summary>
     public long LargestFor(string? owner) => Math.Min(Limit - SmallReserve, Limit / (1 + WeightOf(owner)));
 
     /// <summary>Creates an empty reservation, which can grow.</summary>
@@ -228,7 +236,9 @@ internal sealed class MemoryBudget
             return Verdict.Fits;
         }
 
+        // What would stay available after the growth; negative if it would overdraw the pool.
         var remaining = Available - (amount - current);
+
         // OrAlone is for one row or event, which can't be split. It "may go alone": exceed its owner's share and even
         // the pool, as long as no other reservation competes. Callers without a token never may.
         var mayGoAlone = admission == Admission.OrAlone && owner != Anonymous;
@@ -236,10 +246,11 @@ internal sealed class MemoryBudget
         {
             // The owner's share does not apply to its only reservation, if that is small, counts files or may go alone,
             // nor while the pool has plenty left.
-            var others = _owners.GetValueOrDefault(owner) - current;
-            var isFirst = others == 0 && (mayGoAlone || Unit == BudgetUnit.Files || amount <= MaxSmallSize);
+            var ownersOthers = _owners.GetValueOrDefault(owner) - current;
+            var isExempt = ownersOthers == 0 && (mayGoAlone || Unit == BudgetUnit.Files || amount <= MaxSmallSize);
             var isShareWaived = owner != Anonymous && remaining >= ShareWaiverThreshold;
-            if (!isFirst && !isShareWaived && (others + amount) * WeightOf(owner) > remaining)
+            var mustRemain = (ownersOthers + amount) * WeightOf(owner);
+            if (!isExempt && !isShareWaived && mustRemain > remaining)
             {
                 return Verdict.ExceedsShare;
             }
@@ -258,6 +269,7 @@ internal sealed class MemoryBudget
         reservation.Amount = amount;
         if (_root is not null)
         {
+            // The root has promised the guarantee anyway, so only a change above it counts.
             _root._promised += Math.Max(_used + delta, Guaranteed) - Math.Max(_used, Guaranteed);
             _root._used += delta;
         }

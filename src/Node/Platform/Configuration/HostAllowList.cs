@@ -9,6 +9,10 @@ namespace RaftCluster.Node.Platform.Configuration;
 /// list permits only its public addresses. Any other address needs its network in the list, so that the owner of a name
 /// can't point it into the node's own network.
 /// </summary>
+/// <remarks>
+/// For example, the entry <c>hooks.example.com</c> is not enough if that name resolves to 10.1.2.3. The list then also
+/// needs that address, or a network such as <c>10.1.0.0/16</c>.
+/// </remarks>
 public sealed class HostAllowList
 {
     private const string Localhost = "localhost";
@@ -28,10 +32,10 @@ public sealed class HostAllowList
     }
 
     /// <summary>The default of <c>--webhook-allow</c>, which allows nothing.</summary>
-    public static HostAllowList ForWebhooks { get; } = new("--webhook-allow", "webhooks", []);
+    public static HostAllowList ForWebhooks { get; } = new("--webhook-allow", "webhooks", rules: []);
 
     /// <summary>The default of <c>--issuer-allow</c>, which allows nothing.</summary>
-    public static HostAllowList ForIssuers { get; } = new("--issuer-allow", "fetches of keys", []);
+    public static HostAllowList ForIssuers { get; } = new("--issuer-allow", "fetches of keys", rules: []);
 
     /// <summary>Whether it allows nothing.</summary>
     public bool IsEmpty => _rules.Length == 0;
@@ -114,9 +118,11 @@ public sealed class HostAllowList
 
         // The private, loopback or otherwise special network of that address; null for a public address.
         var special = SpecialNetworks.Of(reached);
-        var fitting = Array.FindAll(_rules, rule => rule.HasPort(url.Port));
-        var named = Array.FindAll(fitting, rule => rule.HasName(host));
-        var networks = Array.FindAll(fitting, rule => rule.HasAddress(reached, special));
+        var rulesForPort = Array.FindAll(_rules, rule => rule.HasPort(url.Port));
+        var named = Array.FindAll(rulesForPort, rule => rule.HasName(host));
+        var networks = Array.FindAll(rulesForPort, rule => rule.HasAddress(reached, special));
+
+        // A special address needs a rule for its network. For a public one, a rule for its name is enough too.
         if (networks.Length == 0 && special is not null)
         {
             var subject = IPAddress.TryParse(host, out _) ? $"{reached} is" : $"{host} resolves to {reached}, which is";
@@ -167,7 +173,8 @@ public sealed class HostAllowList
         var host = (hasScheme ? entry[(entry.IndexOf('/', StringComparison.Ordinal) + 2)..] : entry).TrimEnd('/');
         var colon = host.LastIndexOf(':');
         var port = 0;
-        // The last colon starts a port, unless it is part of an IPv6 address without brackets.
+        // The last colon starts a port, unless it is part of an IPv6 address without brackets. So "host:80" and
+        // "[::1]:80" have one, and "::1" has none.
         if (colon > 0 && (host[colon - 1] == ']' || host.IndexOf(':', StringComparison.Ordinal) == colon))
         {
             var isNumber = int.TryParse(host[(colon + 1)..], NumberStyles.None, CultureInfo.InvariantCulture, out port);
@@ -179,6 +186,7 @@ public sealed class HostAllowList
             host = host[..colon];
         }
 
+        // A network, such as 10.1.0.0/16.
         if (host.Contains('/', StringComparison.Ordinal))
         {
             return IsCanonical(host.Split('/')[0]) && IPNetwork.TryParse(host, out var network)

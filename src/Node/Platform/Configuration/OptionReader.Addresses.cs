@@ -5,7 +5,11 @@ using RaftCluster.Node.Platform.Security;
 
 namespace RaftCluster.Node.Platform.Configuration;
 
-/// <content>The addresses that the node listens on and advertises, and TLS.</content>
+/// <content>
+/// The addresses that the node listens on and advertises, and TLS. <c>_specified[name]</c> is null for an option that
+/// was not given. <c>AddError</c> records an error, and the reading continues. The checks of <c>Addresses</c> return
+/// the error, or null.
+/// </content>
 public sealed partial class OptionReader
 {
     /// <summary>
@@ -19,6 +23,7 @@ public sealed partial class OptionReader
         var fallback = self?.Url ?? new Uri($"{scheme}://{NodeOptions.DefaultHttp}");
         if (_specified["http"] is not { } specified)
         {
+            // The default has the right scheme already. A URL from --members may not.
             return self is null ? fallback : CheckScheme("members", fallback, tls);
         }
 
@@ -54,6 +59,7 @@ public sealed partial class OptionReader
     /// <summary>Reads the TLS options; null if TLS is off, or one of its three files is missing.</summary>
     private TlsOptions? ReadTls()
     {
+        // TLS needs all three files. Without any of them it is off, and its other options are errors.
         string[] names = ["tls-cert", "tls-key", "tls-ca"];
         if (!Array.Exists(names, IsSpecified))
         {
@@ -73,20 +79,22 @@ public sealed partial class OptionReader
             AddError(missing, $"is missing: it is required with --{Array.Find(names, IsSpecified)}");
         }
 
-        var name = IsSpecified("tls-name") ? Text("tls-name") : null;
-        if (name is not null && Uri.CheckHostName(name) != UriHostNameType.Dns)
+        // A DNS name that every node's certificate must have, for CAs that sign other certificates too.
+        var sharedName = IsSpecified("tls-name") ? Text("tls-name") : null;
+        if (sharedName is not null && Uri.CheckHostName(sharedName) != UriHostNameType.Dns)
         {
-            AddError("tls-name", $"'{name}' is not a DNS name, such as nodes.raft.example.com");
+            AddError("tls-name", $"'{sharedName}' is not a DNS name, such as nodes.raft.example.com");
         }
 
-        var clients = IsSpecified("tls-client-ca") ? ReadFilePath("tls-client-ca") : null;
-        var isRequired = ReadSwitch("tls-client-required");
-        if (clients is null && isRequired)
+        var clientCaFile = IsSpecified("tls-client-ca") ? ReadFilePath("tls-client-ca") : null;
+        var isClientRequired = ReadSwitch("tls-client-required");
+        if (clientCaFile is null && isClientRequired)
         {
             AddError("tls-client-required", "requires --tls-client-ca: the CAs that sign clients' certificates");
         }
-        else if (clients is not null && !isRequired && !IsSpecified("admin-token-file"))
+        else if (clientCaFile is not null && !isClientRequired && !IsSpecified("admin-token-file"))
         {
+            // A client without a certificate would still be admitted, and need no token either.
             AddError(
                 "tls-client-ca",
                 "does not restrict access by itself: it requires --admin-token-file, --tls-client-required, or both"
@@ -98,14 +106,15 @@ public sealed partial class OptionReader
                 Certificate: ReadFilePath(names[0]),
                 Key: ReadFilePath(names[1]),
                 Authorities: ReadFilePath(names[2]),
-                name,
-                ReadSwitch("tls-optional"),
-                clients,
-                isRequired
+                Name: sharedName,
+                IsOptional: ReadSwitch("tls-optional"),
+                ClientAuthorities: clientCaFile,
+                IsClientRequired: isClientRequired
             )
             : null;
     }
 
+    /// <summary>Reads <c>--peer</c>, with the same fallbacks as <see cref="ReadUrl"/>.</summary>
     private PeerAddress ReadPeer(Member? self)
     {
         var fallback = self?.Peer ?? IPEndPoint.Parse(NodeOptions.DefaultPeer);
@@ -163,7 +172,7 @@ public sealed partial class OptionReader
             return;
         }
 
-        // Without --listen, the node listens on the advertised addresses.
+        // Without --listen, the node listens on the advertised addresses. The first check has shown that they are IPs.
         CheckLoopback("http", Addresses.ListenEndPoint(http.Host, http.Port, listen).Address);
         CheckLoopback("peer", peer.Ip!);
     }
@@ -181,7 +190,7 @@ public sealed partial class OptionReader
         }
     }
 
-    /// <summary>Reads a comma-separated list of host names.</summary>
+    /// <summary>Reads a comma-separated list of host names, in which <c>*</c> means any host.</summary>
     private ImmutableArray<string> ReadHosts(string name)
     {
         if (_specified[name] is not { } specified)

@@ -24,6 +24,11 @@ public abstract record OptionsResult
 /// <summary>
 /// Parses and validates a node's options into <see cref="NodeOptions"/>. It reports all errors, not only the first.
 /// </summary>
+/// <remarks>
+/// So each <c>Read</c> method records its error, and returns a placeholder with which the reading continues. Simple
+/// options are declared by attributes on <see cref="NodeOptions"/>, and read by <c>ReadDeclared</c>. The others have
+/// their own methods, most of them in the other parts of this class.
+/// </remarks>
 public sealed partial class OptionReader
 {
     private readonly List<string> _errors = [];
@@ -66,6 +71,7 @@ public sealed partial class OptionReader
     {
         var node = ReadName("node");
         var members = ReadMembers();
+        // This node's entry in --members; null if it has none.
         var self = members.FirstOrDefault(member => member.Id == node);
         var tls = ReadTls();
         var http = ReadUrl(self, tls);
@@ -82,23 +88,26 @@ public sealed partial class OptionReader
         }
         else
         {
+            // --members must list this node, with the same addresses as --http and --peer.
             CheckSelf(node, http, peer, self);
         }
 
         var options = new NodeOptions
         {
             Node = node,
+            // A path that looks mistyped is rejected, unless its folder already has a file that matches "content".
             Data = ReadFolder("data", content: DataFolder.IdentityName),
             Http = http,
             Peer = peer,
             Listen = ReadListen(),
             Members = members,
             Join = join,
+            // What was not specified is later taken from the data folder, and what was is checked against it.
             Specified = new SpecifiedOptions(
-                IsSpecified("cluster"),
-                IsSpecified("cluster-id"),
-                IsSpecified("http"),
-                IsSpecified("peer")
+                Cluster: IsSpecified("cluster"),
+                ClusterId: IsSpecified("cluster-id"),
+                Http: IsSpecified("http"),
+                Peer: IsSpecified("peer")
             ),
             SpecifiedAddresses = IsSpecified("members") ? members : [],
             SpecifiedMembers =
@@ -111,7 +120,7 @@ public sealed partial class OptionReader
             AllowedOrigins = ReadOrigins("allow-origin"),
             WebhookAllow = ReadAllowList("webhook-allow", HostAllowList.ForWebhooks),
             IssuerAllow = ReadAllowList("issuer-allow", HostAllowList.ForIssuers),
-            // Any file ("*") shows that the folder is in use, so that its path is accepted even if it looks mistyped.
+            // Here any file ("*") shows that the folder is in use.
             BackupFolder = IsSpecified("backup-folder") ? ReadFolder("backup-folder", content: "*") : null,
             Otlp = ReadOtlp(),
             SpecifiedValues =
@@ -122,12 +131,15 @@ public sealed partial class OptionReader
             ],
         };
         ReadDeclared(options);
+        // Add the object store for backups, if --backup-url names one.
         options = WithBucket(options);
 
-        // A node may listen beyond loopback only if it requires TLS and authenticates clients, or with --insecure.
+        // A node may listen beyond loopback only with --insecure, or if it requires TLS and authenticates its clients,
+        // by certificates or by tokens.
         var isSecured = tls is { IsOptional: false } && (tls.IsClientRequired || IsSpecified("admin-token-file"));
         CheckListen(http, peer, options.Listen, allowsRemote: options.Insecure || isSecured);
-        // After an error, one of the two durations may be a default in place of an invalid value, so skip this.
+        // Three heartbeats must fit into the election timeout, so that a lost one causes no election. Skip this after
+        // an error, because one of the two durations may then be a default in place of an invalid value.
         if (_errors.Count == 0 && options.HeartbeatInterval * 3 > options.ElectionTimeout)
         {
             AddError(
@@ -176,6 +188,7 @@ public sealed partial class OptionReader
             }
             else if (Parse(option, property.PropertyType) is { } value)
             {
+                // The parsed type may differ from the property's: a size is a long, and its property may be an int.
                 var type = Nullable.GetUnderlyingType(property.PropertyType) ?? property.PropertyType;
                 property.SetValue(options, Convert.ChangeType(value, type, CultureInfo.InvariantCulture));
             }
@@ -325,7 +338,10 @@ public sealed partial class OptionReader
         return type == typeof(bool) ? bool.Parse(name) : Enum.Parse(type, name, ignoreCase: true);
     }
 
-    /// <summary>Adds the specified entries, if there are any, to <paramref name="empty"/>.</summary>
+    /// <summary>
+    /// Reads the hosts that an option allows. <paramref name="empty"/> is the list to add them to, which is also the
+    /// result if the option is not specified.
+    /// </summary>
     private HostAllowList ReadAllowList(string name, HostAllowList empty) =>
         _specified[name] is { } allowed ? empty.Allow(allowed.Text, error => AddError(name, error)) : empty;
 }

@@ -13,6 +13,11 @@ internal readonly record struct SpecifiedValue(string Text, string Source);
 /// Collects the options from the command line, the environment and the configuration file, in that order of precedence.
 /// It validates their names; <see cref="OptionReader"/> validates the values.
 /// </summary>
+/// <remarks>
+/// The sources are read in that order, and the first value wins. A known option has a <c>Name</c> (<c>data</c>), a
+/// <c>Flag</c> (<c>--data</c>) and a <c>Variable</c> (<c>RAFT_DATA</c>). Its <c>Value</c> is not its value, but the
+/// placeholder that <c>--help</c> shows, such as <c>FOLDER</c>; null for a switch.
+/// </remarks>
 internal sealed class OptionSources
 {
     private readonly Dictionary<string, SpecifiedValue> _specified = [];
@@ -52,6 +57,7 @@ internal sealed class OptionSources
         return sources;
     }
 
+    /// <summary>An option's value; null if no source specifies it.</summary>
     public SpecifiedValue? this[string name] => _specified.TryGetValue(name, out var specified) ? specified : null;
 
     private void ReadCommandLine(IReadOnlyList<string> arguments)
@@ -86,7 +92,7 @@ internal sealed class OptionSources
             }
             else if (option.Value is null)
             {
-                // An option without a placeholder for its value is a switch.
+                // A switch, which takes no value.
                 Add(option.Name, "true", flag);
             }
             else if (HasValueAt(arguments, at + 1))
@@ -100,6 +106,7 @@ internal sealed class OptionSources
         }
     }
 
+    // Whether an argument is there, and is not the next option.
     private static bool HasValueAt(IReadOnlyList<string> arguments, int at) =>
         at < arguments.Count && !arguments[at].StartsWith("--", StringComparison.Ordinal);
 
@@ -112,13 +119,13 @@ internal sealed class OptionSources
     }
 
     /// <summary>
-    /// Stores a value unless the option has one. Values are trimmed, because a shell keeps the carriage returns of a
-    /// file with Windows line ends. Paths are not trimmed but checked later, because a file may exist under that name.
+    /// Stores a value unless the option has one. Values are trimmed, because a script with Windows line ends leaves a
+    /// carriage return on them. A path is not trimmed, because a file may really have such a name; it is checked later.
     /// </summary>
     private bool TryAdd(string name, string text, string source) =>
         _specified.TryAdd(name, new SpecifiedValue(IsPath(name) ? text : text.Trim(), source));
 
-    /// <summary>Whether an option takes a path. Its <c>Value</c> is the placeholder that <c>--help</c> shows.</summary>
+    /// <summary>Whether an option takes a path.</summary>
     private static bool IsPath(string name) =>
         Array.Exists(OptionList.All, known => known.Name == name && known.Value is "FILE" or "FOLDER");
 
@@ -156,8 +163,8 @@ internal sealed class OptionSources
             return;
         }
 
-        // Any error that is added before the JSON is parsed marks the file as unreadable, in the finally block.
-        var errorsBefore = _errors.Count;
+        // The finally block marks the file as unreadable if there are more errors than this by then.
+        var toleratedErrors = _errors.Count;
         try
         {
             var text = TextFile.Utf8(TextFile.ReadBytes(config.Text));
@@ -178,7 +185,7 @@ internal sealed class OptionSources
             }
 
             // The file is readable, so the errors that follow must not mark it as unreadable.
-            errorsBefore = int.MaxValue;
+            toleratedErrors = int.MaxValue;
             var names = new HashSet<string>();
             foreach (var property in file.RootElement.EnumerateObject())
             {
@@ -194,6 +201,7 @@ internal sealed class OptionSources
         }
         catch (InvalidOperationException)
         {
+            // The parser accepts such an escape, and throws only when the string is read.
             _errors.Add($"{config.Source} {config.Text} has an unpaired surrogate (\\ud800 to \\udfff) in a string");
         }
         catch (Exception unread) when (unread is IOException or UnauthorizedAccessException or ArgumentException)
@@ -202,7 +210,7 @@ internal sealed class OptionSources
         }
         finally
         {
-            IsFileUnreadable = _errors.Count > errorsBefore;
+            IsFileUnreadable = _errors.Count > toleratedErrors;
         }
     }
 
@@ -235,10 +243,12 @@ internal sealed class OptionSources
         var text = property.Value.ValueKind switch
         {
             JsonValueKind.String => property.Value.GetString(),
+            // An integer may be written as 1000.0, which the options' parsers would reject.
             JsonValueKind.Number when WholeNumber.Of(property.Value) is { } whole => whole.ToString(
                 CultureInfo.InvariantCulture
             ),
             JsonValueKind.Number or JsonValueKind.True or JsonValueKind.False => property.Value.GetRawText(),
+            // {"n1": "A", "n2": "B"} becomes n1=A,n2=B.
             JsonValueKind.Object when option.Name == "members" => string.Join(
                 ',',
                 property.Value.EnumerateObject().Select(member => $"{member.Name}={member.Value}")

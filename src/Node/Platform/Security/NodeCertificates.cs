@@ -14,7 +14,11 @@ namespace RaftCluster.Node.Platform.Security;
 /// </summary>
 internal sealed partial class NodeCertificates : IPeerProtection
 {
+    // This node's certificate and the nodes' CAs. Current is reloaded when the files change, so each handshake reads it
+    // again. Its Validate checks that a certificate is from those CAs, but not which node it names.
     private readonly WatchedFiles<CertificateSet> _files;
+
+    // Logs who still connects without TLS; null unless TLS is optional.
     private readonly PlaintextCallers? _plaintextCallers;
     private readonly ILogger _log;
     private string? _lastError;
@@ -57,6 +61,7 @@ internal sealed partial class NodeCertificates : IPeerProtection
     public void SetSelf(Member self)
     {
         _self = self;
+        // Only now can it be checked whether the certificate names this node and its addresses.
         Warn(reason => reason is CertificateProblems.Reason.Node or CertificateProblems.Reason.Address);
     }
 
@@ -80,6 +85,7 @@ internal sealed partial class NodeCertificates : IPeerProtection
                     : new()
                     {
                         ServerCertificateContext = _files.Current.Context,
+                        // This only requests a certificate. The callback decides about a client without one.
                         ClientCertificateRequired = true,
                         RemoteCertificateValidationCallback = (_, presented, chain, _) =>
                             AcceptsClient(Clients, presented as X509Certificate2, chain),
@@ -90,7 +96,8 @@ internal sealed partial class NodeCertificates : IPeerProtection
         );
 
     /// <summary>
-    /// The TLS settings of the peer port. A peer must present a certificate from one of the nodes' CAs.
+    /// The TLS settings of the peer port. A peer must present a certificate from one of the nodes' CAs. Which node it
+    /// claims to be is known only from its first frame, so <see cref="CheckCaller"/> checks that later.
     /// </summary>
     public PortProtection ForPeers =>
         new(
@@ -107,7 +114,8 @@ internal sealed partial class NodeCertificates : IPeerProtection
 
     /// <summary>The TLS settings for calling other nodes' HTTP API.</summary>
     /// <param name="known">
-    /// The members that this node knows. If there are none yet, the certificate must name the requested host.
+    /// The members that this node knows. The certificate must name one of them, or the requested host, which is all
+    /// that a joining node can check.
     /// </param>
     public SslClientAuthenticationOptions ToNodes(Func<IEnumerable<Member>> known) =>
         new()
@@ -179,6 +187,7 @@ internal sealed partial class NodeCertificates : IPeerProtection
     public string? CheckCaller(X509Certificate2? certificate, string caller, Member? known) =>
         certificate switch
         {
+            // A plaintext connection has no certificate.
             null => IsOptional ? null : $"{caller} shows no certificate",
             _ when BelongsTo(certificate, caller, known) => null,
             _ =>
@@ -196,8 +205,9 @@ internal sealed partial class NodeCertificates : IPeerProtection
     ) => _files.Current.Certificate;
 
     /// <summary>
-    /// Whether a client's handshake is accepted. If certificates are not required, a bad one is reported in the
-    /// response, which says more than a failed connection. Other nodes are clients too.
+    /// Whether a client's handshake is accepted. If certificates are not required, even a bad one passes here, and is
+    /// reported in the HTTP response, which says more than a failed connection. Other nodes call the HTTP API too, with
+    /// their node certificates, so those pass as well.
     /// </summary>
     private bool AcceptsClient(ClientAuthorities clients, X509Certificate2? presented, X509Chain? chain)
     {
@@ -224,7 +234,8 @@ internal sealed partial class NodeCertificates : IPeerProtection
             return true;
         }
 
-        // Nodes send no intermediates here, so try this node's own, which are usually the same.
+        // As an HTTP client, a node sends its certificate without the intermediate ones. So try this node's own, which
+        // are usually the same. StatusOf returns the errors of the chain.
         var errors = CertificateSet.StatusOf(presented, set.Authorities, [.. set.Context.IntermediateCertificates]);
 
         // Name, if it is configured, is a DNS name that every node's certificate must have.
@@ -245,6 +256,7 @@ internal sealed partial class NodeCertificates : IPeerProtection
         return error;
     }
 
+    // Logs those problems of this node's own certificate whose kind the filter selects.
     private void Warn(Func<CertificateProblems.Reason, bool> about)
     {
         foreach (var (reason, text) in CertificateProblems.Of(_files.Current, _self))
@@ -258,7 +270,7 @@ internal sealed partial class NodeCertificates : IPeerProtection
 
     /// <summary>
     /// Why a replacement certificate is rejected: it has a kind of problem that the current one does not have. Null if
-    /// it may be used.
+    /// it may be used. A problem that both have makes nothing worse, and must not block a renewal.
     /// </summary>
     private string? FindNewProblems(CertificateSet now, CertificateSet next)
     {
@@ -279,6 +291,8 @@ internal sealed partial class NodeCertificates : IPeerProtection
             && (MatchesHost(certificate, member.Url.Host) || MatchesHost(certificate, member.Peer.Host))
         );
 
+    // Whether a certificate's alternative names include a host. MatchesHostname throws for what is no host name, as a
+    // node's id may be. A URL has an IPv6 address in brackets, and a certificate does not.
     internal static bool MatchesHost(X509Certificate2 certificate, string host) =>
         Uri.CheckHostName(host) != UriHostNameType.Unknown
         && certificate.MatchesHostname(host.Trim('[', ']'), allowCommonName: false);

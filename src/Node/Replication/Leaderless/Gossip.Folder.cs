@@ -2,7 +2,12 @@ using RaftCluster.Node.Consensus;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 
-/// <content>The gossip state in the replica's folder: loading it, storing it, and whether to trust it.</content>
+/// <content>
+/// The gossip state in the replica's folder: loading it, storing it, and whether to trust it. The state has the
+/// members, and the generation: a counter that each sweep of tombstones raises. It is stored with the id of the
+/// cluster's history, which each recovery or restore changes. <c>nodes.HistoryId</c> is the current id, from this
+/// node's Raft log, and <c>local.Open()</c> returns the replica.
+/// </content>
 internal sealed partial class Gossip
 {
     // What this process has last stored in the folder: the state, and the id of the cluster's history.
@@ -10,12 +15,14 @@ internal sealed partial class Gossip
     private ulong _persistedHistory;
 
     private volatile bool _wasStored;
+
+    // Whether this process has received another replica's gossip state.
     private volatile bool _hasReceivedFrame;
     private volatile FolderMetadata? _formerHistory;
 
     /// <summary>
-    /// The folder's metadata, while the folder may be from another history: from before a recovery or a restore, each
-    /// of which starts a new one. Otherwise null. Until <see cref="Adopt"/>, neither its rows nor its state are used.
+    /// The folder's metadata while it names another history than the current one, and otherwise null. Some of its
+    /// tables may not exist in this history. So until <see cref="Adopt"/>, neither its rows nor its state are used.
     /// </summary>
     public FolderMetadata? FormerHistory
     {
@@ -43,11 +50,13 @@ internal sealed partial class Gossip
     public bool IsUnconfirmed => !_hasReceivedFrame && WasStored;
 
     /// <summary>
-    /// Whether another replica's state proves that this folder has missed deletes for good. A sweep makes a generation
-    /// the minimum only after every member has stored it. So if the received minimum is above this folder's generation,
-    /// the folder has lost what it once stored: it was rolled back. It may then have rows that were deleted since, and
-    /// whose tombstones no replica has any more.
+    /// Whether another replica's state proves that this folder was rolled back past a sweep. It may then have rows that
+    /// were deleted since, and whose tombstones no replica has any more.
     /// </summary>
+    /// <remarks>
+    /// A sweep makes a generation the minimum only after every member has stored it. So if the received minimum is 8
+    /// and this folder has generation 7, the folder has lost the 8 that it once stored, unless it is a new folder.
+    /// </remarks>
     public bool HasMissedDeletes(GossipState received)
     {
         var generation = State.Generation;
@@ -63,13 +72,17 @@ internal sealed partial class Gossip
             return false;
         }
 
-        // Otherwise check its contents: only an old folder has a complete table, or has rows and has met a peer.
+        // Otherwise its contents tell. A new folder's tables are incomplete until it has fetched their rows. And before
+        // it has met a peer, its only rows are its own new writes, which no sweep can have deleted.
         var replica = local.Open();
         return replica.Tables.States.ContainsValue(Completeness.Complete)
             || (!replica.HasNeverMetPeer && HasAnyRow(replica));
     }
 
-    /// <summary>Accepts the folder of <see cref="FormerHistory"/> as belonging to the cluster's history.</summary>
+    /// <summary>
+    /// Starts to use the folder of <see cref="FormerHistory"/>, once <c>FolderGuard</c> has dropped the tables that the
+    /// current history lacks.
+    /// </summary>
     /// <param name="keepsState">
     /// Whether the folder has tables left, so that its stored sweep progress still applies.
     /// </param>
@@ -81,13 +94,15 @@ internal sealed partial class Gossip
             if (keepsState)
             {
                 // The members of another history don't apply to this cluster, so only the sweep progress is taken over.
-                // The history may also have turned out to be the same, once this node learned its id from the log.
+                // But the history can turn out to be the same: a node with an empty log learns the current id only
+                // after it has opened the folder.
                 var stored = former.GossipState;
                 Merge(former.History == nodes.HistoryId ? stored : stored with { Members = Membership });
-                Resume();
+                ContinueWithStoredFolder();
                 if (former.History != nodes.HistoryId)
                 {
-                    // The cluster was recovered without its other disks, which may join later with their rows.
+                    // The cluster was recovered without its other disks, which may join later with rows that no replica
+                    // knows. This announces that in the gossip state, for the next two generations.
                     ExpectReturningRows();
                 }
             }
@@ -96,10 +111,14 @@ internal sealed partial class Gossip
         }
     }
 
-    /// <summary>Completes when the state is on disk, after every write that was accepted under an older one.</summary>
+    /// <summary>
+    /// Completes when the state is on disk. It queues behind the replica's pending writes, so every write that was
+    /// accepted under an older state is on disk too.
+    /// </summary>
     public async ValueTask PersistAsync()
     {
-        // A snapshot is an immutable state with its encoding, so comparing references shows whether it has changed.
+        // A snapshot is an immutable state with its encoding, and _current is the newest. So comparing references shows
+        // whether the state has changed.
         var snapshot = Newest();
         // The stored state of a former history must stay as it is until the folder is adopted.
         if (_formerHistory is not null)
@@ -111,16 +130,19 @@ internal sealed partial class Gossip
         var history = nodes.HistoryId;
         if (!ReferenceEquals(snapshot, _persisted) || history != _persistedHistory)
         {
+            // The callback runs just before the write, so that an older state never replaces a newer one.
             await local
                 .Open()
                 .StoreMetadataAsync(() => [.. BitConverter.GetBytes(nodes.HistoryId), .. _current!.Encoded])
                 .ConfigureAwait(false);
+            // Also record outside the folder that this node has served its tables, unlike those of a copied folder.
             local.RecordHistory(history);
             _persisted = snapshot;
             _persistedHistory = history;
         }
 
-        // The stored state now includes that of another replica, so the folder no longer counts as new.
+        // A new folder has met a peer once it has stored a peer's generation, which is certain only if the stored
+        // snapshot is still the newest. Recording it earlier could make HasMissedDeletes blame it after a crash.
         if (_hasReceivedFrame && local.Open().HasNeverMetPeer && ReferenceEquals(snapshot, _current))
         {
             await local.Open().RecordPeerMetAsync().ConfigureAwait(false);
@@ -134,7 +156,9 @@ internal sealed partial class Gossip
     public ValueTask PersistHistoryAsync() =>
         _persisted is not null && _persistedHistory == nodes.HistoryId ? ValueTask.CompletedTask : PersistAsync();
 
-    private static bool HasAnyRow(LocalReplica replica) => replica.Read([], [], max: 1, maxBytes: 1).Count > 0;
+    /// <summary>Empty bounds cover all keys, and a read returns its first row however long that is.</summary>
+    private static bool HasAnyRow(LocalReplica replica) =>
+        replica.Read(from: [], to: [], max: 1, maxBytes: 1).Count > 0;
 
     /// <summary>
     /// Makes sure that the folder's stored state has been read, which sets the fields that describe the folder.
@@ -158,15 +182,15 @@ internal sealed partial class Gossip
             return new GossipState(loggedMembers);
         }
 
-        Resume();
+        ContinueWithStoredFolder();
         return metadata.GossipState;
     }
 
     /// <summary>
-    /// Continues with a folder from an earlier process. It may know of dropped tables that the log has not delivered
-    /// yet.
+    /// Continues with a folder from an earlier process. The tables that it knows to be dropped are rejected at once,
+    /// because after a restart the log may not show a drop until there is a leader.
     /// </summary>
-    private void Resume()
+    private void ContinueWithStoredFolder()
     {
         _wasStored = true;
         Array.ForEach(local.Open().DroppedTables, tables.RecordDropped);

@@ -15,6 +15,10 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// overlap, so such a node learns of the change from some response, and repeats its request.
 /// <c>Gossip.Folder.cs</c> loads and stores the state, and judges a folder that is old or from before a recovery.
 /// </remarks>
+/// <param name="options">The settings.</param>
+/// <param name="nodes">The members according to this node's Raft log.</param>
+/// <param name="tables">The table definitions, which learn of the drops that the folder has stored.</param>
+/// <param name="local">Opens this node's replica.</param>
 internal sealed partial class Gossip(
     LeaderlessOptions options,
     IReplicaNodes nodes,
@@ -23,10 +27,13 @@ internal sealed partial class Gossip(
 )
 {
     /// <summary>
-    /// Abandoned disks may return with rows that no replica knows. They are expected for this many more sweep
-    /// generations, after which such a disk is recognized as outdated anyway. One is not enough, because a sweep may
-    /// already have sent those disks the next generation.
+    /// For how many more sweep generations an abandoned disk could return unnoticed. Replicas recognize a disk as
+    /// outdated once the minimum generation is above the one that it has stored.
     /// </summary>
+    /// <remarks>
+    /// For example, a disk is abandoned while this node is in generation 7. A sweep may already have sent it generation
+    /// 8. So only a minimum of 9 is certain to reveal it.
+    /// </remarks>
     private const int GenerationsOfLoss = 2;
 
     private readonly Lock _gate = new();
@@ -72,24 +79,27 @@ internal sealed partial class Gossip(
         }
 
 #endif
+        // Newest would only add newer members, so it is needed just to load the state on first use.
         return generation < (_current ?? Newest()).State.MinGeneration;
     }
 
     /// <summary>Merges the state from another replica's frame.</summary>
     public void Receive(GossipState received)
     {
-        // If it is the very object that is current, there is nothing to merge, and the lock is avoided.
+        // Usually a frame has the same state as this node, and FolderGuard then passes this very object. That leaves
+        // nothing to merge, and avoids the lock.
         if (!ReferenceEquals(received, State))
         {
             Merge(received);
         }
 
-        // Another replica has now had the chance to reveal that this node's folder was rolled back (Gossip.Folder.cs).
+        // After a start, requests wait for a first frame, because it would reveal that this folder was rolled back.
         _hasReceivedFrame = true;
     }
 
     /// <summary>
-    /// Records that the cluster continues without some disks, which may return with rows that no replica knows.
+    /// Records that the cluster continues without some disks, which may return with rows that no replica knows. The
+    /// <paramref name="losses"/> name such disks, if they are known, and are added to those already listed.
     /// </summary>
     public void ExpectReturningRows(params IEnumerable<AcceptedLoss> losses) =>
         Merge(State with { LossUntilGeneration = State.Generation + GenerationsOfLoss, Losses = [.. losses] });
@@ -102,10 +112,13 @@ internal sealed partial class Gossip(
             // The first merge starts from the state that the folder has stored.
             var merged = (_current?.State ?? LoadStored(state.Members)).Merge(state);
             Invariant.Holds(_current is null || merged.Covers(_current.State), "a replica's gossip state only rises");
+
+            // Configuration identifies a list of members by its index in the Raft log.
             if (_current is not null && merged.Members.Configuration != _current.State.Members.Configuration)
             {
-                // The members have changed. An earlier attempt of a write may have read replicas that its retry does
-                // not reach, so the log of attempts must report those from before this moment as unknown.
+                // The members have changed. A retried write asks a majority whether an earlier attempt has read the row
+                // (AttemptLog). That attempt may have read former members, so from now on the log responds "unknown"
+                // for all writes that started before this moment.
                 local.Attempts.ResetHorizon();
             }
 
@@ -124,7 +137,7 @@ internal sealed partial class Gossip(
     private Snapshot Newest()
     {
         var loggedMembers = nodes.Current;
-        // Configuration is the log index at which the members were set, so the higher one is newer.
+        // The members with the higher log index are newer.
         if (_current is not { } snapshot || loggedMembers.Configuration > snapshot.State.Members.Configuration)
         {
             Merge(new GossipState(loggedMembers));

@@ -38,13 +38,14 @@ internal sealed record GossipState(
     /// <summary>
     /// The sweep generation until which abandoned disks are expected back. After a recovery or <c>--accept-loss</c>,
     /// the cluster runs without some disks, which may return with rows that no replica knows. Once
-    /// <see cref="MinGeneration"/> has reached this value, such a disk is recognized as outdated anyway.
+    /// <see cref="MinGeneration"/> has reached this value, it is above the generation that such a disk has stored. The
+    /// disk's node then recognizes from any frame that its folder is outdated, and sets it aside.
     /// </summary>
     public long LossUntilGeneration { get; init; }
 
     /// <summary>
-    /// The abandoned disks. The list is needed only while <see cref="MayRowsReturn"/>. After that, each of them has
-    /// either returned and moved its rows to a file, or is so outdated that replicas detect it without the list.
+    /// Which tables have abandoned which disks. A node that finds its disk here moves its rows of that table to a file.
+    /// The list is needed only while <see cref="MayRowsReturn"/>.
     /// </summary>
     public ImmutableArray<AcceptedLoss> Losses { get; init; } = [];
 
@@ -54,11 +55,10 @@ internal sealed record GossipState(
     /// <summary>Returns the maximum of each value; this same object if the other adds nothing.</summary>
     public GossipState Merge(GossipState other)
     {
+        // Configuration is the log index of a list of members, so the higher one is newer.
+        var newerMembers = other.Members.Configuration > Members.Configuration ? other.Members : Members;
         var merged = new GossipState(
-            // Configuration is the log index of a list of members, so the higher one is newer.
-            other.Members.Configuration > Members.Configuration
-                ? other.Members
-                : Members,
+            newerMembers,
             Math.Max(Generation, other.Generation),
             Math.Max(MinGeneration, other.MinGeneration),
             Math.Max(TimestampFloor, other.TimestampFloor)
@@ -66,12 +66,14 @@ internal sealed record GossipState(
         {
             LossUntilGeneration = Math.Max(LossUntilGeneration, other.LossUntilGeneration),
         };
-        // The list of losses is dropped once no abandoned disk can return unnoticed.
+
+        // Once no abandoned disk can return unnoticed, the list of losses stays empty.
         if (merged.MayRowsReturn)
         {
             merged = merged with { Losses = AcceptedLoss.Union(Losses, other.Losses) };
         }
 
+        // This compares the values. Keeping the object lets callers detect a change by comparing references.
         return merged == this ? this : merged;
     }
 
@@ -94,6 +96,8 @@ internal sealed record GossipState(
         writer.Write(MinGeneration);
         writer.Write(TimestampFloor);
         writer.Write(Members.Configuration);
+
+        // The voters (Nodes) and the learners are each a count, followed by names that each start with their length.
         foreach (var names in new[] { Members.Nodes, Members.Learners })
         {
             writer.Write((byte)names.Length);
@@ -127,7 +131,7 @@ internal sealed record GossipState(
         };
         return new GossipState(members, generation, minGeneration, floor)
         {
-            // Nodes before 0.4.0 send neither of these fields.
+            // The state of a release before 0.4.0 ends here, which means that no disk is abandoned.
             LossUntilGeneration = reader.Remaining == 0 ? 0 : reader.Int64(),
             Losses = reader.Remaining == 0 ? [] : AcceptedLoss.Read(ref reader),
         };
@@ -135,8 +139,9 @@ internal sealed record GossipState(
 
     private static ImmutableArray<string> ReadNames(ref FrameReader reader)
     {
-        var names = ImmutableArray.CreateBuilder<string>(reader.Byte());
-        while (names.Count < names.Capacity)
+        var count = reader.Byte();
+        var names = ImmutableArray.CreateBuilder<string>(count);
+        while (names.Count < count)
         {
             names.Add(reader.Text());
         }

@@ -12,6 +12,12 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// replicas' requests, the quorum reads and writes, and the background jobs. It opens no folder and starts no thread
 /// until such a table exists.
 /// </summary>
+/// <remarks>
+/// It has three kinds of callers. The API uses the components that it exposes, and the metrics read its counts. The
+/// consensus layer calls it as an <see cref="IReplicaHandler"/>, with peers' frames and before the members change.
+/// A table is either placed on some members, or fully replicated on all voters. Its id is <c>Created</c>, the revision
+/// that created it.
+/// </remarks>
 internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
 {
     /// <summary>How long a stopping node waits for its last writes to reach the others.</summary>
@@ -90,7 +96,8 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
         Pages = new RowPages(_services, _server);
         Admin = new ReplicaAdmin(_services, _server, _antiEntropy, Rows, placed);
 
-        // Start receiving requests only now that all components exist.
+        // Start receiving requests only now that all components exist. The store may already have tables, so handle
+        // their definitions once, as if they had just changed.
         nodes.ReplicaHandler = this;
         store.DefinitionsChanged = OnDefinitionsChanged;
         OnDefinitionsChanged();
@@ -120,21 +127,23 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
     {
         get
         {
+            // Nodes has the voters, and Others the same without this node.
             var members = _nodes.Current;
-            var sharing = members
+            var sharingPartitions = members
                 .Nodes.Concat(members.Learners)
                 .Where(node => node != _services.Options.Node && _antiEntropy.PartitionsSharedWith(node).Any());
+
             // All voters share the fully replicated tables. LocalIndex is -1 if this node is no voter.
-            IEnumerable<string> otherVoters =
-                Tables.FullyReplicated.Count > 0 && members.LocalIndex >= 0 ? members.Others : [];
-            return otherVoters.Union(sharing).Select(node => (node, _antiEntropy.AgeOf(node)));
+            var storesFullTables = Tables.FullyReplicated.Count > 0 && members.LocalIndex >= 0;
+            IEnumerable<string> otherVoters = storesFullTables ? members.Others : [];
+            return otherVoters.Union(sharingPartitions).Select(node => (node, _antiEntropy.AgeOf(node)));
         }
     }
 
     /// <summary>Which tables have no leader.</summary>
     public TableRouter Tables { get; }
 
-    /// <summary>This node's replica of those tables.</summary>
+    /// <summary>This node's replica of those tables. Its <c>Current</c> is null until it is opened.</summary>
     public LocalReplicaManager Local => _local;
 
     /// <summary>Reads and writes single rows.</summary>
@@ -156,13 +165,16 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
     public ReplicaMetrics Metrics => _services.Metrics;
 
     /// <summary>
-    /// How many tables of this node's replica may lack rows that it acknowledged. That is all of them while its folder
-    /// is from before a recovery, and not adopted yet.
+    /// How many tables of this node's replica may lack rows that it acknowledged. That is all of them while it can't
+    /// use its folder after a recovery.
     /// </summary>
     public int IncompleteTables =>
         Tables.Leaderless.Count > 0 && IsFolderOfFormerHistory ? Tables.Leaderless.Count : UnfilledTables;
 
-    /// <summary>Whether the replica is open, and its folder is from before a recovery and not adopted yet.</summary>
+    /// <summary>
+    /// Whether the replica is open, and its folder is from before a recovery. That lasts until another member has told
+    /// this node which of the folder's tables still belong to the cluster.
+    /// </summary>
     private bool IsFolderOfFormerHistory => _local.Current is not null && _services.Gossip.FormerHistory is not null;
 
     /// <summary>How many tables wait for the other replicas to refill this one.</summary>
@@ -171,7 +183,6 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
         get
         {
             var isVoter = _nodes.Current.LocalIndex >= 0;
-            // A table's id is the revision that created it.
             var onAllVoters = isVoter ? Tables.FullyReplicated.Count(table => _local.IsIncomplete(table.Created)) : 0;
             return onAllVoters + Tables.Placed.Count(Placement.NeedsRefill);
         }
@@ -196,7 +207,7 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
     /// <summary>For each node, how many rows it has missed that this node has yet to send it.</summary>
     public IReadOnlyDictionary<string, int> PendingHints => _handOff.Waiting;
 
-    /// <inheritdoc/>
+    /// <summary>Serves a frame of requests from another replica, and returns the frame of the responses.</summary>
     public ValueTask<byte[]> RespondAsync(PeerChannel channel, ReadOnlyMemory<byte> body, CancellationToken token) =>
         _server.RespondAsync(body);
 
@@ -220,10 +231,10 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
     public ValueTask<RemovalWait?> PrepareLeavingAsync(string node, bool isAlive, CancellationToken cancellation) =>
         _leaving.PrepareAsync(node, isAlive, cancellation);
 
-    /// <inheritdoc/>
+    /// <summary>Whether a member has begun to hand off its partitions for its removal.</summary>
     public bool IsLeaving(string node) => _leaving.IsLeaving(node);
 
-    /// <inheritdoc/>
+    /// <summary>Whether the cluster has a table without a leader.</summary>
     public bool HasTables => Tables.Leaderless.Count > 0;
 
     /// <inheritdoc/>
@@ -233,9 +244,12 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
         _nodes.ReplicaHandler = null;
         await _maintenance.DisposeAsync();
         await _jobs.DisposeAsync();
-        // Let the queued writes reach the other nodes: a ping on the same channel returns only after them.
-        // A ping must name a table, and any will do. The id is 0 if the replica has none.
-        if (_local.Current?.Tables.States.Keys.FirstOrDefault() is > 0 and var anyTable)
+
+        // A write that already has its quorum may still be queued for other replicas. Wait briefly for those, with a
+        // ping on the same channel, which returns only after them. A ping must name a table, and any will do.
+        var anyTable = _local.Current?.Tables.States.Keys.FirstOrDefault() ?? 0;
+        var hasStoredTable = anyTable > 0;
+        if (hasStoredTable)
         {
             // Placed tables can be on any member, and the others only on voters.
             IEnumerable<string> receivers =
@@ -264,10 +278,11 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
 
     private void OnDefinitionsChanged()
     {
+        // A folder that exists without any table needs the maintenance too, which removes the rows of dropped tables.
         if (Tables.Leaderless.Count > 0 || _local.Exists)
         {
-            // A changed definition may have other quorums. The log of write attempts relies on overlapping quorums, so
-            // from now on it reports attempts from before this moment as unknown.
+            // A retried write asks the replicas whether its earlier attempts have reached them (AttemptLog). If the
+            // quorums have changed, "no" proves nothing. So for attempts before now, this node says "unknown".
             _local.Attempts.ResetHorizon();
 
             // If this node has lost a disk, record which tables it may have had, so that they count as incomplete.

@@ -6,7 +6,10 @@ using RaftCluster.StateMachine.Replicas;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 
-/// <summary>The services that all code for tables without a leader shares on one node.</summary>
+/// <summary>
+/// The services that all code for tables without a leader shares on one node, and the checks that admit a client's
+/// request. A table's id is <c>table.Created</c>, the revision that created it.
+/// </summary>
 /// <param name="Options">The settings.</param>
 /// <param name="Tables">The table definitions.</param>
 /// <param name="Local">Opens this node's replica.</param>
@@ -57,17 +60,16 @@ internal sealed record LeaderlessServices(
     /// </summary>
     public IsolatedWrites Isolated { get; } = new(Local, Logger);
 
-    /// <summary>
-    /// Opens this node's replica of a table for a client's request. A table's id is the revision that created it.
-    /// </summary>
+    /// <summary>Opens this node's replica of a table for a client's request.</summary>
     public async ValueTask<LocalReplica> OpenAsync(Table table, CancellationToken cancellation)
     {
-        // Another member must first have had the chance to detect that this node's folder was rolled back.
+        // A folder that was rolled back would serve old rows as current. So after a start, wait briefly for the first
+        // exchange with the members that remember how far this node had written (the greeting), which reveals that.
         await Witnesses.WaitForGreetingAsync(cancellation).ConfigureAwait(false);
         var replica = await Local.OpenAsync(table.Created).ConfigureAwait(false);
 
-        // The folder must record which history of the cluster it belongs to before it gets rows. Otherwise they would
-        // outlive a recovery that has lost their table. This writes only if the stored id is missing or old.
+        // A recovery starts a new history of the cluster, which may lack this table. The folder notices that only by
+        // the id of the history that it has stored, so that must be on disk before any row. Usually it already is.
         await Gossip.PersistHistoryAsync().ConfigureAwait(false);
         return replica;
     }
@@ -90,12 +92,13 @@ internal sealed record LeaderlessServices(
             return new RowOutcome.FormerHistory();
         }
 
+        // The table has continued without this disk, so the rows here may have been deleted since.
         if (Abandoned.Blocks(table.Created))
         {
             return new RowOutcome.DiskAbandoned();
         }
 
-        // A table that is not placed has one replica on each voter.
+        // A table without partitions is not placed, and has one replica on each voter.
         if (table.Definition.Leaderless is not { Partitions: > 0, N: { } n })
         {
             return options.CheckAgainst(Gossip.Voters.Replicas);

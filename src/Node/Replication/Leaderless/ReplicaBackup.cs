@@ -10,8 +10,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
 /// Reads the rows of all tables without a leader for one backup. Like a range read, it merges pages from every replica
-/// that responds, so it needs no disk space and can start sending at once. Tombstones are left out, because a restore
-/// starts from a single replica.
+/// that responds, so it needs no disk space and can start sending at once. Tombstones are left out: a restore starts
+/// from a single replica, so no other one could bring a deleted row back.
 /// </summary>
 internal sealed class ReplicaBackup : IReplicaRows
 {
@@ -25,12 +25,14 @@ internal sealed class ReplicaBackup : IReplicaRows
     private readonly ReplicaServer _server;
     private readonly Table[] _tables;
 
-    /// <summary>Whether a local backup was requested: one that accepts fewer replicas than a majority.</summary>
+    /// <summary>
+    /// Whether a "local" backup was requested. It still reads all replicas that respond, but needs no majority.
+    /// </summary>
     private readonly bool _acceptsMinority;
 
     /// <summary>
-    /// Each voter's responses to one ping for each table; null if it did not respond. They tell its clock, and how
-    /// complete its replica of each table is.
+    /// A task for each voter, with its responses to one ping for each of <see cref="_tables"/>; null if it did not
+    /// respond. Each response has the voter's time, and says whether its replica of that table may have lost writes.
     /// </summary>
     private readonly Task<ReplicaResponse[]?>[] _pings;
 
@@ -39,13 +41,13 @@ internal sealed class ReplicaBackup : IReplicaRows
         RowPages pages,
         ReplicaServer server,
         Table[] tables,
-        bool isLocal
+        bool acceptsMinority
     )
     {
         _services = services;
         _pages = pages;
         _tables = tables;
-        _acceptsMinority = isLocal;
+        _acceptsMinority = acceptsMinority;
         _server = server;
         var pings = Array.ConvertAll(tables, table => ReplicaRequest.ForTable(ReplicaRequestKind.Ping, table.Created));
         _pings =
@@ -83,13 +85,14 @@ internal sealed class ReplicaBackup : IReplicaRows
 
         // After a start, other members must first have had the chance to detect that this folder was rolled back.
         await services.Witnesses.WaitForGreetingAsync(stop).ConfigureAwait(false);
-        // The folder may be from before a recovery or a restore, and its rows can't be used until that is decided.
+
+        // A folder from before a recovery or a restore is unusable until it is known which of its tables remain.
         if (services.Gossip.FormerHistory is not null)
         {
             throw new IOException($"{services.Options.Node} has yet to sort out its replicas from before a recovery");
         }
 
-        var backup = new ReplicaBackup(services, pages, server, tables, isLocal);
+        var backup = new ReplicaBackup(services, pages, server, tables, acceptsMinority: isLocal);
         for (var tableIndex = 0; tableIndex < tables.Length; tableIndex++)
         {
             var table = tables[tableIndex];
@@ -106,7 +109,7 @@ internal sealed class ReplicaBackup : IReplicaRows
                 continue;
             }
 
-            // Wait only until enough have responded, so that a silent node does not delay the start.
+            // All voters store this table. Wait only for enough pings, so that a silent node causes no delay.
             while (backup.PendingPings() is { Length: > 0 } pending && !backup.HasEnoughReplicas(tableIndex))
             {
                 await Task.WhenAny(pending).WaitAsync(stop).ConfigureAwait(false);
@@ -122,13 +125,7 @@ internal sealed class ReplicaBackup : IReplicaRows
     public async IAsyncEnumerable<ReadOnlyMemory<byte>> ReadAsync([EnumeratorCancellation] CancellationToken stop)
     {
         var responses = await Task.WhenAll(_pings).WaitAsync(stop).ConfigureAwait(false);
-        // Expiry is judged by the slowest clock, so that a fast clock removes no row from the backup. Without any
-        // response the time is 0, so no row counts as expired.
-        var now = responses
-            .OfType<ReplicaResponse[]>()
-            .Select(replies => PingReply.Of(replies[0]).Time)
-            .DefaultIfEmpty()
-            .Min();
+        var now = SlowestClockOf(responses);
         var output = new ArrayBufferWriter<byte>();
         foreach (var (tableIndex, table) in _tables.Index())
         {
@@ -153,7 +150,8 @@ internal sealed class ReplicaBackup : IReplicaRows
     }
 
     /// <summary>
-    /// Writes all rows into a file in the data folder, for a backup format that states their length first.
+    /// Writes all rows into a temporary file in the data folder. Backup formats before 3 need that, because they state
+    /// the rows' length before the rows.
     /// </summary>
     public async Task<ReplicasFile> SaveAsync(CancellationToken stop)
     {
@@ -194,6 +192,18 @@ internal sealed class ReplicaBackup : IReplicaRows
     }
 
     /// <summary>
+    /// The time by which rows count as expired: that of the slowest voter, so that a fast clock removes no row from the
+    /// backup. Without any response it is 0, so no row counts as expired.
+    /// </summary>
+    private static long SlowestClockOf(ReplicaResponse[]?[] pingsOfVoters) =>
+        pingsOfVoters
+            .OfType<ReplicaResponse[]>()
+            // Each of a voter's responses has its time, so the first will do.
+            .Select(replies => PingReply.Of(replies[0]).Time)
+            .DefaultIfEmpty()
+            .Min();
+
+    /// <summary>
     /// Whether a record goes into the backup: it has a live version, or it can't be read and is kept as it is.
     /// </summary>
     private static bool BelongsInBackup(byte[] record, long now) =>
@@ -207,11 +217,11 @@ internal sealed class ReplicaBackup : IReplicaRows
         CancellationToken stop
     )
     {
-        // Query every usable replica, so that the backup also has the rows that only one of them has.
-        var options = new RowOptions(
-            R: Math.Clamp(usableReplicas, 1, _services.Gossip.Membership.Nodes.Length),
-            Sloppy: true
-        );
+        // Query every usable replica, so that the backup also has the rows that only one of them has. The count is from
+        // the start of the backup, and r must be between 1 and the present number of voters. The read is sloppy, and
+        // its error is ignored, because ThrowIfTooFew decides how many replicas are enough.
+        var r = Math.Clamp(usableReplicas, 1, _services.Gossip.Membership.Nodes.Length);
+        var options = new RowOptions(R: r, Sloppy: true);
         var (replicaPages, _) = await _pages
             .ReadFromQuorumAsync(table, range, options, reservation: null, stop)
             .ConfigureAwait(false);
@@ -227,11 +237,16 @@ internal sealed class ReplicaBackup : IReplicaRows
         if (!hasLocalPage)
         {
             // The read may have left the local replica out, as a learner's or an incomplete one. It may still be the
-            // only one with a row.
+            // only one with a row. If the read did include it, merging it twice does no harm.
             pages.Add(ReplicaPage.Read(replica, range));
         }
 
-        return _services.Tables.IsDropped(table.Created) ? throw DroppedError(table) : RowPages.Merge(pages);
+        if (_services.Tables.IsDropped(table.Created))
+        {
+            throw DroppedError(table);
+        }
+
+        return RowPages.Merge(pages);
     }
 
     /// <summary>
@@ -252,6 +267,7 @@ internal sealed class ReplicaBackup : IReplicaRows
             throw DroppedError(table);
         }
 
+        // A restore can leave out the rows of placed tables, to load them later. Until then they would be missing here.
         if (!_acceptsMinority && _services.Layouts.Of(table.Created) is { IsLoading: true })
         {
             throw new IOException(
@@ -259,8 +275,9 @@ internal sealed class ReplicaBackup : IReplicaRows
             );
         }
 
-        // The default options check for a majority, however many owners were queried.
-        if (!_acceptsMinority && page.CheckQuorums(default) is { } few)
+        // However many owners were queried, a majority of each partition's must have responded.
+        var majority = new RowOptions(R: RowOptions.Majority);
+        if (!_acceptsMinority && page.CheckQuorums(majority) is { } few)
         {
             throw new IOException(
                 $"only {few.Responded} of {few.Total} owners of a partition of {table.Name} respond, "
@@ -276,7 +293,7 @@ internal sealed class ReplicaBackup : IReplicaRows
         new($"{table.Name} was dropped while the backup was made: make it again");
 
     /// <summary>
-    /// How many voters have responded so far with a replica that counts for reads, of the table with this index in
+    /// How many voters have responded to the pings so far, and have lost no writes of the table with this index in
     /// <see cref="_tables"/>.
     /// </summary>
     private int CountUsableReplicas(int tableIndex) =>
@@ -295,6 +312,7 @@ internal sealed class ReplicaBackup : IReplicaRows
     {
         if (!AreEnough(replicas))
         {
+            // Replicas reject a dropped table, which looks as if too few had responded.
             throw _services.Tables.IsDropped(table.Created)
                 ? DroppedError(table)
                 : new IOException(

@@ -6,7 +6,9 @@ using RaftCluster.Node.Platform.Budgets;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// Sends requests to the replicas on other nodes. It has one <see cref="ReplicaQueue"/> for each node and channel.
+/// Sends requests to the replicas on other nodes. It has one <see cref="ReplicaQueue"/> for each node and channel,
+/// which batches the requests into frames. Reads, writes and background work each have their own channel (connection),
+/// so that they don't delay each other. The constructor's arguments are only passed on to the queues.
 /// </summary>
 internal sealed class ReplicaPeers(
     IReplicaNodes nodes,
@@ -19,7 +21,7 @@ internal sealed class ReplicaPeers(
 {
     private readonly ConcurrentDictionary<(string, PeerChannel), ReplicaQueue> _queues = new();
 
-    /// <summary>The queue to a node.</summary>
+    /// <summary>The queue to a node, which is created on first use.</summary>
     public ReplicaQueue QueueTo(string node, PeerChannel channel) =>
         _queues.TryGetValue((node, channel), out var queue)
             ? queue
@@ -33,7 +35,8 @@ internal sealed class ReplicaPeers(
     /// <param name="request">The request.</param>
     /// <param name="channel">The connection to use; by default the one for background work.</param>
     /// <param name="keepsRecord">
-    /// If false, the returned record is cut to one byte, which saves memory and still shows whether there is one.
+    /// If false, the returned record is cut to one byte. That saves memory for a caller that only needs to know whether
+    /// the replica has a different record, not what it is.
     /// </param>
     /// <returns>The response; null when none came.</returns>
     public Task<ReplicaResponse?> RequestAsync(
@@ -55,7 +58,8 @@ internal sealed class ReplicaPeers(
     /// <param name="stop">Cancels the wait.</param>
     /// <param name="channel">The connection to use.</param>
     /// <param name="keepsRecords">
-    /// If false, only the first byte of each returned record is kept, because nothing limits their total length.
+    /// If false, each returned record is cut to one byte, as in <see cref="RequestAsync"/>. A page of short local rows
+    /// could otherwise fetch any amount of long records.
     /// </param>
     /// <returns>The responses; null if one is missing or is a rejection.</returns>
     public async Task<ReplicaResponse[]?> RequestAllAsync(
@@ -77,13 +81,15 @@ internal sealed class ReplicaPeers(
     }
 
     /// <summary>
-    /// Returns the indexes of the other replicas, healthy ones first. Each node prefers the nodes that follow it in the
-    /// set, so that its requests share frames.
+    /// Returns the indexes of the other replicas, healthy ones (neither late nor down) first. Each node always prefers
+    /// the nodes that follow it in the set. So its requests share frames, and different nodes load different replicas.
     /// </summary>
+    /// <remarks>For example, in the set [A, B, C], node B prefers C and then A. If C is down, A comes first.</remarks>
     public int[] OrderByPreference(ReplicaSet replicaSet, PeerChannel channel)
     {
         // LocalIndex is -1 if this node is not in the set. Then all replicas are others, from the index 0 on.
-        var order = new int[replicaSet.Nodes.Length - (replicaSet.LocalIndex < 0 ? 0 : 1)];
+        var otherCount = replicaSet.LocalIndex < 0 ? replicaSet.Nodes.Length : replicaSet.Nodes.Length - 1;
+        var order = new int[otherCount];
         var front = 0;
         var back = order.Length;
         for (var offset = 1; offset <= order.Length; offset++)
@@ -108,15 +114,19 @@ internal sealed class ReplicaPeers(
         : TaskCompletionSource<ReplicaResponse?>(TaskCreationOptions.RunContinuationsAsynchronously),
             IReplicaWaiter
     {
-        public void OnResponse(int replicaIndex, ReplicaResponse? response) =>
-            TrySetResult(
-                !keepsRecord && response is { Record.Length: > 1 } received
-                    ? received with
-                    {
-                        Record = received.Record[..1].ToArray(),
-                    }
-                    : response
-            );
+        public void OnResponse(int replicaIndex, ReplicaResponse? response)
+        {
+            if (!keepsRecord && response is { Record.Length: > 1 } received)
+            {
+                // Copy the byte, because a slice would keep the complete record in memory.
+                response = received with
+                {
+                    Record = received.Record[..1].ToArray(),
+                };
+            }
+
+            TrySetResult(response);
+        }
 
         public void OnDelay(int replicaIndex, bool isDown)
         {

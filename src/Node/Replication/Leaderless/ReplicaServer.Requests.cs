@@ -3,13 +3,16 @@ using RaftCluster.StateMachine.Storage.Replicas;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 
-/// <content>Serving the single requests of a frame, by their kind.</content>
+/// <content>
+/// Serving the single requests of a frame, by their kind. Every request has a storage key, a number (<c>Argument</c>)
+/// and a payload (<c>Record</c>), whose meanings depend on the kind. A table's id is the revision that created it.
+/// </content>
 internal sealed partial class ReplicaServer
 {
     /// <summary>
-    /// Returns a row's record, unless the sender has the same. The read phase of a write also names that write's
-    /// attempt in its payload (<c>Record</c>). It is rejected if a later attempt was announced, so that only that one
-    /// continues.
+    /// Returns a row's record, unless the sender has the same. In the read phase of a write, the payload names that
+    /// write's attempt, which is logged. The read is rejected if the client has already retried the write, because the
+    /// old attempt could otherwise overwrite a write that followed the retry.
     /// </summary>
     private ReplicaResponse Read(LocalReplica replica, in ReplicaRequest request)
     {
@@ -22,13 +25,16 @@ internal sealed partial class ReplicaServer
             return ReplicaResponse.Reject(ReplicaRejection.Superseded);
         }
 
-        // The argument is the hash of the sender's record.
-        return ReplicaRecord.HashOf(record.Span) == request.Argument
+        var hashAtSender = request.Argument;
+        return ReplicaRecord.HashOf(record.Span) == hashAtSender
             ? ReplicaResponse.Same
             : ReplicaResponse.WithRecord(record);
     }
 
-    /// <summary>Builds the change that removes a tombstone, unless a write has changed the record's hash.</summary>
+    /// <summary>
+    /// Builds the change that removes a tombstone for a sweep. <paramref name="hash"/> is that of the tombstone. A
+    /// record with another hash was written since the sweep read it, and stays.
+    /// </summary>
     private ReplicaWrite Forget(byte[] storageKey, ulong hash) =>
         new(
             storageKey,
@@ -45,17 +51,20 @@ internal sealed partial class ReplicaServer
             }
         );
 
-    /// <summary>
-    /// Serves a request that is neither a read nor a write of one row. <see cref="ReplicaRequestKind"/> describes each
-    /// kind.
-    /// </summary>
+    /// <summary>Serves a request that is neither a read nor a write of one row.</summary>
     private async ValueTask<ReplicaResponse> ServeQueryAsync(LocalReplica replica, long table, ReplicaRequest request)
     {
         var partition = StorageKeys.PartitionOf(request.StorageKey);
-        var remainingKeys = StorageKeyRange.Of(partition) with { From = request.StorageKey };
+
+        // Requests that scan a partition page by page name the key at which to continue.
+        var remainingKeys = StorageKeyRange.Of(partition) with
+        {
+            From = request.StorageKey,
+        };
         switch (request.Kind)
         {
             case ReplicaRequestKind.Compare or ReplicaRequestKind.CompareDescending:
+                // Compare the sender's hash of a key range with the rows here.
                 return ReplicaPage.RespondToCompare(replica, request);
             case ReplicaRequestKind.Count:
                 var counts = ReplicaStatistics.CountPage(replica, remainingKeys, services.Clock.Now);
@@ -63,24 +72,29 @@ internal sealed partial class ReplicaServer
             case ReplicaRequestKind.Conflicts:
                 return ListConflicts(replica, request, remainingKeys);
             case ReplicaRequestKind.Ping:
-                // Wait until the queued writes are on disk. Then report this node's time, and whether it is a learner
-                // with rows that the voters may lack.
+                // Finish the queued writes, so that a comparison which follows sees them. A tombstone sweep needs the
+                // time in the reply. And the leader does not remove a learner that has yet to deliver its rows to the
+                // voters (delivery.IsPending).
                 await replica.DrainAsync().ConfigureAwait(false);
                 return new PingReply(services.Clock.Now, delivery.IsPending(services.Gossip.Membership)).ToResponse();
             case ReplicaRequestKind.Fence:
-                // A new owner is about to fetch a partition. Store the layout with its move, so that later writers
-                // learn of it, and finish the earlier writes, so that the fetch sees them.
+                // A new owner is about to fetch a partition, and sends the layout with its move. Store that, so that
+                // later writers learn of the move, and finish the earlier writes, so that the fetch sees them.
                 services.Layouts.Learn(table, request.Record.Span);
                 await services.Layouts.PersistAsync(table).ConfigureAwait(false);
                 await replica.DrainAsync().ConfigureAwait(false);
                 return ReplicaResponse.Stored;
             case ReplicaRequestKind.Fill or ReplicaRequestKind.Repair:
+                // Start fetching or comparing a partition in the background, or return that job's result.
                 return jobs.Respond(request);
             case ReplicaRequestKind.HintedRows:
+                // Tell a sweep when this node last had hinted rows of the partition, which may be older than a delete.
                 return HintedRowDelivery.Respond(replica, partition);
             case ReplicaRequestKind.List:
+                // Return the first rows of a key range across several partitions of a placed table.
                 return PartitionList.Respond(replica, request);
             case ReplicaRequestKind.AnnounceRetry:
+                // Reject a write's earlier attempts from now on, and report whether one has read the row here.
                 return ReplicaResponse.WithRecord(services.Local.Attempts.Announce(request.Record.Span));
             case ReplicaRequestKind.AcceptLoss:
                 // An operator has accepted the loss of rows, so this replica counts for reads again.
@@ -98,7 +112,7 @@ internal sealed partial class ReplicaServer
     /// <summary>Returns the first keys of a range whose rows have several versions.</summary>
     private static ReplicaResponse ListConflicts(LocalReplica replica, in ReplicaRequest request, StorageKeyRange range)
     {
-        // For a placed table, the request's argument is the number of its partitions.
+        // A placed table's keys are spread over its partitions, so all are searched. The argument is their number.
         var keys = StorageKeys.IsPlaced(StorageKeys.PartitionOf(request.StorageKey))
             ? PartitionList.FindConflicts(replica, request.StorageKey, (int)request.Argument)
             : replica.Conflicts.FindFirst(replica, range, ReplicaPage.MaxRows);
@@ -117,6 +131,8 @@ internal sealed partial class ReplicaServer
         var isReady = false;
         if (services.Tables.Leaderless.Any(known => known.Created == newestTable))
         {
+            // A voter that stays is asked whether it has compared its rows with a majority since the members last
+            // changed. The node whose vote changes is asked to prepare: to fetch the rows, or to deliver its own.
             isReady =
                 kind == ReplicaRequestKind.IsCaughtUp
                     ? antiEntropy.IsCaughtUp(services.Gossip.Membership)

@@ -31,19 +31,12 @@ internal sealed partial class ReplicaServer(
     /// <summary>Serves a frame from another node.</summary>
     public async ValueTask<byte[]> RespondAsync(ReadOnlyMemory<byte> body)
     {
-        var (gossipState, requests) = ReplicaFrames.DecodeRequests(body);
+        var (prefix, requests) = ReplicaFrames.DecodeRequests(body);
 
-        // A frame starts with its sender's gossip state (the members and sweeps that it knows) and identity. Before
-        // anything is served, they show whether either folder is from before a recovery, or was rolled back.
-        var sender = await services.Guard.ReceiveAsync(gossipState).ConfigureAwait(false);
-
-        // A table may have continued without the sender's disk (--accept-loss). The sender may not know that yet, and
-        // its rows must stay out of such tables. The sender is null for a node before 0.4.0, which sends no identity.
-        var abandonedTables =
-            sender is null || services.Gossip.State.Losses.IsEmpty
-                ? []
-                : services.Abandoned.TablesUnknownTo(sender.Node, services.Guard.GossipStateOf(gossipState));
-        var responses = await ServeAsync(requests, abandonedTables).ConfigureAwait(false);
+        // The prefix has the sender's gossip state (the members and sweeps that it knows) and identity. FolderGuard
+        // throws if they show that this folder must not serve, as one from before a recovery.
+        var sender = await services.Guard.ReceiveAsync(prefix).ConfigureAwait(false);
+        var responses = await ServeAsync(requests, TablesThatAbandoned(sender, prefix)).ConfigureAwait(false);
 
         // Encode the gossip state only now, after the writes. If the members changed meanwhile, a comparison for that
         // change may have scanned past these rows before they were written. The sender then learns of the change from
@@ -92,8 +85,24 @@ internal sealed partial class ReplicaServer(
     }
 
     /// <summary>
-    /// Whether a request must wait until this node has set aside its rows of a table that abandoned its disk. Any such
-    /// table blocks a ping: otherwise a tombstone sweep would advance, and the loss would be forgotten.
+    /// The tables that have continued without the sender's disk (<c>--accept-loss</c>), although its gossip state does
+    /// not show that yet. Its rows must stay out of them, because they may have been deleted meanwhile.
+    /// </summary>
+    private long[] TablesThatAbandoned(FrameSender? sender, ReadOnlyMemory<byte> prefix)
+    {
+        // A release before 0.4.0 does not identify itself, so it can't be checked. Losses lists all abandoned disks.
+        if (sender is null || services.Gossip.State.Losses.IsEmpty)
+        {
+            return [];
+        }
+
+        return services.Abandoned.TablesUnknownTo(sender.Node, services.Guard.GossipStateOf(prefix));
+    }
+
+    /// <summary>
+    /// Whether a table has abandoned this node's own disk, and the node has yet to move its rows of it to a file. Until
+    /// then it rejects the table's requests. It also rejects all pings, which holds up the tombstone sweeps. If they
+    /// advanced, the gossip state would stop listing the abandoned disk before its rows were moved.
     /// </summary>
     private bool IsBlocked(ReplicaRequestKind kind, long table) =>
         kind == ReplicaRequestKind.Ping ? services.Abandoned.BlocksAny : services.Abandoned.Blocks(table);
@@ -105,7 +114,7 @@ internal sealed partial class ReplicaServer(
     /// </summary>
     private async ValueTask<ReplicaResponse[]> ServeAsync(ReplicaRequest[] requests, long[] abandonedTables)
     {
-        // The sender may rely on this node keeping the gossip state that it has sent.
+        // Store the received gossip state first. A tombstone sweep takes a response as proof that it is on this disk.
         await services.Gossip.PersistAsync().ConfigureAwait(false);
         var responses = new ReplicaResponse[requests.Length];
         var writes = new List<ReplicaWrite>();
@@ -117,7 +126,7 @@ internal sealed partial class ReplicaServer(
             var table = StorageKeys.TableOf(request.StorageKey);
             if (request.Kind is ReplicaRequestKind.Layout or ReplicaRequestKind.Disk)
             {
-                // These are served last.
+                // These are served last, by RespondWithLayoutsAndDisk.
 #if CHAOS
                 responses[at] = request.Kind == ReplicaRequestKind.Layout ? services.Layouts.Respond(request) : default;
 #endif
@@ -141,13 +150,15 @@ internal sealed partial class ReplicaServer(
             var replica = await services.Local.OpenAsync(table).ConfigureAwait(false);
             if (request.Kind == ReplicaRequestKind.Write)
             {
+                // The merge runs below, with all other writes.
                 var merge = services.PrepareMerge(request);
                 merges.Add((at, merge));
                 writes.Add(merge.Write);
             }
             else if (request.Kind == ReplicaRequestKind.Forget)
             {
-                // Remove a tombstone, if its record still has the hash in the request's argument.
+                // A sweep removes a tombstone, if its record still has the hash in the request's argument. The response
+                // is the same either way.
                 responses[at] = ReplicaResponse.Stored;
                 writes.Add(Forget(request.StorageKey, request.Argument));
             }
@@ -157,14 +168,16 @@ internal sealed partial class ReplicaServer(
             }
             else
             {
-                // Read the completeness first. Otherwise a refill could finish in between, and a row that was still
-                // missing would be reported as absent from a complete replica.
+                // The completeness tells the sender whether this response counts for a read. Take it first: a refill
+                // could finish in between, and a row that was still missing would seem absent from a complete replica.
                 var completeness = replica.Tables.CompletenessOf(StorageKeys.PartitionOf(request.StorageKey));
                 var response =
                     request.Kind == ReplicaRequestKind.Read
                         ? Read(replica, request)
                         : await ServeQueryAsync(replica, table, request).ConfigureAwait(false);
                 responses[at] = FitIntoFrame(response with { Completeness = completeness }, responseBytes);
+
+                // A response that did not fit counts too, so the later queries are rejected without being served.
                 responseBytes += response.Record.Length;
             }
         }
@@ -208,7 +221,8 @@ internal sealed partial class ReplicaServer(
             }
             else if (requests[at].Kind == ReplicaRequestKind.Disk)
             {
-                // The replica's origin is also the id of its disk. A node without a zone is alone in one of its name.
+                // The leader places partitions by this. The replica's origin is also the id of its disk, and the weight
+                // is its share of the partitions. A node without a zone forms its own, named after the node.
                 var options = services.Options;
                 responses[at] = new DiskReply(
                     services.Local.Open().Origin,

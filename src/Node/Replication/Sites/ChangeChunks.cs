@@ -11,31 +11,40 @@ namespace RaftCluster.Node.Replication.Sites;
 /// </summary>
 /// <remarks>
 /// The caller decides where a chunk may end, such as between two transactions. So a chunk can grow too long for memory.
-/// Its start is then staged: written to the store, where it has no effect until the end arrives. A chunk's weight is an
-/// estimate of the disk space that applying it needs, in bytes.
+/// Its start is then staged: written to the store, where it has no effect until the end arrives.
+/// <para>Each chunk also has an estimate of the disk space that applying it needs, which <see cref="LocalSite"/> checks
+/// against the free space, and calls its weight. For example, a change of 100 bytes that replaces a row of 1,000 adds
+/// 1,100 to the chunk's size. It adds 1,100 to the disk space too, or 600 if it is a delete.</para>
 /// </remarks>
 /// <param name="maxBytes">A chunk ends at the first <see cref="EndChunkIfFull"/> beyond this size.</param>
 internal sealed class ChangeChunks(long maxBytes)
 {
-    private readonly Queue<(ReadOnlyMemory<byte> Changes, long Weight)> _fullChunks = new();
+    /// <summary>The chunks that have ended, and wait to be applied.</summary>
+    private readonly Queue<(ReadOnlyMemory<byte> Changes, long DiskBytes)> _fullChunks = new();
     private readonly Dictionary<string, bool> _isSmallTable = new(StringComparer.Ordinal);
+
+    /// <summary>The chunk to which changes are added, without its staged start.</summary>
     private ArrayBufferWriter<byte> _openChunk = new();
 
     /// <summary>The bytes of the open chunk's changes, and of the local rows that they replace.</summary>
     private long _openChunkSize;
 
-    private long _openChunkWeight;
+    /// <summary>The estimated disk space for the open chunk, including its staged start.</summary>
+    private long _openChunkDiskBytes;
 
-    // What was staged of the next chunk to apply; default for nothing.
+    /// <summary>Describes the staged start of the next chunk to apply; default if nothing is staged.</summary>
     private StagedChunks _staged;
 
-    /// <summary>The changes after the full chunks, except for those that are staged.</summary>
+    /// <summary>The open chunk: the changes after the full chunks, except for those that are staged.</summary>
     public ReadOnlyMemory<byte> Rest => _openChunk.WrittenMemory;
 
     /// <summary>The bytes of changes that are buffered in memory.</summary>
     public long Bytes => _openChunk.WrittenCount + _fullChunks.Sum(static chunk => (long)chunk.Changes.Length);
 
     /// <summary>Adds a change of a row, and counts the size of the local row that it replaces.</summary>
+    /// <param name="rows">The local rows.</param>
+    /// <param name="change">The change.</param>
+    /// <param name="record">The change's decoded record: the row's key and versions.</param>
     public void Add(IRowReader rows, SiteChange change, SharedRecord record)
     {
         // A table that is smaller than one chunk can't add much, so its rows are not read.
@@ -48,9 +57,10 @@ internal sealed class ChangeChunks(long maxBytes)
         Add(change);
         var replaced = isSmall ? 0 : rows.Get(change.Table, record.Key.Span, rows.Position.Revision)?.Value.Length ?? 0;
         _openChunkSize += replaced;
-        // The weight is a rough estimate. A delete only moves the old value into the history, so it counts less (half).
-        // Any other change counts all of it, because the merge may write that value again.
-        _openChunkWeight += record.Versions.Newest!.IsDelete ? replaced / 2 : replaced;
+
+        // A delete only moves the old value into the history, so half of it counts, as a rough estimate. For any other
+        // change all of it counts, because the merge may write that value again.
+        _openChunkDiskBytes += record.Versions.Newest!.IsDelete ? replaced / 2 : replaced;
     }
 
     /// <summary>Adds a change that replaces no row.</summary>
@@ -58,7 +68,7 @@ internal sealed class ChangeChunks(long maxBytes)
     {
         change.WriteTo(_openChunk);
         _openChunkSize += change.Record.Length;
-        _openChunkWeight += change.Record.Length;
+        _openChunkDiskBytes += change.Record.Length;
     }
 
     /// <summary>Ends the current chunk if it is full.</summary>
@@ -75,16 +85,16 @@ internal sealed class ChangeChunks(long maxBytes)
     {
         if (_openChunk.WrittenCount > 0)
         {
-            _fullChunks.Enqueue((_openChunk.WrittenMemory, _openChunkWeight));
+            _fullChunks.Enqueue((_openChunk.WrittenMemory, _openChunkDiskBytes));
             _openChunk = new ArrayBufferWriter<byte>();
             _openChunkSize = 0;
-            _openChunkWeight = 0;
+            _openChunkDiskBytes = 0;
         }
     }
 
     /// <summary>
-    /// Applies the full chunks. The link's position does not advance, which is safe because applying a change twice has
-    /// no effect.
+    /// Applies the full chunks, provided that the definitions of <paramref name="tables"/> are unchanged. The link's
+    /// position does not advance, so after a failure it applies these changes again, which has no effect.
     /// </summary>
     /// <returns>The site's row with its new revision.</returns>
     public async Task<SiteRow> ApplyFullAsync(
@@ -97,7 +107,12 @@ internal sealed class ChangeChunks(long maxBytes)
         // A chunk leaves the queue only after it was applied, so that a failed attempt can be retried.
         while (_fullChunks.TryPeek(out var chunk))
         {
-            site = await local.ApplyAsync(site, _staged with { Weight = chunk.Weight }, chunk.Changes, tables, stop);
+            // Only the first chunk can have a staged start, which is applied together with it.
+            var staged = _staged with
+            {
+                Weight = chunk.DiskBytes,
+            };
+            site = await local.ApplyAsync(site, staged, chunk.Changes, tables, stop);
             _staged = default;
             _fullChunks.Dequeue();
         }
@@ -115,15 +130,14 @@ internal sealed class ChangeChunks(long maxBytes)
     )
     {
         site = await ApplyFullAsync(local, site, tables, stop);
-        (site, _staged, var unstaged) = await local.StageAsync(
-            site,
-            _staged with
-            {
-                Weight = _openChunkWeight,
-            },
-            Rest,
-            stop
-        );
+
+        // StageAsync writes pieces of one log entry each, and returns the last piece unstaged.
+        var stagedBefore = _staged with
+        {
+            Weight = _openChunkDiskBytes,
+        };
+        (site, _staged, var unstaged) = await local.StageAsync(site, stagedBefore, Rest, stop);
+
         // Keep only the bytes that were not staged. They are a slice of the buffer, so they are copied before it is
         // reset.
         if (unstaged.Length < _openChunk.WrittenCount)
@@ -141,5 +155,5 @@ internal sealed class ChangeChunks(long maxBytes)
     /// <see cref="ApplyFullAsync"/>.
     /// </summary>
     public Task ApplyRestAsync(LocalSite local, SiteRow site, IEnumerable<Table> tables, CancellationToken stop) =>
-        local.ApplyAsync(site, _staged with { Weight = _openChunkWeight }, Rest, tables, stop);
+        local.ApplyAsync(site, _staged with { Weight = _openChunkDiskBytes }, Rest, tables, stop);
 }

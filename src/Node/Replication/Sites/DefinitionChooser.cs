@@ -5,7 +5,8 @@ namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
 /// Compares a table's local definition with another site's, and chooses the one to store here. Normally only the
-/// table's owner changes the definition, and the other sites adopt the higher edition.
+/// table's owner (the first of its sites) changes the definition. That raises its edition, and the other sites adopt
+/// the higher one.
 /// </summary>
 /// <remarks>
 /// Example: <c>orders</c> has the sites A and B, so A is its owner. When A adds a column, its edition rises from 1 to
@@ -16,7 +17,8 @@ namespace RaftCluster.Node.Replication.Sites;
 internal sealed class DefinitionChooser(LocalSite local)
 {
     /// <summary>
-    /// The last pair of each table that needed no change. Every page lists all tables, mostly unchanged.
+    /// For each table, the two definitions that were last found to need no change. Every page lists all tables, and
+    /// this saves comparing the unchanged ones again.
     /// </summary>
     private readonly Dictionary<string, (long LocalRevision, TableDefinition Remote)> _settled = new(
         StringComparer.Ordinal
@@ -68,29 +70,35 @@ internal sealed class DefinitionChooser(LocalSite local)
             throw new LinkException(LinkReason.Definition, advice);
         }
 
-        if (DropsOwnerByMistake(pair, localTable, head))
+        if (IsMistakeOfOldRelease(pair, localTable, head))
         {
             return null;
         }
 
         // A site that joins a table which others already share accepts their owner, whatever the editions are.
-        if (pair.IsRemoteNewer || (isJoining && !pair.HaveSameOwner))
+        var acceptsRemoteOwner = isJoining && !pair.HaveSameOwner;
+        if (pair.IsRemoteNewer || acceptsRemoteOwner)
         {
             return pair.AdoptRemote(remote.Sites, remote.Sharing.Edition);
         }
 
         if (RemoteOwnerWinsTie(pair))
         {
-            // Keep the sites of both lists. If that adds any to the other site's list, raise the edition, so that the
-            // other site adopts the longer list.
+            // Keep the sites of both lists: the remote [A, B] and the local [B, A, C] give [A, B, C]. If that adds any
+            // to the remote list, raise the edition, so that the other site adopts the longer one.
             ImmutableArray<string> allSites = [.. remote.Sites.Union(pair.Local.Sites)];
-            return pair.AdoptRemote(allSites, remote.Sharing.Edition + (allSites.Length > remote.Sites.Length ? 1 : 0));
+            var addsSites = allSites.Length > remote.Sites.Length;
+            return pair.AdoptRemote(allSites, addsSites ? remote.Sharing.Edition + 1 : remote.Sharing.Edition);
         }
 
         _settled[name] = (localTable.Revision, remote);
         return null;
     }
 
+    /// <summary>
+    /// Whether neither definition has changed since the two were last compared. <see cref="RemoteDefinitions"/> returns
+    /// the same instance while a remote one is unchanged.
+    /// </summary>
     private bool IsSettled(Table localTable, TableDefinition remote) =>
         _settled.TryGetValue(localTable.Name, out var settled)
         && settled.LocalRevision == localTable.Revision
@@ -100,12 +108,11 @@ internal sealed class DefinitionChooser(LocalSite local)
     private TableDefinition DefineMissingTable(TableDefinition remote, OwnSite self)
     {
         // If the definition names this site as a home, this cluster may replace a lost one, whose last writes only the
-        // other sites have. So writes to those rows are blocked until it has caught up. All local nodes understand that
-        // block once this site accepts the second page format.
-        var canBlockWrites = self.Format >= PageFormats.Second;
-        var blocksWrites = canBlockWrites && remote.Homes.Any(home => home.Site == self.Name);
+        // other sites have. So writes to those rows are blocked (IsHeld) until it has caught up with them.
+        var blocksWrites = CanBlockWrites(self) && remote.Homes.Any(home => home.Site == self.Name);
         return remote with
         {
+            // A home that is being handed to this site stays with its previous site, until that one's writes are here.
             Homes = HomeDefinition.InitialHomes(remote.Homes, self.Name),
             Sharing = new TableSharing(
                 remote.Sharing.Edition,
@@ -116,21 +123,29 @@ internal sealed class DefinitionChooser(LocalSite local)
         };
     }
 
+    /// <summary>
+    /// Whether all local nodes understand a block of writes. Those of older releases would ignore it, and a site
+    /// accepts the second page format only once none of them is left.
+    /// </summary>
+    private static bool CanBlockWrites(OwnSite self) => self.Format >= PageFormats.Second;
+
     /// <summary>Two definitions may differ only if one is an undisputed, later edition of the other.</summary>
     private bool AreCompatible(DefinitionPair pair, Table localTable, bool isJoining)
     {
+        // The shape is everything but the sites and the homes. Those don't affect how rows are read.
         if (SitesDefinition.IsSameShape(pair.Local, pair.Remote))
         {
             return true;
         }
 
+        // Two different shapes under one edition: neither is the later one.
         if (pair.HaveSameEdition)
         {
             return false;
         }
 
-        // With different owners, editions are not comparable if the local table is only now joining. Nor are they if
-        // the site with the older one names itself as the owner, because both may have changed the table independently.
+        // Different owners may have counted their editions independently, so that the higher one need not be the later.
+        // That is so if the local table is only now joining, or the site with the lower edition acts as the owner too.
         var olderClaimsOwnership = pair.IsRemoteNewer
             ? pair.LocalOwner == pair.LocalSite
             : pair.RemoteOwner == pair.RemoteSite;
@@ -139,9 +154,15 @@ internal sealed class DefinitionChooser(LocalSite local)
             return false;
         }
 
-        return pair.IsRemoteNewer
-            ? IsValidSuccessor(pair.Local, pair.Remote, olderHasJoined: HasJoined(localTable))
-            : IsValidSuccessor(pair.Remote, pair.Local, olderHasJoined: IsFollowed(localTable, pair.RemoteSite));
+        // The site with the older edition will adopt the newer one, so its rows must be readable under that.
+        if (pair.IsRemoteNewer)
+        {
+            return IsValidSuccessor(older: pair.Local, newer: pair.Remote, olderHasJoined: HasJoined(localTable));
+        }
+
+        // The other site is known to take part in the table if this one has already copied it from there.
+        var hasRemoteJoined = IsFollowed(localTable, pair.RemoteSite);
+        return IsValidSuccessor(older: pair.Remote, newer: pair.Local, olderHasJoined: hasRemoteJoined);
     }
 
     /// <summary>Whether rows that were written under one definition can be read under a later one.</summary>
@@ -152,15 +173,18 @@ internal sealed class DefinitionChooser(LocalSite local)
         // the columns are left out of the check, unless only one of the two is free (declares no columns).
         var skipsColumns = olderHasJoined && older.IsFree == newer.IsFree;
         var before = skipsColumns ? older with { Columns = newer.Columns } : older;
+
+        // This is the validation that a client's change of a table gets.
         var error = DefinitionChange.Decide(before, newer, out _);
         return error is null;
     }
 
     /// <summary>
-    /// A site of release 0.2.0 that the owner has removed believes that the owner has left, and advertises a newer
-    /// definition without it. That definition is ignored while this site still follows the owner.
+    /// Whether the remote definition drops the owner by mistake, and must be ignored. Suppose that the owner A removes
+    /// B from [A, B, C]. If B runs release 0.2.0, it concludes that A has left, and advertises a newer edition with
+    /// [B, C]. Site C can tell that this is wrong, because it still follows the table at A.
     /// </summary>
-    private bool DropsOwnerByMistake(DefinitionPair pair, Table localTable, PageHead head)
+    private bool IsMistakeOfOldRelease(DefinitionPair pair, Table localTable, PageHead head)
     {
         // The list head.Without has the tables that the site shares only with other sites. Every later release sends
         // it, even if it is empty.
@@ -171,7 +195,7 @@ internal sealed class DefinitionChooser(LocalSite local)
 
     /// <summary>
     /// Two sites that started sharing at the same time have each named itself as the owner, and must agree on one. The
-    /// lower name wins.
+    /// lower name wins, provided that the local definition lists that site at all.
     /// </summary>
     private static bool RemoteOwnerWinsTie(DefinitionPair pair) =>
         pair.HaveSameEdition
@@ -218,8 +242,8 @@ internal sealed class DefinitionChooser(LocalSite local)
         public bool IsRemoteNewer => Remote.Sharing.Edition > Local.Sharing.Edition;
 
         /// <summary>
-        /// The remote definition with the local sharing. The homes stay too: they are adopted only after the writes
-        /// that came before their change.
+        /// The remote definition with the given sites and edition. <c>Sharing</c> is this site's own state, and stays.
+        /// So do the homes: <c>DefinitionSync</c> adopts those later, once the writes of a former home have arrived.
         /// </summary>
         public TableDefinition AdoptRemote(ImmutableArray<string> sites, long edition) =>
             Remote with

@@ -27,9 +27,10 @@ internal sealed class DefinitionSync(LocalSite local)
         CancellationToken stop
     )
     {
-        if (_remoteDefinitions.CachedCount > head.Tables.Length)
+        // All three cache their results by table. The entries of tables that are gone must not accumulate.
+        var hasStaleEntries = _remoteDefinitions.CachedCount > head.Tables.Length;
+        if (hasStaleEntries)
         {
-            // Otherwise the definitions of tables that are no longer advertised would accumulate.
             _remoteDefinitions.ClearCache();
             _chooser.ClearCache();
             _lineages.ClearCache();
@@ -49,6 +50,8 @@ internal sealed class DefinitionSync(LocalSite local)
             }
         }
 
+        // Two more problems are worth reporting, and don't stop the link: a table that the other site has stopped
+        // advertising without a reason (a silent one), and a local log whose time is too far ahead.
         return (tables, problem ?? Departures.FindSilentTableError(site, head) ?? CheckHistoryAheadOfClock(tables));
     }
 
@@ -64,6 +67,8 @@ internal sealed class DefinitionSync(LocalSite local)
             return;
         }
 
+        // For each key prefix, the home that has moved more often wins. A home that is handed to this site is adopted
+        // only from the site that hands it over, unless that one is no longer among the table's sites.
         var merged = HomeDefinition.Merge(
             localDefinition.Homes,
             table.RemoteDefinition.Homes,
@@ -93,22 +98,23 @@ internal sealed class DefinitionSync(LocalSite local)
         ThrowIfInvalidName(advertised.Name);
         var localTable = local.FindTable(advertised.Name);
 
-        // The table is followed if its initial copy was made under the current sharing at both sites. Here and There
-        // are the ids (bases) of the sharings at the time of the copy; Here is 0 once the link has stopped following.
-        // The local half is checked first, because the catch below needs it if the remote definition can't be parsed.
-        var isFollowed = copy is { Here: not 0 } && copy.Here == localTable?.Definition.Sharing.Base;
+        // A table is followed (the link applies its changes) if its initial copy was made under the current sharing at
+        // both sites. The remote half of that needs the parsed definition. If parsing fails, the local half decides.
+        var isFollowed = WasCopiedIntoCurrentSharing(copy, localTable);
         try
         {
             var remote = _remoteDefinitions.Parse(advertised, self.Name, site.Name);
+
+            // There is the id (base) of the other site's sharing at the time of the copy.
             var wasCopiedFromRemoteSharing = copy?.There == remote.Sharing.Base;
             isFollowed &= wasCopiedFromRemoteSharing;
             if (IsIgnored(localTable, site.Name, wasCopiedFromRemoteSharing))
             {
-                return default;
+                return (Table: null, Problem: null);
             }
 
-            // A followed table has passed this check before its initial copy. isJoining means that the local table is
-            // newly shared, and joins one that other sites already share, so it accepts their owner.
+            // Check says why the two tables are not the same one (mismatch), or else whether the local one is newly
+            // shared and must accept the other's owner (isJoining). A followed table has passed it before its copy.
             var (mismatch, isJoining) = isFollowed
                 ? default
                 : _lineages.Check(advertised, remote, localTable?.Definition, copy, site, self.Name);
@@ -123,29 +129,43 @@ internal sealed class DefinitionSync(LocalSite local)
                 localTable = await local.DefineAsync(advertised.Name, localTable, adopted, stop);
             }
 
-            // DefineAsync reads the table again, and a client may have changed it meanwhile.
+            // DefineAsync returns the table as it is now. A client may just have dropped it, or removed that site.
             if (localTable?.Definition.Sites.Contains(site.Name) != true)
             {
-                return default;
+                return (Table: null, Problem: null);
             }
 
             var linked = new LinkedTable(localTable, remote, advertised);
 
-            // Record in the table's lineage that it merges with the other site's. Under version 1 of the merge rules
-            // (Rules is null), a site stores no lineages.
-            if (self.Rules is not null)
+            // Record in the table's lineage that it merges with the other site's, for later calls of Check.
+            if (StoresLineages(self))
             {
                 linked = await _lineages.RecordMergeAsync(linked, isFollowed, self.Name, stop);
             }
 
             return (linked, null);
         }
-        catch (LinkException fault) when (fault.Reason is LinkReason.Definition or LinkReason.Version && !isFollowed)
+        catch (LinkException fault) when (ConcernsOneTable(fault) && !isFollowed)
         {
-            // No changes of this table are applied yet, so the link can continue with the others.
+            // No changes of this table are applied yet, so the link can continue with the others. For a followed table
+            // the fault stalls the link instead, whose position would otherwise pass that table's changes.
             return (null, fault);
         }
     }
+
+    /// <summary>
+    /// Whether the local table still has the sharing into which a copy was made. <c>Here</c> is the id (base) of that
+    /// sharing, or 0 once the link has stopped following the table.
+    /// </summary>
+    private static bool WasCopiedIntoCurrentSharing(CopiedTable? copy, Table? localTable) =>
+        copy is { Here: not 0 } && copy.Here == localTable?.Definition.Sharing.Base;
+
+    /// <summary>A site stores no lineages under version 1 of the merge rules, for which <c>Rules</c> is null.</summary>
+    private static bool StoresLineages(OwnSite self) => self.Rules is not null;
+
+    /// <summary>Whether a fault only says that a definition does not fit, or needs a later release.</summary>
+    private static bool ConcernsOneTable(LinkException fault) =>
+        fault.Reason is LinkReason.Definition or LinkReason.Version;
 
     private static void ThrowIfInvalidName(string table)
     {
@@ -170,9 +190,9 @@ internal sealed class DefinitionSync(LocalSite local)
     }
 
     /// <summary>
-    /// Returns an error if the time of this site's log is too far ahead of its clock, and the sites don't accept writes
-    /// from the future; otherwise null. The log's time never goes back, so after a wrong clock was corrected, new
-    /// writes still get future stamps. The other site's link stalls at them, and this reports the cause here.
+    /// Returns an error if the other site is rejecting this site's writes as too far in the future; otherwise null. The
+    /// log's time never goes back. So if a clock was an hour ahead and is corrected, new writes get future stamps for
+    /// an hour. The other site's link stalls at them, and this reports the cause here.
     /// </summary>
     private LinkException? CheckHistoryAheadOfClock(List<LinkedTable> tables)
     {
@@ -182,6 +202,7 @@ internal sealed class DefinitionSync(LocalSite local)
             return null;
         }
 
+        // Once all sites are upgraded, they accept such stamps.
         using var rows = local.Store.Read();
         return PageFormats.AcceptsFutureTimes(rows)
             ? null

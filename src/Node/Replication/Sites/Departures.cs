@@ -19,7 +19,7 @@ internal sealed class Departures(LocalSite local)
     /// <summary>
     /// Stops following the tables that a page's head lacks, and changes their definitions as the head indicates.
     /// </summary>
-    /// <returns>Whether the site's row was written.</returns>
+    /// <returns>Whether the site's row was written. The link then discards the page, and requests it again.</returns>
     /// <remarks>
     /// <c>site.Copied</c> has an entry for each table that was copied from the other site. Its <c>Here</c> is the base
     /// origin of the local sharing, and <c>There</c> that of the other site's. While the other site is silent, the
@@ -27,7 +27,9 @@ internal sealed class Departures(LocalSite local)
     /// </remarks>
     public async Task<bool> HandleAsync(OwnSite self, SiteRow site, PageHead head, CancellationToken stop)
     {
-        if (head.Site.Id != site.Id || head.Revision < site.Position)
+        var hasNewId = head.Site.Id != site.Id;
+        var hasLostRevisions = head.Revision < site.Position;
+        if (hasNewId || hasLostRevisions)
         {
             // The other site was restored or rolled back. It may have lost the table instead of leaving it.
             return false;
@@ -50,7 +52,7 @@ internal sealed class Departures(LocalSite local)
                 table.Definition,
                 self.Name,
                 site.Name,
-                copy.There,
+                remoteBase: copy.There,
                 head,
                 areOthersSilent
             );
@@ -75,8 +77,8 @@ internal sealed class Departures(LocalSite local)
     }
 
     /// <summary>
-    /// Lists the tables that this site has copied from another site and no longer shares, for
-    /// <see cref="PageHead.Left"/>; null for none.
+    /// The sending side of <see cref="HandleLeftBeforeCopyAsync"/>: lists the tables that this site has copied from
+    /// another site and no longer shares, for the head of a page to that site; null for none.
     /// </summary>
     /// <param name="site">The requesting site.</param>
     /// <param name="shared">The names of all tables that this site shares.</param>
@@ -123,27 +125,47 @@ internal sealed class Departures(LocalSite local)
         // The head's list Without has the tables that the other site still shares, but not with this one.
         if (head.Without is not { } sharedWithOthersOnly)
         {
-            // A site of version 0.2.0 sends no such list. But only the table's owner (the first of its sites) removes
-            // sites, so the owner knows that the other one has left.
-            if (current.Sites[0] == self)
-            {
-                return SitesDefinition.Without(current, remoteSite, self);
-            }
+            return DefinitionAfterDepartureOfOldRelease(current, self, remoteSite, areOthersSilent);
         }
-        else if (sharedWithOthersOnly.FirstOrDefault(sharing => sharing.Base == remoteBase) is not { } continued)
+
+        if (sharedWithOthersOnly.FirstOrDefault(sharing => sharing.Base == remoteBase) is not { } continued)
         {
             // The other site no longer shares the table with any site: it has left.
             return SitesDefinition.Without(current, remoteSite, self);
         }
-        else if (continued.Edition > current.Sharing.Edition)
+
+        if (continued.Edition > current.Sharing.Edition)
         {
             // It still shares the table, under a newer definition that omits this site: this site was removed.
             return SitesDefinition.Unshared(current);
         }
 
-        // No reason is stated. If all other sites are silent too, no site is left to share with.
-        return areOthersSilent ? SitesDefinition.Unshared(current) : null;
+        return DefinitionIfReasonUnknown(current, areOthersSilent);
     }
+
+    /// <summary>
+    /// A site of release 0.2.0 does not list the tables that it shares with others only. But only the table's owner
+    /// (the first of its sites) removes sites. So if this site is the owner, the other one must have left.
+    /// </summary>
+    private static TableDefinition? DefinitionAfterDepartureOfOldRelease(
+        TableDefinition current,
+        string self,
+        string remoteSite,
+        bool areOthersSilent
+    )
+    {
+        var isOwner = current.Sites[0] == self;
+        return isOwner
+            ? SitesDefinition.Without(current, remoteSite, self)
+            : DefinitionIfReasonUnknown(current, areOthersSilent);
+    }
+
+    /// <summary>
+    /// Returns null, to wait. But if all other sites are silent too, the reason no longer matters: no site is left to
+    /// share the table with.
+    /// </summary>
+    private static TableDefinition? DefinitionIfReasonUnknown(TableDefinition current, bool areOthersSilent) =>
+        areOthersSilent ? SitesDefinition.Unshared(current) : null;
 
     /// <summary>The table of a copy, if it still has the same sharing here, and that still names the site.</summary>
     private Table? FindTableStillSharedWith(SiteRow site, CopiedTable copy)
@@ -165,25 +187,30 @@ internal sealed class Departures(LocalSite local)
 
     /// <summary>
     /// Removes the other site from the tables that it left before this site had copied them. Such a table has no entry
-    /// in <c>Copied</c>, so only the head's list <c>Left</c> reveals the departure.
+    /// in <c>Copied</c>, so only the head's list <c>Left</c> reveals the departure. Each entry of that list has a
+    /// table's name, and the base origin of the local sharing that the other site had copied.
     /// </summary>
     private async Task HandleLeftBeforeCopyAsync(OwnSite self, SiteRow site, PageHead head, CancellationToken stop)
     {
         foreach (var left in head.Left ?? [])
         {
-            if (
-                !TableNames.IsValid(left.Name)
-                || local.FindTable(left.Name) is not { } table
-                || site.Copied.Any(copy => copy.Table == left.Name)
-            )
+            // The name comes from another cluster, so it is validated before it is looked up.
+            if (!TableNames.IsValid(left.Name) || local.FindTable(left.Name) is not { } table)
+            {
+                continue;
+            }
+
+            // HandleAsync decides about a table that was copied.
+            if (site.Copied.Any(copy => copy.Table == left.Name))
             {
                 continue;
             }
 
             var current = table.Definition;
             var isAboutCurrentSharing = current.Sharing.Base == left.Base && current.Sites.Contains(site.Name);
-            // If the other site has not received the current definition, its report may be out of date, because that
-            // definition may have added it again.
+
+            // Confirmed is the local revision up to which the other site has the changes. If it lacks the current
+            // definition, its report may be out of date, because that definition may have added it again.
             var knowsCurrentDefinition = head.Confirmed >= table.Revision;
             if (isAboutCurrentSharing && knowsCurrentDefinition)
             {
@@ -206,7 +233,7 @@ internal sealed class Departures(LocalSite local)
         return SharingChange.RetainMergeRules(rows, table.Definition, newDefinition);
     }
 
-    // Whether all third sites of the table have stopped advertising it too.
+    /// <summary>Whether all third sites of the table have stopped advertising it too; true if it has none.</summary>
     private bool AreOthersSilent(Table table, OwnSite self, SiteRow site)
     {
         using var rows = local.Store.Read();

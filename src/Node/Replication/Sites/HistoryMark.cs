@@ -10,7 +10,7 @@ namespace RaftCluster.Node.Replication.Sites;
 /// revision 100 at 11:00. The two marks have the same revision and different times.
 /// </para>
 /// </summary>
-/// <param name="Revision">Its revision.</param>
+/// <param name="Revision">The transaction's revision.</param>
 /// <param name="Time">Its time, in microseconds since 1970.</param>
 internal sealed record HistoryMark(long Revision, long Time)
 {
@@ -19,20 +19,29 @@ internal sealed record HistoryMark(long Revision, long Time)
     /// </summary>
     public static HistoryMark? Of(IRowReader rows, long revision)
     {
-        if (revision < Math.Max(1, rows.OldestRevision) || revision > rows.Position.Revision)
+        // Revision 0 is the empty store, and has no transaction. Those below OldestRevision are compacted.
+        var oldest = Math.Max(1, rows.OldestRevision);
+        var newest = rows.Position.Revision;
+        if (revision < oldest || revision > newest)
         {
             return null;
         }
 
+        // Read the change log from that revision on. By default the iterator expands the delete of a key range into one
+        // change for each row. ShowsRanges saves that work, because only the time is needed.
         using var iterator = rows.Changes(new ChangePosition(revision));
-        // Only the time is needed, so a range that was removed at once need not be expanded into its rows.
         iterator.ShowsRanges = true;
+
+        // If the change log lacks this revision, the iterator finds a later one, or none.
         return iterator.NextTransaction() && iterator.Revision == revision
             ? new HistoryMark(revision, iterator.Time)
             : null;
     }
 
-    /// <summary>Whether two marks have the same revision but are different transactions.</summary>
+    /// <summary>
+    /// Whether two marks prove a rollback: they have the same revision, but different times. A missing mark, or marks
+    /// of different revisions, prove nothing.
+    /// </summary>
     public static bool Differ(HistoryMark? one, HistoryMark? other) =>
         one is not null && one.Revision == other?.Revision && one.Time != other.Time;
 }

@@ -5,10 +5,10 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// A row's home is the one site that may write it. This class blocks and unblocks those writes, on the leader, when
-/// other sites may have newer versions: after a restore, or in a new cluster. It also lets a table's owner (the first
-/// of its sites) take over the rows of a home that has left. In each case this site must first catch up with all other
-/// sites of the table.
+/// A row's home is the one site that may write it. This class runs on the leader, and has two jobs. It blocks the
+/// writes to this site's own rows while other sites may have newer versions, as after a restore. And if a home's site
+/// has left the table, it lets the table's owner (the first of its sites) take over that vacant home. Unblocking and
+/// taking over both wait until this site has caught up with all other sites of the table.
 /// <para>
 /// Example: site A is the home of a row, and is restored from a backup. Its last write of the row now exists only at B.
 /// So A rejects writes of its rows until that write has come back. The block is <c>IsHeld</c> in the table's sharing
@@ -44,9 +44,10 @@ internal sealed class HomeManager(LocalSite local, Func<string, PageHead?> caugh
     {
         foreach (var table in FindTablesWithHomes(local))
         {
-            if (NextDefinition(table) is { } after)
+            if (NextDefinition(table) is { } next)
             {
-                _ = await local.DefineAsync(table.Name, table, after, stop);
+                // DefineAsync stores the definition, unless the table has changed since it was read.
+                _ = await local.DefineAsync(table.Name, known: table, next, stop);
             }
         }
     }
@@ -64,36 +65,39 @@ internal sealed class HomeManager(LocalSite local, Func<string, PageHead?> caugh
     {
         var current = table.Definition;
         var isBlocked = current.Sharing.IsHeld;
-        // The homes whose site is no longer among the sites of the table.
-        var abandoned = current.Homes.Where(home => !current.Sites.Contains(home.Site)).ToList();
-        if (!isBlocked && abandoned.Count == 0)
+        var vacantHomes = current.Homes.Where(home => !current.Sites.Contains(home.Site)).ToList();
+        if (!isBlocked && vacantHomes.Count == 0)
         {
             return null;
         }
 
-        if (FindRemoteDefinitions(table) is not var (self, remoteDefinitions))
+        if (FindRemoteDefinitionsIfCaughtUp(table) is not var (self, remoteDefinitions))
         {
             return null;
         }
 
-        // This site has caught up with all others, so its lost writes are back.
+        // This site has caught up with all others, so its lost writes are back. Vacant homes wait for the next call.
         if (isBlocked)
         {
             return WithWritesBlocked(current, isBlocked: false);
         }
 
-        // Two sites must never write one row. So leave a home alone while another site still lists its site as a
-        // member, or has a different entry for it, for example because the home was handed to that site.
-        abandoned.RemoveAll(home =>
-            remoteDefinitions.Exists(remote => remote.Sites.Contains(home.Site) || !remote.Homes.Contains(home))
-        );
-        var isOwner = current.Sites[0] == self;
-        return isOwner && abandoned.Count > 0 ? WithHomesMoved(current, abandoned, self) : null;
+        // Two sites must never write one row. So only the table's owner takes over, and only if all sites agree.
+        vacantHomes.RemoveAll(home => remoteDefinitions.Exists(remote => !IsVacantIn(remote, home)));
+        var isTableOwner = current.Sites[0] == self;
+        return isTableOwner && vacantHomes.Count > 0 ? WithHomesMoved(current, vacantHomes, self) : null;
     }
 
     /// <summary>
-    /// Moves homes to a site. <c>Turn</c> counts a home's moves, and other sites adopt the higher count. <c>From</c> is
-    /// null, because no site hands these homes over, so there are no writes of it to wait for.
+    /// Whether another site's definition shows a home as vacant too: its site has left, and its entry is the same as
+    /// here. The entry differs if the leaving site has handed the home over, and that news has not arrived here yet.
+    /// </summary>
+    private static bool IsVacantIn(TableDefinition remote, TableHome home) =>
+        !remote.Sites.Contains(home.Site) && remote.Homes.Contains(home);
+
+    /// <summary>
+    /// Moves homes to a site. <c>Turn</c> counts a home's moves, and other sites adopt the higher count. <c>From</c>
+    /// would name a site that hands the home over, and whose writes must arrive first. Here there is none.
     /// </summary>
     private static TableDefinition WithHomesMoved(TableDefinition definition, List<TableHome> moved, string site) =>
         definition with
@@ -101,7 +105,7 @@ internal sealed class HomeManager(LocalSite local, Func<string, PageHead?> caugh
             Homes =
             [
                 .. definition.Homes.Select(home =>
-                    moved.Contains(home) ? new TableHome(home.Prefix, site, home.Turn + 1, From: null) : home
+                    moved.Contains(home) ? new TableHome(home.Prefix, site, Turn: home.Turn + 1, From: null) : home
                 ),
             ],
         };
@@ -109,14 +113,15 @@ internal sealed class HomeManager(LocalSite local, Func<string, PageHead?> caugh
     /// <summary>
     /// This site's name, and the table's definition at each other site; null until it has caught up with all of them.
     /// </summary>
-    private (string Self, List<TableDefinition> RemoteDefinitions)? FindRemoteDefinitions(Table table)
+    private (string Self, List<TableDefinition> RemoteDefinitions)? FindRemoteDefinitionsIfCaughtUp(Table table)
     {
         using var rows = local.Store.Read();
         var self = OwnSite.Read(rows)?.Name;
         var definitions = new List<TableDefinition>();
         foreach (var site in table.Definition.Sites.Where(site => site != self))
         {
-            // Being caught up with a site says nothing about a table whose initial copy is not complete.
+            // A head advertises the definitions of the tables that its site shares with this one. Being caught up with
+            // that site covers this table only if the table's initial copy from there is complete (HasCopyOf).
             var advertised = caughtUpHead(site)?.Tables.FirstOrDefault(one => one.Name == table.Name);
             if (advertised is null || SiteRow.Read(rows, site)?.HasCopyOf(table) != true)
             {
@@ -131,6 +136,7 @@ internal sealed class HomeManager(LocalSite local, Func<string, PageHead?> caugh
 
     private static List<Table> FindTablesWithHomes(LocalSite local)
     {
+        // A shortcut: this runs at every poll, and most clusters have no table with homes.
         if (!local.Store.HasHomes)
         {
             return [];

@@ -6,11 +6,12 @@ namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
 /// Validates the transactions of one page from another site as they arrive, and collects the changes that this site
-/// lacks.
+/// lacks. A large page arrives in pieces. The link passes each to <see cref="AddAsync"/>, and proposes the collected
+/// <see cref="Chunks"/> to the local log.
 /// </summary>
 /// <param name="local">This cluster.</param>
 /// <param name="self">This site.</param>
-/// <param name="followed">The tables that the link follows.</param>
+/// <param name="followed">The tables whose initial copy is complete. The changes of others are skipped.</param>
 internal sealed class IncomingPage(LocalSite local, OwnSite self, List<LinkedTable> followed)
 {
     /// <summary>The transactions of a page are applied in entries of about this size.</summary>
@@ -23,7 +24,7 @@ internal sealed class IncomingPage(LocalSite local, OwnSite self, List<LinkedTab
         StringComparer.Ordinal
     );
 
-    /// <summary>The changes to apply.</summary>
+    /// <summary>The changes to apply, in chunks that each become one log entry.</summary>
     public ChangeChunks Chunks { get; } = new(MaxBytes);
 
     /// <summary>The tables that they change.</summary>
@@ -33,20 +34,29 @@ internal sealed class IncomingPage(LocalSite local, OwnSite self, List<LinkedTab
     public int TransactionCount { get; private set; }
 
     /// <summary>
-    /// Whether the page touches a table with homes. A write that this site has forwarded to its home may be waiting
-    /// until the link's stored position passes it, so the position must be stored even if no row is new.
+    /// Whether the page touches a table with homes. The link must then store its position even if no row is new,
+    /// because a write that this site has forwarded to its home waits until the stored position has passed it
+    /// (<c>HomeWrite</c>). No row is new if a third site has already delivered that write.
     /// </summary>
     public bool MayUnblockForwardedWrite { get; private set; }
+
+    /// <summary>
+    /// Whether this site still applies version 1 of the merge rules, which knows neither <c>JustLost</c> nor deadlines.
+    /// </summary>
+    private bool UsesFirstRules => self.Rules is null;
 
     /// <summary>Whether the link follows a table, so that its changes are applied.</summary>
     public bool Follows(string table) => _tables.ContainsKey(table);
 
     /// <summary>
-    /// Validates and buffers the next changes of the page. It first renews the local leases of rows that the other site
-    /// has expired too early.
+    /// Validates and buffers the next changes of the page. If one of them expires a row that this site has kept alive,
+    /// the row's lease is renewed through the log now, so that the row survives when the change is applied.
     /// </summary>
-    public Task AddAsync(ReadOnlyMemory<byte> changes, CancellationToken stop) =>
-        SharedLeases.RenewAsync(local, Add(changes), stop);
+    public Task AddAsync(ReadOnlyMemory<byte> changes, CancellationToken stop)
+    {
+        var leasesToRenew = Add(changes);
+        return SharedLeases.RenewAsync(local, leasesToRenew, stop);
+    }
 
     /// <returns>The leases that must be renewed before the changes are applied.</returns>
     private HashSet<long> Add(ReadOnlyMemory<byte> changes)
@@ -58,7 +68,7 @@ internal sealed class IncomingPage(LocalSite local, OwnSite self, List<LinkedTab
         {
             if (change.Kind == SiteChangeKind.Commit)
             {
-                // A chunk may end only here, so that each transaction is applied atomically.
+                // A commit ends a transaction. A chunk may end only here, so that each one is applied atomically.
                 Chunks.Add(change);
                 Chunks.EndChunkIfFull();
                 TransactionCount++;
@@ -68,8 +78,11 @@ internal sealed class IncomingPage(LocalSite local, OwnSite self, List<LinkedTab
                 // Only the changes of followed tables get here. Check throws if one is invalid.
                 var record = IncomingChanges.Check(change, table, now, rows);
                 MayUnblockForwardedWrite |= !table.Definition.Homes.IsEmpty;
-                // With two sites no change arrives twice, so the check for duplicates is skipped.
-                if (table.Definition.Sites.Length == 2 || IncomingChanges.IsNew(rows, table, change.Kind, record))
+
+                // With more sites, a change also arrives over the links to the others, and may be here already. With
+                // two, this is the only link, so the read of the local row is saved.
+                var isOnlyLink = table.Definition.Sites.Length == 2;
+                if (isOnlyLink || IncomingChanges.IsNew(rows, table, change.Kind, record))
                 {
                     Buffer(rows, table, change, record, leasesToRenew);
                 }
@@ -87,23 +100,22 @@ internal sealed class IncomingPage(LocalSite local, OwnSite self, List<LinkedTab
         HashSet<long> leasesToRenew
     )
     {
-        // Version 1 of the merge rules (Rules is null) knows neither JustLost nor deadlines.
-        var usesLaterRules = self.Rules is not null;
-        if (usesLaterRules && change.Kind == SiteChangeKind.Lost)
-        {
-            // JustLost marks a lost version that came from the other site's log, not from a table copy. The merge skips
-            // such a version if the local row has seen it and has since replaced it.
-            change = change with
-            {
-                Kind = SiteChangeKind.JustLost,
-            };
-        }
-
-        Chunks.Add(rows, change, record);
+        Chunks.Add(rows, MarkIfLost(change), record);
         _written[table.Name] = table;
-        if (usesLaterRules && SharedLeases.FindLeaseExpiredEarly(local, rows, table, record) is > 0 and var lease)
+
+        // The lease of the row, if this change expires it although it was kept alive here; 0 for none.
+        var lease = UsesFirstRules ? 0 : SharedLeases.FindLeaseExpiredEarly(local, rows, table, record);
+        if (lease > 0)
         {
             leasesToRenew.Add(lease);
         }
     }
+
+    /// <summary>
+    /// Marks a lost version (one that a conflict has discarded) as <c>JustLost</c>: it comes from the other site's log,
+    /// not from a table copy. <c>RowLosses</c> skips such a version if the local row has already replaced it, so that
+    /// one which was dropped here does not return.
+    /// </summary>
+    private SiteChange MarkIfLost(SiteChange change) =>
+        change.Kind == SiteChangeKind.Lost && !UsesFirstRules ? change with { Kind = SiteChangeKind.JustLost } : change;
 }

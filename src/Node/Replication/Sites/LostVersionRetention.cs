@@ -20,8 +20,8 @@ internal sealed class LostVersionRetention(IProposer consensus, IStateMachine st
     private const int BytesPerBatch = 1 << 20;
 
     /// <summary>
-    /// The disk must be low for this many checks in a row before versions are removed early. RocksDB's rewriting of
-    /// files can make it low for a moment, which is no reason to remove any.
+    /// The disk must be low for this many checks in a row, one a second, before versions are removed early. RocksDB's
+    /// rewriting of files can make it low for a moment, which is no reason to remove any.
     /// </summary>
     internal const int ChecksWhileLow = 10;
 
@@ -32,7 +32,8 @@ internal sealed class LostVersionRetention(IProposer consensus, IStateMachine st
     private long? _checkedAt;
     private long _lowDiskChecks;
 
-    // How far the removal for a low disk got, so that it scans again only after more history is compacted.
+    // The revision up to which a low disk has had the lost versions removed; 0 for none. So the tables are not scanned
+    // every second, but only after more history is compacted.
     private long _removedUpToRevision;
 
     /// <summary>Whether the cluster rejects writes for lack of disk space.</summary>
@@ -45,26 +46,28 @@ internal sealed class LostVersionRetention(IProposer consensus, IStateMachine st
     public TimeSpan MaxAge { get; init; } = TimeSpan.FromDays(30);
 
     /// <summary>
-    /// Removes what is due: once an hour, when a table has too many, and when a low disk has compacted more history.
+    /// Runs one check. The leader calls it every second, but a table is scanned only once an hour, when it has too many
+    /// lost versions, or when the disk stays low and more history has been compacted.
     /// </summary>
     public async ValueTask RunAsync(CancellationToken stop)
     {
         var isPeriodOver = _checkedAt is not { } last || time.GetElapsedTime(last) >= _period;
         _lowDiskChecks = IsDiskLow() ? _lowDiskChecks + 1 : 0;
-        // While the disk stays low, the versions that lost up to the oldest retained revision go too, whatever their
-        // age. With 0, none goes early.
+        // While the disk stays low, the history is compacted to free space, and the lost versions follow it: those that
+        // lost up to the oldest retained revision are removed, whatever their age. With 0, none is removed early.
         var removeUpToRevision = _lowDiskChecks >= ChecksWhileLow ? OldestRevision() : 0;
+        var hasCompactedMore = removeUpToRevision > _removedUpToRevision;
         var isComplete = true;
-        foreach (var (table, count) in store.Conflicts.Lost)
+        foreach (var (table, lostVersionCount) in store.Conflicts.Lost)
         {
-            if (isPeriodOver || count > MaxVersions || removeUpToRevision > _removedUpToRevision)
+            if (isPeriodOver || lostVersionCount > MaxVersions || hasCompactedMore)
             {
                 isComplete &= await RemoveDueAsync(table, removeUpToRevision, stop);
             }
         }
 
         _checkedAt = isPeriodOver ? time.GetTimestamp() : _checkedAt;
-        // After an incomplete removal, the next run tries again.
+        // After an incomplete removal, 0 makes the next check scan again while the disk is low.
         _removedUpToRevision = isComplete ? removeUpToRevision : 0;
     }
 
@@ -88,7 +91,7 @@ internal sealed class LostVersionRetention(IProposer consensus, IStateMachine st
                 is not Proposal.Done
             )
             {
-                // The next leader continues.
+                // The removal may not have been committed, as when the leadership ends. A later scan finds the rest.
                 return false;
             }
         }
@@ -122,6 +125,7 @@ internal sealed class LostVersionRetention(IProposer consensus, IStateMachine st
     private List<(byte[] Key, int Length)> FindDue(string table, long removeUpToRevision)
     {
         using var rows = store.Read();
+        // Position.Time is the log's time, in microseconds since 1970.
         var oldestRetainedTime = rows.Position.Time - (MaxAge.Ticks / TimeSpan.TicksPerMicrosecond);
         var due = new List<(byte[], int)>();
         var retained = new List<(long LostAt, byte[] Key, int Length)>();
@@ -144,13 +148,12 @@ internal sealed class LostVersionRetention(IProposer consensus, IStateMachine st
 
         if (retained.Count > MaxVersions)
         {
-            // Remove a tenth more than needed, or each new version would cause another full scan.
+            // Remove a tenth of the limit more than needed, or each new version would cause another full scan. So of
+            // 100,001 versions, the oldest 10,001 are removed, and 90,000 stay.
+            var excess = retained.Count - MaxVersions;
+            var headroom = MaxVersions / 10;
             retained.Sort(static (one, other) => one.LostAt.CompareTo(other.LostAt));
-            due.AddRange(
-                retained
-                    .Take((int)(retained.Count - MaxVersions + (MaxVersions / 10)))
-                    .Select(static row => (row.Key, row.Length))
-            );
+            due.AddRange(retained.Take((int)(excess + headroom)).Select(static row => (row.Key, row.Length)));
         }
 
         return due;

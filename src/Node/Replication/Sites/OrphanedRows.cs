@@ -7,12 +7,15 @@ namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
 /// Expires orphaned rows, on the leader. When a shared row is on a lease that a client holds at some site, the other
-/// sites put it on a local proxy lease, and remove it when that site reports the lease's end. The row is an orphan if
-/// no such report will come: that site has left the table, or it is this site and the client's lease ended before the
-/// row arrived.
+/// sites put it on a proxy lease, which never expires by itself. They remove the row when that site reports the end of
+/// the client's lease. The row is an orphan if no such report will come, which happens in two ways.
 /// <para>
-/// Example: a client of site B puts a row on its lease, and A stores the row on a proxy lease. Then B leaves the table.
-/// Nothing would ever end the row at A, so A expires it after one TTL of that lease.
+/// The lease's site has left the table. For example, a client of site B puts a row on its lease, A stores the row on a
+/// proxy lease, and B then leaves the table. A expires the row after one TTL of that lease, as if it were not renewed.
+/// </para>
+/// <para>
+/// The lease was of this site, and has already ended. For example, a row on a lease of A's own client arrives from B
+/// after that lease has ended, and so gets a proxy lease at A. A expires it at once.
 /// </para>
 /// </summary>
 /// <param name="local">This cluster.</param>
@@ -22,19 +25,18 @@ internal sealed partial class OrphanedRows(LocalSite local, ILogger log)
     private const int RowsPerBatch = 100;
 
     /// <summary>
-    /// The pause between two searches is this many times as long as the last search, which limits their share of the
-    /// leader's time.
+    /// The pause between two searches is this many times as long as the last search. After a search of 20 ms the pause
+    /// is 1 s, so searches run about 2% of the time.
     /// </summary>
     private const int PauseFactor = 50;
 
-    /// <summary>For the id of each lease, the timestamp at which this leader first found orphaned rows on it.</summary>
+    /// <summary>For each proxy lease's id, the timestamp at which this leader first found orphans on it.</summary>
     private Dictionary<long, long> _foundAt = [];
 
+    /// <summary>The timestamp at which the last search ended, and its duration.</summary>
     private (long Ended, TimeSpan Took) _lastSearch;
 
-    /// <summary>
-    /// Expires the rows that have been orphans for one TTL of their lease, as if it were not renewed.
-    /// </summary>
+    /// <summary>Searches for orphans unless it is pausing, and expires those whose grace period has passed.</summary>
     public async Task SweepAsync(CancellationToken stop)
     {
         if (local.Time.GetElapsedTime(_lastSearch.Ended) < _lastSearch.Took * PauseFactor)
@@ -61,8 +63,8 @@ internal sealed partial class OrphanedRows(LocalSite local, ILogger log)
     }
 
     /// <summary>
-    /// The table of a row on a lease. The record of an open conflict is on the lease of a concurrent version, and has
-    /// the table's name at the start of its key, up to a zero byte.
+    /// The shared table that a row on a lease belongs to. That can also be a row of <c>$conflicts</c>, for a concurrent
+    /// version that is on the lease. Its key starts with the shared table's name, up to a zero byte.
     /// </summary>
     private static string TableOf(RowName row) =>
         row.Table == SystemTables.Conflicts
@@ -74,24 +76,26 @@ internal sealed partial class OrphanedRows(LocalSite local, ILogger log)
         using var rows = local.Store.Read();
         var found = new List<Orphans>();
         var self = OwnSite.Read(rows)?.Name;
+
+        // An Expiry identifies a client's lease at all sites. LeaseSite is the hash of the name of the lease's site.
         HashSet<Expiry>? localLeases = null;
         foreach (var (id, created, expiry) in ExpiryLeases.Proxies(rows))
         {
-            // The proxy represents a lease of this site's own client: the row came back from another site. If that
-            // lease no longer exists, the rows are due at once.
             if (self is not null && expiry.LeaseSite == SiteNames.HashOf(self))
             {
+                // The proxy represents a lease of this site's own client. Its rows are orphans if that lease is gone.
                 localLeases ??=
                 [
                     .. LeaseRecord.All(rows).Select(one => ExpiryLeases.OfClientLease(self, one.Id, one.Lease)),
                 ];
                 if (!localLeases.Contains(expiry))
                 {
-                    found.Add(new Orphans(id, created, expiry.LeaseSite, TimeSpan.Zero));
+                    found.Add(new Orphans(id, created, expiry.LeaseSite, Grace: TimeSpan.Zero));
                 }
             }
             else if (RowsNotSharedWith(rows, id, expiry.LeaseSite).Any())
             {
+                // The lease is of another site, which has left the table of some of these rows.
                 found.Add(new Orphans(id, created, expiry.LeaseSite, TimeSpan.FromMilliseconds(expiry.TtlMs)));
             }
         }
@@ -112,7 +116,8 @@ internal sealed partial class OrphanedRows(LocalSite local, ILogger log)
 
         foreach (var chunk in ending.Chunk(RowsPerBatch))
         {
-            // The term 0 removes the rows as a revocation does, whichever leader applies the entry.
+            // TrimLease removes these rows and keeps the lease. With a Raft term it would take effect only in that
+            // term, as an expiry does. With 0 it always does, like a revocation.
             var trim = new Operation.TrimLease(orphans.Lease, orphans.Created, Term: 0, [.. chunk]);
             _ = await local.ProposeAsync(Transaction.Of(trim), stop);
         }
@@ -130,6 +135,7 @@ internal sealed partial class OrphanedRows(LocalSite local, ILogger log)
             .Where(rowsOfTable => !IsSharedWith(rows, rowsOfTable.Key, leaseSite))
             .SelectMany(static rowsOfTable => rowsOfTable);
 
+    /// <summary>Whether a table exists, and is shared with the site that has this hash; false for null.</summary>
     private bool IsSharedWith(IRowReader rows, string table, ulong? siteHash) =>
         local.Definitions.Find(rows, table, rows.Position.Revision) is { } found
         && found.Definition.Sites.Any(site => SiteNames.HashOf(site) == siteHash);
@@ -144,7 +150,7 @@ internal sealed partial class OrphanedRows(LocalSite local, ILogger log)
 
     /// <summary>A proxy lease with orphaned rows.</summary>
     /// <param name="Lease">Its id.</param>
-    /// <param name="Created">The revision that created it.</param>
+    /// <param name="Created">The revision that created it, which tells it from a later lease with the same id.</param>
     /// <param name="LeaseSite">The hash of the name of the site that has the client's lease.</param>
     /// <param name="Grace">How long the rows stay; zero if the client's lease is known to have ended.</param>
     private sealed record Orphans(long Lease, long Created, ulong LeaseSite, TimeSpan Grace)

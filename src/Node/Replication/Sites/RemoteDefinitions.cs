@@ -12,7 +12,10 @@ internal sealed class RemoteDefinitions
 {
     private readonly Dictionary<string, (string Text, TableDefinition Definition)> _cache = new(StringComparer.Ordinal);
 
-    /// <summary>How many tables have a cached definition.</summary>
+    /// <summary>
+    /// How many tables have a cached definition. The caller clears the cache when that is more than a page advertises,
+    /// so that the definitions of dropped tables don't accumulate.
+    /// </summary>
     public int CachedCount => _cache.Count;
 
     /// <summary>Discards the cached definitions.</summary>
@@ -29,7 +32,9 @@ internal sealed class RemoteDefinitions
 
         var text = Encoding.UTF8.GetBytes(advertised.Definition);
         var definition = StoredDefinition.Read(text);
-        // If writing it back gives another text, it has members that this version ignored.
+
+        // Reading ignores unknown JSON members, and writing always gives the same text for one definition. So if the
+        // text differs after writing it back, it is from a later release, whose settings this one would not apply.
         if (!DefinitionWriter.Stored(definition).AsSpan().SequenceEqual(text))
         {
             throw new LinkException(
@@ -58,12 +63,14 @@ internal sealed class RemoteDefinitions
         string remoteSite
     )
     {
-        // A home may still name a site that has left, which a client's definition must not. So for this check only, all
-        // homes are assigned to the other site.
+        // Homes name the one site that may write certain rows. That may be a site which has since left the table. A
+        // client could not define it so, and the validation would fail. So here the other site gets all homes.
         var withValidHomes = definition with
         {
             Homes = [.. definition.Homes.Select(home => home with { Site = remoteSite })],
         };
+
+        // The validation is part of parsing a client's JSON, so write the definition as JSON and parse it again.
         using var json = JsonDocument.Parse(DefinitionWriter.ForSites(withValidHomes));
         if (DefinitionReader.Read(table, json.RootElement, out _) is { } error)
         {

@@ -8,6 +8,11 @@ namespace RaftCluster.Node.Replication.Sites;
 /// The messages that tell an operator what to do when a local table does not match the one that another site shares. In
 /// them, "it" is the other site, and "here" is this one. Each summary names the situation that its message is for.
 /// </summary>
+/// <remarks>
+/// Two tables of one name join when their rows are merged, and are one table from then on. A link waits with one of
+/// these messages where that could mix unrelated rows, bring deleted ones back, or count a column with the merge rule
+/// <c>sum</c> twice. <c>raftctl table join</c> lets an operator accept the risk where the message offers it.
+/// </remarks>
 internal static class ShareAdvice
 {
     /// <summary>The other site shares a table, and the local table of that name is not shared.</summary>
@@ -32,13 +37,16 @@ internal static class ShareAdvice
         $"its {table} and the {table} here are two tables, and each has been shared with other sites. "
         + $"{ChooseTable(table)}";
 
-    /// <summary>The other site has just shared its table, which has not joined the local one yet.</summary>
+    /// <summary>
+    /// The other site has just shared its table. This site waits until that one has decided to join the local table.
+    /// </summary>
     public static string OfNewcomer(string table, string remoteSite) =>
         $"it has shared a table {table}, which has not joined the one here yet. If that lasts, 'raftctl site list' at "
         + $"{remoteSite} says why";
 
     /// <summary>
     /// The local table has rows from before its current sharing, and this site has shared a table of that name earlier.
+    /// So the other sites may already have those rows, or have deleted them. Merging is offered only without sums.
     /// </summary>
     public static string OfOldRows(string table, bool hasSums)
     {
@@ -52,14 +60,20 @@ internal static class ShareAdvice
                 + $"back. {refill}. To merge the rows all the same, run 'raftctl table join {table}' here";
     }
 
-    /// <summary>This cluster replaces a lost one, and has not reached a third site of the table yet.</summary>
+    /// <summary>
+    /// This cluster replaces a lost one, so it does not remember which tables were dropped. A third site of the table,
+    /// <paramref name="site"/>, could tell, but has not responded yet.
+    /// </summary>
     public static string OfUnreachedSite(string table, string site) =>
         $"its {table} may be a table that the other sites have dropped, "
         + $"so this site first synchronizes with {site}: link the two "
         + $"with 'raftctl site add'. If {site} is unreachable and the table is the right one, run 'raftctl table join "
         + $"{table}' here";
 
-    /// <summary>Two other sites have two tables of one name, and this site knows neither.</summary>
+    /// <summary>
+    /// The other site and a third one, <paramref name="site"/>, offer different tables of one name. Joining both would
+    /// mix their rows.
+    /// </summary>
     public static string OfTwoTables(string table, string site) =>
         $"its {table} and that of {site} are two tables, and this site joins neither until one is left: see 'raftctl "
         + $"site list' at {site}";
@@ -69,7 +83,10 @@ internal static class ShareAdvice
         $"{site} was restored from a backup or recovered, and talks to no other site yet. If that cluster replaces "
         + $"{site}, stop the old one and run 'raftctl site name {site}' at the new one";
 
-    /// <summary>Both tables are shared, and their definitions differ.</summary>
+    /// <summary>
+    /// Both tables are shared, and their definitions differ. If their conflict rules (<c>Conflicts</c>) differ, the
+    /// advice is to share the local table again, with the other site's rule.
+    /// </summary>
     public static string OfDifferent(string table, TableDefinition local, TableDefinition remote, string remoteSite) =>
         local.Conflicts == remote.Conflicts
             ? $"both sites have defined the table {table}, and the definitions differ: "
@@ -101,16 +118,18 @@ internal static class ShareAdvice
     private static string HowToShare(string table, TableDefinition remote, string remoteSite)
     {
         var rule = remote.Conflicts.Name();
-        // The command has no option for the rules of columns, and this message can't quote a prefix for the shell. In
-        // those cases, advise the HTTP request.
+        // Advise the HTTP request where the command won't do. It has no option for the merge rules of columns, whose
+        // default is "newest". And this message can't quote a home's key prefix for the shell.
         var hasColumnRules = MergeDefinition.RulesOf(remote).Values.Any(static column => column != ColumnRule.Newest);
         if (hasColumnRules || !remote.Homes.All(static home => IsSafeInShell(home.Prefix)))
         {
-            // A table that has rows with sums can be shared only by its owner, which is the first of its sites.
+            // SharingChange rejects sharing a table that already has rows with sums, unless this site is the first of
+            // its sites (the table's owner). That keeps two sites' sums from being added up by accident.
             return $"PUT its definition, which has the rule {rule}, to /v1/tables/{table}"
                 + (MergeDefinition.HasSums(remote) ? " with this site first in sites" : "");
         }
 
+        // For example " eu/=paris us/=boston". The empty prefix covers all keys, and is written as the site alone.
         var homes = string.Concat(
             remote.Homes.Select(static home =>
                 home.Prefix.Length == 0 ? $" {home.Site}" : $" {home.Prefix}={home.Site}"

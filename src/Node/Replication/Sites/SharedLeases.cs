@@ -8,8 +8,8 @@ namespace RaftCluster.Node.Replication.Sites;
 /// <summary>
 /// Replicates the keep-alives of shared rows with a TTL. A put with a TTL creates an implicit lease, whose keep-alives
 /// normally stay in the leader's memory. But other sites expire a shared row at the deadline in its record, so a
-/// renewal here must go through the log and move that deadline. A lease has a shared id once its deadline is
-/// replicated.
+/// renewal here must go through the log and move that deadline. A lease's <c>SharedId</c> is 0 until its deadline is
+/// replicated in this way. Under version 1 of the merge rules (<c>Rules</c> is null), no deadline ever is.
 /// <para>
 /// Example: a row is put at site A at 10:00 with a TTL of five minutes, so B would expire it at 10:05. A keep-alive at
 /// A at 10:04 moves the deadline in the row's record to 10:09, and the link carries that record to B.
@@ -23,8 +23,8 @@ internal static class SharedLeases
     private const int RenewalsPerEntry = 100;
 
     /// <summary>
-    /// The transaction that moves the deadline of the shared rows on a lease that a put has created. It is null for
-    /// other leases, whose renewal needs no log entry.
+    /// The encoded transaction for a client's keep-alive of an implicit lease with shared rows, which moves their
+    /// deadline. It is null for other leases, whose renewal needs no log entry.
     /// </summary>
     public static byte[]? RenewalOf(IStateMachine store, Definitions definitions, long id)
     {
@@ -48,45 +48,49 @@ internal static class SharedLeases
 
     /// <summary>
     /// Renews, through the log, the leases that were kept alive before their rows' table was shared. Those keep-alives
-    /// were only in the leader's memory, so the other sites would expire the rows at their original deadlines.
+    /// were only in a leader's memory, so the other sites would expire the rows at their original deadlines. This
+    /// leader knows which keep-alives it has received itself. Those of earlier leaders it must assume.
     /// </summary>
     public static Task RenewKeptAliveAsync(LocalSite local, IEnumerable<LinkedTable> tables, CancellationToken stop)
     {
-        // Under the first version of the merge rules, deadlines are not replicated.
-        if (local.Rules is null)
+        var replicatesDeadlines = local.Rules is not null;
+        if (!replicatesDeadlines)
         {
             return Task.CompletedTask;
         }
 
         using var rows = local.Store.Read();
-        // For each table, the revision and time of the first transaction after it was shared; null if the history does
-        // not have it.
+
+        // For each table, the revision and time at which it was shared; null if the history does not have them. Since
+        // is the last revision before that.
         var sharingStarts = tables.ToDictionary(
             static table => table.Local.Name,
             table => HistoryMark.Of(rows, table.Local.Definition.Sharing.Since + 1),
             StringComparer.Ordinal
         );
         var leases = new List<long>();
-        foreach (var (id, created, lease) in LeaseRecord.All(rows))
+        foreach (var (id, createdRevision, lease) in LeaseRecord.All(rows))
         {
             if (!IsRenewedOnlyInMemory(lease))
             {
                 continue;
             }
 
-            // Whether this leader has received a keep-alive for it. MayBeKeptAlive covers earlier leaders.
-            var isKeptAlive = local.IsKeptAlive(id);
-            // Checking the tables first avoids reading the rows of most leases.
-            var isCandidate = isKeptAlive || sharingStarts.Values.Any(MayBeKeptAlive);
+            // The first check needs none of the lease's rows, and rules out most leases.
+            var isKeptAliveHere = local.IsKeptAlive(id);
+            var isCandidate = isKeptAliveHere || sharingStarts.Values.Any(MayBeKeptAliveEarlier);
             if (isCandidate && rows.RowsOfLease(id).Any(NeedsRenewal))
             {
                 leases.Add(id);
             }
 
-            bool MayBeKeptAlive(HistoryMark? start) => MayEarlierLeaderHaveRenewed(local, rows, lease, created, start);
+            bool MayBeKeptAliveEarlier(HistoryMark? sharingStart) =>
+                MayEarlierLeaderHaveRenewed(local, rows, lease, createdRevision, sharingStart);
 
+            // Only a row of one of the given tables counts.
             bool NeedsRenewal(RowName row) =>
-                sharingStarts.TryGetValue(row.Table, out var start) && (isKeptAlive || MayBeKeptAlive(start));
+                sharingStarts.TryGetValue(row.Table, out var sharingStart)
+                && (isKeptAliveHere || MayBeKeptAliveEarlier(sharingStart));
         }
 
         return RenewAsync(local, leases, stop);
@@ -118,21 +122,26 @@ internal static class SharedLeases
             return 0;
         }
 
+        // The row must be on a lease (0 is none), for which this leader has received a keep-alive.
         var id = rows.Get(table.Name, incoming.Key.Span, revision)?.Lease ?? 0;
         if (id <= 0 || !local.IsKeptAlive(id))
         {
             return 0;
         }
 
+        // If the lease's keep-alives go through the log, they reach the other site anyway.
         var lease = LeaseRecord.Read(rows.Get(SystemTables.Leases, LeaseRecord.KeyOf(id), revision)!.Value.Span);
         if (!IsRenewedOnlyInMemory(lease))
         {
             return 0;
         }
 
-        // The other site has expired the row by its clock only if the lease's original deadline is about due. If that
-        // deadline is still far away, a client there has revoked the lease, and the row must go.
-        return ExpiryLeases.ExpiryOf(id, lease).Deadline <= local.Now + UsualClockOffset ? id : 0;
+        // A revoked lease leaves the same tombstone as an expired one, so the time must tell them apart. With an
+        // original deadline of 10:05:00, a tombstone at 10:04:59 or later is an expiry, because the other site's clock
+        // may be a second ahead. One at 10:02 means that a client there has revoked the lease, and the row must go.
+        var originalDeadline = ExpiryLeases.ExpiryOf(id, lease).Deadline;
+        var isExpiry = originalDeadline <= local.Now + UsualClockOffset;
+        return isExpiry ? id : 0;
     }
 
     /// <summary>Whether a put has created the lease, and its deadline is not replicated yet.</summary>
@@ -150,12 +159,14 @@ internal static class SharedLeases
         HistoryMark? sharingStart
     )
     {
+        // Only a lease that is known to be older than the sharing can have keep-alives from before it.
         if (sharingStart is null || createdRevision >= sharingStart.Revision)
         {
             return false;
         }
 
-        // After one TTL, a renewal would only bring back rows that the other sites have expired.
+        // The lease's original deadline is at most one TTL after the start of the sharing. Later than that, the other
+        // sites have already expired its rows, and a renewal would only bring them back.
         var isWithinOneTtl = local.Now < sharingStart.Time + (TimeSpan.MicrosecondsPerMillisecond * lease.TtlMs);
         return isWithinOneTtl && IsOfEarlierLeader(local, rows, createdRevision);
     }
@@ -169,7 +180,8 @@ internal static class SharedLeases
             return revision <= local.LeaderSince();
         }
 
-        // A new leader still applies entries of earlier terms, so only the history tells exactly.
+        // That comparison is not exact, because a new leader still applies entries of earlier terms. So where the
+        // history has the revision, compare its Raft term with the one in which this node leads.
         using var iterator = rows.Changes(new ChangePosition(revision));
         return iterator.NextTransaction() && iterator.Term < local.Consensus.LedTerm;
     }
@@ -178,9 +190,9 @@ internal static class SharedLeases
     private static bool IsShared(IRowReader rows, Definitions definitions, long id)
     {
         var revision = rows.Position.Revision;
-        // Version 1 of the merge rules (Rules is null) replicates no deadlines.
+        var replicatesDeadlines = OwnSite.Read(rows)?.Rules is not null;
         if (
-            OwnSite.Read(rows)?.Rules is null
+            !replicatesDeadlines
             || rows.Get(SystemTables.Leases, LeaseRecord.KeyOf(id), revision) is not { } stored
             || LeaseRecord.Read(stored.Value.Span) is not { Implicit: true } lease
         )
@@ -190,8 +202,9 @@ internal static class SharedLeases
 
         // Once a lease has a shared id, it is always renewed through the log, even while it has no shared rows. It may
         // get some again, and its stored deadline must be right then.
-        return lease.SharedId != 0
-            || rows.RowsOfLease(id)
-                .Any(row => definitions.Find(rows, row.Table, revision) is { Definition.Sites.IsEmpty: false });
+        return lease.SharedId != 0 || rows.RowsOfLease(id).Any(IsInSharedTable);
+
+        bool IsInSharedTable(RowName row) =>
+            definitions.Find(rows, row.Table, revision) is { Definition.Sites.IsEmpty: false };
     }
 }

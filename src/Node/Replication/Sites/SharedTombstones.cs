@@ -12,8 +12,8 @@ namespace RaftCluster.Node.Replication.Sites;
 /// row.
 /// <para>
 /// Example: site A deletes a row at its revision 50. It forgets the tombstone once B has confirmed revision 50, and all
-/// writes that B made up to the time of the delete have arrived at A. The table then keeps only one version vector
-/// for all its forgotten tombstones.
+/// writes that B made up to the time of the delete have arrived at A. Such a write should lose to the delete, and
+/// without the tombstone it would bring the row back. The table keeps one version vector for all forgotten tombstones.
 /// </para>
 /// </summary>
 /// <param name="local">This cluster.</param>
@@ -24,7 +24,7 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
 {
     private const int RecordsPerBatch = 5000;
 
-    // For each table, the horizon of its last complete sweep.
+    /// <summary>For each table, up to where its last complete sweep could forget tombstones.</summary>
     private readonly Dictionary<string, Horizon> _sweptHorizons = new(StringComparer.Ordinal);
 
     /// <summary>Sweeps each table in which more tombstones may be forgotten than at its last sweep.</summary>
@@ -37,6 +37,7 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
                 continue;
             }
 
+            // Scan the table's records in $versions, and propose one transaction for each batch.
             KeyRange? keys = SharedRows.KeysOf(table.Name);
             while (keys is { } rest)
             {
@@ -44,7 +45,7 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
                 keys = CollectForgettable(table, rest, horizon, changes);
                 if (changes.WrittenCount > 0)
                 {
-                    // The sender 0 marks changes that come from no other site.
+                    // Forgetting uses the operation that merges another site's changes, with the sender 0 for none.
                     var forget = new Operation.MergeChanges(Sender: 0, changes.WrittenMemory);
 
                     // The requirement makes the transaction fail if the table's definition has changed meanwhile.
@@ -83,6 +84,8 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
 #endif
             if (heads.TrueForAll(head => head is not null && FollowsCurrentSharing(head, table)))
             {
+                // In a head, Confirmed is the last revision of this site that the other has applied. Time is the time
+                // of that site's log: it stamps no later write before it. The same holds for this site's own log.
                 var confirmedByAll = heads.Min(static head => head!.Confirmed);
                 var completeBefore = Math.Min(rows.Position.Time, heads.Min(static head => head!.Time));
                 found.Add((table, new Horizon(confirmedByAll, completeBefore)));
@@ -113,7 +116,8 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
                 return keys with { Start = row.Key };
             }
 
-            // Forget a tombstone that all sites have received, once no write from before it can still arrive.
+            // Forget a tombstone that all sites have received, once no write from before it can still arrive. Its time
+            // is the latest in its version vector (Seen).
             if (
                 row.Revision <= horizon.ConfirmedByAll
                 && SharedRecord.Read(row.Value) is { IsTombstone: true } record

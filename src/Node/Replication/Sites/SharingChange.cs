@@ -7,23 +7,28 @@ namespace RaftCluster.Node.Replication.Sites;
 /// <summary>
 /// Validates a client's new table definition with respect to sharing between sites, and computes the sharing state to
 /// store: the edition (a counter of the definition's changes), the homes (which site writes which rows) and the owner
-/// (the first of the sites, where the definition is changed).
+/// (the first of the sites, where the definition is changed). A table is shared if its <c>Sites</c> are not empty.
 /// </summary>
 internal static class SharingChange
 {
-    /// <summary>Completes a definition with the table's sharing: its sites, rules and homes.</summary>
+    /// <summary>
+    /// Completes a definition with the table's sharing: its sites, rules and homes. A service that defines its table at
+    /// each start knows nothing of the sharing, and must not end it by accident.
+    /// </summary>
     /// <param name="before">The current definition, which is shared.</param>
     /// <param name="requested">A definition without <c>sites</c>; afterwards the completed one.</param>
     /// <returns>The validation error; null if it is valid.</returns>
     public static ValidationError? InheritSharing(TableDefinition before, ref TableDefinition requested)
     {
         requested = requested with { Sites = before.Sites, Conflicts = before.Conflicts, Homes = before.Homes };
-        // A free table has no columns that could inherit merge rules.
+
+        // A free table, whose rows are any JSON objects, has no columns that could inherit merge rules.
         if (requested.IsFree)
         {
             return null;
         }
 
+        // RulesOf leaves out the columns with the default rule, newest, which GetValueOrDefault then supplies.
         var rules = MergeDefinition.RulesOf(before);
         requested = requested with
         {
@@ -32,6 +37,8 @@ internal static class SharingChange
                 .. requested.Columns.Select(column => column with { Merge = rules.GetValueOrDefault(column.Name) }),
             ],
         };
+
+        // An inherited rule may not suit its column any more, as with a sum that is no longer a number.
         return requested
             .Columns.Select(static column => MergeDefinition.Check(column)?.In(JsonPaths.Member("", column.Name)))
             .FirstOrDefault(static fault => fault is not null);
@@ -39,8 +46,7 @@ internal static class SharingChange
 
     /// <summary>
     /// Keeps the columns' merge rules in a definition whose sharing ends, because devices' uploads and a later sharing
-    /// merge by them. An unshared table with merge rules needs state version 5. So a cluster that may still be
-    /// downgraded to 0.2.0 drops the rules instead.
+    /// merge by them. Any other definition is returned unchanged.
     /// </summary>
     /// <param name="rows">A read view.</param>
     /// <param name="before">The current definition; null for a new table.</param>
@@ -55,10 +61,7 @@ internal static class SharingChange
             return after;
         }
 
-        // The site's Rules are the version of its merge logic, and null is the first. A later version, or any device,
-        // needs state version 5, so with either a downgrade is impossible anyway.
-        var mayBeDowngraded = OwnSite.Read(rows)?.Rules is null && rows.SizeOf(SystemTables.Devices).Rows == 0;
-        if (mayBeDowngraded)
+        if (WouldRulesPreventDowngrade(rows))
         {
             return after;
         }
@@ -83,7 +86,7 @@ internal static class SharingChange
     /// <summary>Validates a change of the definition, and fills in its sharing state.</summary>
     /// <param name="rows">A read view.</param>
     /// <param name="known">The current table; null for a new one.</param>
-    /// <param name="isForced">Whether this site overrules one that is lost.</param>
+    /// <param name="isForced">Whether an operator overrides the checks, as when another site is lost.</param>
     /// <param name="after">The requested definition, and afterwards the one to store.</param>
     /// <returns>The validation error; null if it is valid.</returns>
     public static ValidationError? ValidateAndApply(
@@ -110,6 +113,7 @@ internal static class SharingChange
             );
         }
 
+        // Only the site that writes a home's rows now may give that home away, unless the change is forced.
         if (HomeDefinition.Decide(before, after, self, isForced, out var homes) is { } homeError)
         {
             return homeError;
@@ -120,6 +124,14 @@ internal static class SharingChange
             ? ContinueSharing(before, self, isForced, ref after)
             : StartSharing(rows, known, self, ref after);
     }
+
+    /// <summary>
+    /// Whether merge rules in an unshared table would be what ends a downgrade to release 0.2.0, which can't read them.
+    /// The rules are then dropped instead. A downgrade is impossible anyway once the cluster has a device, or uses a
+    /// later version of the logic that merges rows (<c>Rules</c> is null for the first).
+    /// </summary>
+    private static bool WouldRulesPreventDowngrade(IRowReader rows) =>
+        OwnSite.Read(rows)?.Rules is null && rows.SizeOf(SystemTables.Devices).Rows == 0;
 
     /// <summary>
     /// Rejects the end of a sharing that would leave rows at the other sites which only this site can expire or write.
@@ -155,16 +167,16 @@ internal static class SharingChange
     }
 
     /// <summary>
-    /// Starts a new sharing, with a new base origin. Only the owner may already have rows with sums, because the sums
-    /// of two sites' rows would be added up.
+    /// Starts a new sharing, with a new id (<c>Base</c>) that also tells the other sites whether it starts with rows.
+    /// Only the owner may already have rows with sums. If two sites each had a row with the sum 10, it would become 20.
     /// </summary>
     private static ValidationError? StartSharing(IRowReader rows, Table? known, string self, ref TableDefinition after)
     {
         var hasRows = known is not null && rows.SizeOf(known.Name).Rows > 0;
         var sharing = new TableSharing(Edition: 1, Since: rows.Position.Revision, Base: SiteIds.NewBase(self, hasRows));
         after = after with { Sharing = sharing };
-        var hasSums = MergeDefinition.HasSums(after);
-        return hasSums && after.Sites[0] != self && hasRows
+        var isOwner = after.Sites[0] == self;
+        return MergeDefinition.HasSums(after) && !isOwner && hasRows
             ? new ValidationError(
                 "sites",
                 $"names {after.Sites[0]} first, and the sums in the rows here would be added to those "
@@ -181,16 +193,23 @@ internal static class SharingChange
         ref TableDefinition after
     )
     {
+        // Homes are not compared, and moving one needs neither the owner nor a new edition: each has its own counter.
         var isSame = SitesDefinition.IsSameShape(before, after) && before.Sites.SequenceEqual(after.Sites);
-        // IsHeld blocks the writes to the rows whose home is this site, until it has heard from all other sites. A
-        // change of the definition keeps the block, even one that forces a lost site out. An operator lifts it by
-        // forcing an unchanged definition.
-        var blocksHomes = before.Sharing.IsHeld && !(isForced && isSame);
+
+        // After a restore or a rollback, IsHeld blocks the writes to the rows whose home this site is, until it has
+        // caught up with all other sites. An operator lifts that by forcing an unchanged definition. Any other change
+        // keeps the block, even one that forces a lost site out.
+        var liftsBlock = isForced && isSame;
         after = after with
         {
-            Sharing = before.Sharing with { Edition = before.Sharing.Edition + (isSame ? 0 : 1), IsHeld = blocksHomes },
+            Sharing = before.Sharing with
+            {
+                Edition = before.Sharing.Edition + (isSame ? 0 : 1),
+                IsHeld = before.Sharing.IsHeld && !liftsBlock,
+            },
         };
-        if (isSame || before.Sites[0] == self)
+        var isOwner = before.Sites[0] == self;
+        if (isSame || isOwner)
         {
             return null;
         }

@@ -13,7 +13,13 @@ internal readonly record struct SiteBacklog(long Revisions, TimeSpan Age)
     /// <summary>The scan for the start of the backlog skips at most this many revisions, to stay short.</summary>
     private const int MaxSkipped = 1000;
 
-    /// <summary>Measures the backlog of one site.</summary>
+    /// <summary>Measures the backlog of one site; 0 revisions and no age if it has none.</summary>
+    /// <remarks>
+    /// Revisions at its start that only store a link's position don't count. The other site does not confirm them on
+    /// their own, or two idle sites would keep storing each other's positions. So counting them would make an idle site
+    /// seem to lag. For example, a site has confirmed 100, the revisions 101 and 102 store positions, and 103 to 105
+    /// write rows. The backlog is 3 revisions, and as old as 103.
+    /// </remarks>
     /// <param name="rows">A read view.</param>
     /// <param name="shared">The tables that are shared with the site.</param>
     /// <param name="confirmed">The last revision that the site has.</param>
@@ -25,17 +31,18 @@ internal readonly record struct SiteBacklog(long Revisions, TimeSpan Age)
             return default;
         }
 
+        // For a site that is away too long, the start of its backlog may be compacted already.
         using var iterator = rows.Changes(new ChangePosition(Math.Max(neededAfter + 1, rows.OldestRevision)));
+
+        // Only the table of a change matters, so a range that was removed at once need not be expanded into its rows.
         iterator.ShowsRanges = true;
         for (var skipped = 0; iterator.NextTransaction(); skipped++)
         {
-            // The backlog starts at the first revision that does more than write $sites. Revisions that only store a
-            // link's position are not confirmed on their own, so an idle site would seem to lag.
             if (skipped == MaxSkipped || !StoresOnlyPosition(iterator))
             {
                 return new SiteBacklog(
-                    rows.Position.Revision - neededAfter - skipped,
-                    TimeSpan.FromMicroseconds(Math.Max(0, now - iterator.Time))
+                    Revisions: rows.Position.Revision - neededAfter - skipped,
+                    Age: TimeSpan.FromMicroseconds(Math.Max(0, now - iterator.Time))
                 );
             }
         }
@@ -43,7 +50,10 @@ internal readonly record struct SiteBacklog(long Revisions, TimeSpan Age)
         return default;
     }
 
-    /// <summary>The oldest revision that some site still needs; null when no table is shared with one.</summary>
+    /// <summary>
+    /// The revision after which some site still needs the history, so that compaction must keep it; null when no table
+    /// is shared with any site.
+    /// </summary>
     public static long? OldestNeeded(IRowReader rows)
     {
         var sites = SiteRow.ReadAll(rows).Others;
@@ -53,11 +63,17 @@ internal readonly record struct SiteBacklog(long Revisions, TimeSpan Age)
         );
     }
 
+    /// <summary>
+    /// Positions are stored in <c>$sites</c>. A link writes its position after the rows that it merges, so a
+    /// transaction that starts with that table has no such rows.
+    /// </summary>
     private static bool StoresOnlyPosition(IChangeIterator transaction) =>
         transaction.NextChange() && transaction.Table.SequenceEqual("$sites"u8);
 
-    // The revision after which a site needs the history: what it has confirmed, but nothing from before the first table
-    // was shared.
+    /// <summary>
+    /// The revision after which a site needs the history; null if it shares no table. That is the one which it has
+    /// confirmed, unless the first table was shared later (<c>Since</c>): the initial copy brings the earlier rows.
+    /// </summary>
     private static long? NeededAfter(IReadOnlyList<Table> shared, long confirmed) =>
         shared.Count == 0 ? null : Math.Max(confirmed, shared.Min(static table => table.Definition.Sharing.Since));
 }

@@ -9,7 +9,8 @@ namespace RaftCluster.Node.Replication.Sites;
 /// </summary>
 /// <remarks>
 /// Example: the link at site A has applied the changes of B up to revision 500. So A requests the rows of B as of
-/// revision 500, and should already have every one of them. Later writes at B don't count as differences.
+/// revision 500, and should already have every one of them. Later writes at B don't count as differences. The
+/// link keeps applying changes between two steps, so each page is read at the position that it has reached by then.
 /// </remarks>
 /// <param name="local">This cluster.</param>
 /// <param name="round">The comparison's number.</param>
@@ -21,14 +22,19 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
     private const int MaxBytes = 8 << 20;
 
     private readonly HashSet<string> _comparedTables = new(StringComparer.Ordinal);
+
+    /// <summary>
+    /// The table that is being compared, by its name and the ids of its sharings at both sites; null between tables.
+    /// </summary>
     private CopiedTable? _currentTable;
 
     /// <summary>Where the previous page of the current table ended; empty before its first page.</summary>
     private byte[] _bookmark = [];
 
     /// <summary>
-    /// The current table's vector of forgotten tombstones. It arrives with the first page, but is applied after the
-    /// last: it also covers old rows that are still to come, which would then count as deleted.
+    /// The change that merges the other site's vector of forgotten tombstones for the current table; null if it adds
+    /// nothing. A version that this vector covers counts as deleted if its row is missing here. So although it arrives
+    /// with the first page, it is applied after the last, or old rows that are still to be repaired would be discarded.
     /// </summary>
     private SiteChange? _forgotten;
 
@@ -37,14 +43,15 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
 
     /// <summary>
     /// Whether the link has applied everything that the other site had when the comparison started. Pages are read at
-    /// the link's position, so before that they would omit rows.
+    /// the link's position, so before that they would omit rows. If that site has gone back since, as by a
+    /// restore, the start revision may never be reached, so its newest revision is enough.
     /// </summary>
     public bool IsReady(SiteRow site, PageHead head) => site.Position >= Math.Min(startRevision, head.Revision);
 
     /// <summary>Compares the next page. After the last one, it stores the result in the site's row.</summary>
     /// <param name="self">This site.</param>
-    /// <param name="site">The site's row, with the position up to which its changes are here.</param>
-    /// <param name="head">The site's latest head.</param>
+    /// <param name="site">The local row about the other site, which has the link's position.</param>
+    /// <param name="head">The other site's latest head.</param>
     /// <param name="tables">The tables that the link follows.</param>
     /// <param name="fetch">Requests a page from the site.</param>
     /// <param name="stop">Cancels the step.</param>
@@ -60,7 +67,11 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
     {
         if (SelectTable(tables) is not { } table)
         {
-            Findings = Findings with { Skipped = SkippedTables.Find(local, self, head, tables) };
+            // All followed tables are done. The result also names the shared tables that were left out.
+            Findings = Findings with
+            {
+                Skipped = SkippedTables.Find(local, self, head, tables),
+            };
             _ = await local.StoreRowAsync(site with { Compared = Findings with { Ended = local.Now } }, stop);
             return true;
         }
@@ -72,7 +83,8 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
             return false;
         }
 
-        if (_bookmark.Length == 0)
+        var isFirstPage = _bookmark.Length == 0;
+        if (isFirstPage)
         {
             _forgotten = IncomingChanges.ForgottenTombstonesChange(local, table, page.Head);
         }
@@ -86,7 +98,8 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
             site = await RepairAsync(site, table, page, stop);
         }
 
-        // The lost versions come last, and are not compared.
+        // After is the bookmark for the next page; null at the table's end. A table's pages have its rows, then its
+        // tombstones, and then its lost versions. Those are not compared, so the table is done once they start.
         if (page.Head.After is { } bookmark && !SitePageBuilder.IsInLostVersions(bookmark))
         {
             _bookmark = bookmark;
@@ -105,7 +118,7 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
     private Table? SelectTable(List<LinkedTable> tables)
     {
         var table =
-            // CopyRecord names the table and its sharings, so a table that was shared again starts over.
+            // A table that was unshared and shared again meanwhile has another CopyRecord, so it starts over.
             tables.Find(one => one.CopyRecord == _currentTable)
             ?? tables.Find(one => !_comparedTables.Contains(one.Local.Name));
         if (table is not null && table.CopyRecord != _currentTable)
@@ -127,9 +140,7 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
     )
     {
         var query = TableTransfer.QueryOf(table.Name, site.Position, _bookmark);
-        // A site that supports only the first page format sends no hashes.
-        var sendsHashes = site.Format >= PageFormats.Second;
-        if (sendsHashes)
+        if (SendsHashes(site))
         {
             var digest = await fetch($"{query}&digest=true");
             if (CountIfSame(self, site, table, digest.Head) is { } count)
@@ -141,13 +152,17 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
         return (await fetch(query), null);
     }
 
+    /// <summary>A site of an older release, with the first page format, always sends the rows themselves.</summary>
+    private static bool SendsHashes(SiteRow site) => site.Format >= PageFormats.Second;
+
     private async ValueTask FinishTableAsync(SiteRow site, Table table, CancellationToken stop)
     {
         if (_forgotten is { } forgotten)
         {
-            var last = new ChangeChunks(MaxBytes);
-            last.Add(forgotten);
-            _ = await local.ApplyAsync(site, last.Rest, [table], stop);
+            // The buffer only serves to encode this one change. Rest is what it contains.
+            var buffer = new ChangeChunks(MaxBytes);
+            buffer.Add(forgotten);
+            _ = await local.ApplyAsync(site, changes: buffer.Rest, tables: [table], stop);
         }
 
         _ = _comparedTables.Add(table.Name);
@@ -155,7 +170,8 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
     }
 
     /// <summary>
-    /// The number of rows in the page, if this site would send exactly the same page; otherwise null.
+    /// Builds the page that this site would send from the same bookmark, and compares the two hashes. Returns the
+    /// number of its rows if both pages are the same; otherwise null.
     /// </summary>
     private int? CountIfSame(OwnSite self, SiteRow site, Table table, PageHead remoteHead)
     {
@@ -164,6 +180,7 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
         {
             Format = site.Format,
         };
+        // Copy returns null if the table is no longer shared with that site.
         if (builder.Copy(table.Name, rows.Position.Revision, _bookmark, withLost: false) is not { } localPage)
         {
             return null;
@@ -186,11 +203,14 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
             var received = IncomingChanges.ParseList(page.Changes).Where(static one => one.Kind != SiteChangeKind.Lost);
             foreach (var change in received)
             {
+                // CheckCopied parses the change, and throws if it is invalid. IsNew is true if it has something that
+                // the local row lacks.
                 var record = IncomingChanges.CheckCopied(change, table, local.Now, rows);
                 count++;
                 if (IncomingChanges.IsNew(rows, table, change.Kind, record))
                 {
-                    // A missing deadline is repaired too, but is not reported as a difference.
+                    // Older releases sent no deadlines. So a row that lacks only its deadline is repaired too, but is
+                    // not reported as a difference.
                     if (!IncomingChanges.LacksOnlyDeadline(rows, table, record))
                     {
                         lacking.Add(record);
@@ -202,6 +222,7 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
             }
         }
 
+        // ApplyFullAsync applies only the chunks that have ended, so end the last one.
         chunks.EndChunk();
         site = await chunks.ApplyFullAsync(local, site, [table], stop);
         using var merged = local.Store.Read();

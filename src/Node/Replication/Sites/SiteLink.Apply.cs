@@ -2,7 +2,11 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Replication.Sites;
 
-/// <content>Applies a page of the other site's change log, and decides when the link's position is stored.</content>
+/// <content>
+/// Applies a page of the other site's change log, and decides when the link's position is stored. The position is
+/// kept twice: <c>_cursor</c>, in memory, advances with every page, and the site's row only when that is worth a log
+/// entry. The other site is told the stored position, and retains its history from there on.
+/// </content>
 internal sealed partial class SiteLink
 {
     /// <summary>
@@ -15,7 +19,13 @@ internal sealed partial class SiteLink
     private static readonly TimeSpan _minStoreInterval = SiteClient.LongPollTime / 2;
 
     /// <summary>Reads the rest of a page, applies its changes, and advances the link's position.</summary>
-    /// <returns>How many transactions it had.</returns>
+    /// <param name="self">This site.</param>
+    /// <param name="site">The local row about the other site, which has the stored position.</param>
+    /// <param name="page">The head, and the first changes.</param>
+    /// <param name="body">Streams the remaining changes.</param>
+    /// <param name="followed">The tables whose changes are applied. Those of other tables are skipped.</param>
+    /// <param name="stop">Cancels the reads and writes.</param>
+    /// <returns>How many transactions the page had.</returns>
     private async Task<int> ApplyPageAsync(
         OwnSite self,
         SiteRow site,
@@ -25,29 +35,34 @@ internal sealed partial class SiteLink
         CancellationToken stop
     )
     {
-        // The changes are buffered in chunks, each of which becomes one log entry. Each step that applies chunks
-        // returns the site's row with its new revision.
+        // The changes are buffered in chunks, each of which becomes one log entry. Every such entry also rewrites
+        // the site's row, and requires it to be unchanged. So each call returns the row with its new revision.
         var head = page.Head;
         var incoming = new IncomingPage(local, self, followed);
         Invariant.Holds(head.Site.Id == site.Id, "a position counts only under the id that gave it");
         await incoming.AddAsync(page.Changes, stop);
         while (!body.IsAtEnd)
         {
+            // A page can be larger than memory, so write out what is buffered before reading more.
             site = await incoming.Chunks.FreeMemoryAsync(local, site, incoming.WrittenTables, stop);
             await incoming.AddAsync(await body.ReadAsync(stop), stop);
         }
 
-        // The changes of a table that is not followed were skipped, so its earlier copy is no longer valid.
+        // Copied lists the tables whose initial copy is complete. One that is not followed has just missed this page's
+        // changes, so its entry is invalidated, and it must be copied again.
         var copied = site.Copied.Select(copy => incoming.Follows(copy.Table) ? copy : copy.Unfollowed()).ToList();
         var hasRows = incoming.WrittenTables.Count > 0;
-        // Whether the other site has written anything but its own links' positions since the stored position. Those
+        // head.Moved says that the page's revisions did more than store the positions of the other site's links. Those
         // alone don't count, or two idle sites would keep storing each other's positions forever.
         var hasPassedWrites = _cursor.HasPassedWrites || head.Moved;
         var isPositionDue = IsPositionDue(site, head, hasPassedWrites);
-        // A write that this site has forwarded to its row's home waits until the stored position has passed it.
+        // A write that this site has forwarded to its row's home waits until the stored position has passed it. So a
+        // page that touches a table with homes is stored at once, even if a third site has already delivered its rows.
         var mustStore = hasRows || incoming.MayUnblockForwardedWrite || isPositionDue;
         if (mustStore || !copied.SequenceEqual(site.Copied))
         {
+            // The full chunks go first, under the old position. Only the last entry stores the new one, so after a
+            // crash in between, the page is applied again, which is harmless.
             site = await incoming.Chunks.ApplyFullAsync(local, site, incoming.WrittenTables, stop);
             site = site with
             {
@@ -69,16 +84,19 @@ internal sealed partial class SiteLink
     }
 
     /// <summary>
-    /// Whether to store the position although the page has no rows to apply. That is not worth a log entry for each
-    /// page. But each site compacts its history only as far as the stored position and confirmation allow.
+    /// Whether to store the position although the page has no rows to apply. It is worth a log entry from time to time
+    /// if it lets one of the two sites compact its history.
     /// </summary>
     private bool IsPositionDue(SiteRow site, PageHead head, bool hasPassedWrites)
     {
-        var freesHistory = hasPassedWrites || head.Confirmed - site.Confirmed >= MinRevisionsToStore;
-        // No history is held for a site that shares no table. The cursor reads the row again after each store, so
-        // RowReadAt tells when the last one was.
-        return freesHistory
-            && !head.Tables.IsEmpty
-            && local.Time.GetElapsedTime(_cursor.RowReadAt) >= _minStoreInterval;
+        // The other site can compact the writes that the stored position has passed. This site can compact its own
+        // revisions up to the stored Confirmed, which is the position of the other site's link.
+        var newlyConfirmedRevisions = head.Confirmed - site.Confirmed;
+        var freesHistory = hasPassedWrites || newlyConfirmedRevisions >= MinRevisionsToStore;
+        // Sites that share no table hold no history for each other.
+        var sharesTables = !head.Tables.IsEmpty;
+        // The cursor reads the site's row again after each store.
+        var lastStoredAt = _cursor.RowReadAt;
+        return freesHistory && sharesTables && local.Time.GetElapsedTime(lastStoredAt) >= _minStoreInterval;
     }
 }

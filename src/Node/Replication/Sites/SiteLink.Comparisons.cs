@@ -3,14 +3,16 @@ namespace RaftCluster.Node.Replication.Sites;
 /// <content>
 /// Schedules the comparisons of both sites' rows, one step between two pages of changes. Each comparison has a number,
 /// its round. When site A starts round 5, B sees that number in the next page head from A, and runs round 5 in the
-/// other direction.
+/// other direction. The local row about the other site has the last round that this site has started (<c>Round</c>),
+/// and the result of the last one that it has finished (<c>Compared</c>).
 /// </content>
 internal sealed partial class SiteLink
 {
+    /// <summary>The comparison in progress; null for none.</summary>
     private SiteComparison? _comparison;
 
     /// <summary>The timestamp at which the last step ended, and how long it took.</summary>
-    private (long Ended, TimeSpan Took) _lastComparedPage;
+    private (long Ended, TimeSpan Took) _lastComparisonStep;
 
     /// <summary>How long after one comparison the next starts.</summary>
     public TimeSpan ComparisonPeriod { get; init; } = TimeSpan.FromHours(6);
@@ -18,37 +20,39 @@ internal sealed partial class SiteLink
     /// <summary>The number of the last comparison that an operator has requested; 0 for none.</summary>
     public Func<long> RequestedRound { get; init; } = static () => 0;
 
-    /// <summary>
-    /// Runs one step of a comparison, if one is due. <c>head</c> is that of the page of changes which was just applied,
-    /// and <c>site</c> is the local row about the other site, with the link's position.
-    /// </summary>
+    /// <summary>Runs one step of a comparison, if one is due.</summary>
+    /// <param name="head">The head of the page of changes that was just applied.</param>
+    /// <param name="followed">The tables whose initial copy is complete. Only those are compared.</param>
+    /// <param name="stop">Cancels the step.</param>
     private async Task CompareAsync(PageHead head, List<LinkedTable> followed, CancellationToken stop)
     {
         var (self, site) = ReadSites();
         var lastResult = site.Compared ?? new ComparedRows(Round: 0);
         var round = CurrentRound(site, head, lastResult, followed);
-        var pageEnd = head.Next - 1;
-
-        // Stop if this round has already finished. Also stop if the page ends before the stored position, because the
-        // site's row is written below with the page's end, and the position must not move back.
-        if (round == lastResult.Round || pageEnd < site.Position)
+        var isRoundFinished = round == lastResult.Round;
+        if (isRoundFinished)
         {
             return;
         }
 
-        // Compare at the revision that this page has reached. The stored position may be older, because it is not
-        // written for every page.
-        site = site with
+        // A step reads the other site's rows as of site.Position, and stores that position with its repairs. The stored
+        // position may lag, because it is not written for every page. So advance it to the end of this page, but never
+        // move it back. Mark identifies the transaction at the position, and must change with it.
+        var pageEnd = head.Next - 1;
+        if (pageEnd < site.Position)
         {
-            Position = pageEnd,
-            Mark = head.Last,
-        };
-        if (round > site.Round)
+            return;
+        }
+
+        site = site with { Position = pageEnd, Mark = head.Last };
+
+        var isNewRound = round > site.Round;
+        if (isNewRound)
         {
             // Store the round first. The heads of this site's pages then carry it, so the other site compares too.
             _ = await local.StoreRowAsync(site with { Round = round }, stop);
 
-            // Keep the next request from waiting for changes, so that the comparison starts at once.
+            // The first step follows the next page. A link that is caught up would long-poll for that page.
             _isCaughtUp = false;
             return;
         }
@@ -60,9 +64,10 @@ internal sealed partial class SiteLink
             _comparison = new SiteComparison(local, round, repaired, startRevision: head.Revision);
         }
 
-        // Wait while a table is being copied, or the link has not applied all that the other site had at the start.
-        // Rows would be missing then anyway.
-        if (State.Copying is not null || !_comparison.IsReady(site, head) || IsComparisonPausing())
+        // The comparison must cover all that the other site had when it started. So it waits while a table awaits its
+        // initial copy (Copying, in the link's status), and until the position has reached startRevision (IsReady).
+        var isLinkBehind = State.Copying is not null || !_comparison.IsReady(site, head);
+        if (isLinkBehind || IsComparisonPausing())
         {
             return;
         }
@@ -73,10 +78,10 @@ internal sealed partial class SiteLink
             site,
             head,
             followed,
-            query => GetCompletePageAsync(self, site, query, stop),
+            fetch: query => GetCompletePageAsync(self, site, query, stop),
             stop
         );
-        _lastComparedPage = (local.Time.GetTimestamp(), local.Time.GetElapsedTime(started));
+        _lastComparisonStep = (local.Time.GetTimestamp(), local.Time.GetElapsedTime(started));
         if (hasEnded)
         {
             LogFindings(_comparison.Findings);
@@ -92,8 +97,9 @@ internal sealed partial class SiteLink
     private long CurrentRound(SiteRow site, PageHead head, ComparedRows lastResult, List<LinkedTable> followed)
     {
         // The absolute value, so that a clock which was set back does not postpone the next comparison.
-        var age = TimeSpan.FromMicroseconds(Math.Abs(local.Now - lastResult.Ended));
-        var roundOfTimer = followed.Count > 0 && age >= ComparisonPeriod ? lastResult.Round + 1 : 0;
+        var sinceLastEnded = TimeSpan.FromMicroseconds(Math.Abs(local.Now - lastResult.Ended));
+        var isTimerDue = followed.Count > 0 && sinceLastEnded >= ComparisonPeriod;
+        var roundOfTimer = isTimerDue ? lastResult.Round + 1 : 0;
         var startedRound = Math.Max(site.Round, head.Round);
         return Math.Max(startedRound, Math.Max(RequestedRound(), roundOfTimer));
     }
@@ -101,18 +107,21 @@ internal sealed partial class SiteLink
     /// <summary>
     /// A comparison pauses as long as its last step took, so it uses at most half of the link's time.
     /// </summary>
-    private bool IsComparisonPausing() => local.Time.GetElapsedTime(_lastComparedPage.Ended) < _lastComparedPage.Took;
+    private bool IsComparisonPausing() =>
+        local.Time.GetElapsedTime(_lastComparisonStep.Ended) < _lastComparisonStep.Took;
 
     private void LogFindings(ComparedRows found)
     {
-        if (found.Repaired + found.Left > 0)
+        var stillDifferent = found.Left;
+        if (found.Repaired + stillDifferent > 0)
         {
-            LogDiffered(log, name, found.Repaired, found.Left);
+            LogDiffered(log, site: name, found.Repaired, stillDifferent);
         }
 
+        // Skipped counts the shared tables that were not compared, and lists the first few with their reasons.
         if (found.Skipped is { First: [var first, ..] } skipped)
         {
-            LogSkipped(log, name, skipped.Count, first.Table, first.Why);
+            LogSkipped(log, site: name, skipped.Count, first.Table, first.Why);
         }
     }
 

@@ -1,6 +1,10 @@
 namespace RaftCluster.Node.Replication.Sites;
 
-/// <content>Reacts to what a page's head reveals about the two sites, before any of its changes is applied.</content>
+/// <content>
+/// Reacts to what a page's head reveals about the two sites, before any of its changes is applied. A site takes a new
+/// id when it is restored, or notices that it was rolled back. Its old revision numbers mean nothing under the new id,
+/// so the links at the other sites then start over.
+/// </content>
 internal sealed partial class SiteLink
 {
     private readonly SiteRollbackDetector _localRollback = new(local);
@@ -16,7 +20,8 @@ internal sealed partial class SiteLink
     /// <exception cref="LinkException">The other site was rolled back, and has not taken a new id yet.</exception>
     private async Task<bool> HandleHeadAsync(OwnSite self, SiteRow site, PageHead head, CancellationToken stop)
     {
-        // If the head shows that this site was rolled back, this site takes a new id.
+        // If the other site has confirmed a transaction that this site no longer has, this site was rolled back.
+        // RecoverAsync then gives it a new id, and returns true.
         if (await _localRollback.RecoverAsync(self, head, stop))
         {
             LogSetBack(log, name);
@@ -24,10 +29,11 @@ internal sealed partial class SiteLink
         }
 
         ThrowIfIdIsRetired(site, head);
-        // The other site was rolled back if its transaction before this page is not the one that the link has read at
-        // that revision. It may then have lost a table, which must not be mistaken for leaving it. Otherwise Departures
-        // stops following the tables that the head no longer lists.
+        // _cursor is the link's position in memory. Its Mark and head.Before both give the time of the other site's
+        // last transaction before this page. If they differ, that site was rolled back and has reused the revision.
         var hasOtherHistory = HistoryMark.Differ(_cursor.Mark, head.Before);
+        // Departures stops following the tables that the head no longer lists, and returns true if it did. That is
+        // skipped for a site that was rolled back, because it may have lost a table instead of leaving it.
         if (!hasOtherHistory && await new Departures(local).HandleAsync(self, site, head, stop))
         {
             return true;
@@ -40,6 +46,7 @@ internal sealed partial class SiteLink
             return true;
         }
 
+        // Format is the newest page format that a site accepts. It changes with an upgrade.
         if (head.Site.Format != site.Format)
         {
             _ = await StoreRemoteFormatAsync(self, site, head, stop);
@@ -55,8 +62,9 @@ internal sealed partial class SiteLink
         var lastRevisionRead = _cursor.Next - 1;
         if (head.Revision < lastRevisionRead || hasOtherHistory)
         {
-            // The other site was rolled back. Go back to the stored position: this site reports that one to it, and it
-            // detects its rollback from that. No rows were applied after that position, so nothing is repeated.
+            // The other site was rolled back, and has not noticed it. Clearing the cursor makes the retry start at the
+            // stored position, which may be older. If that site still has this position, the link continues from there.
+            // If not, it notices its rollback, because this site's pages report the stored position to it.
             _cursor = default;
             throw LostRevisionError(lastRevisionRead);
         }
@@ -67,9 +75,7 @@ internal sealed partial class SiteLink
     /// <summary>Stalls the link while the other site responds under an id that it had already replaced.</summary>
     private static void ThrowIfIdIsRetired(SiteRow site, PageHead head)
     {
-        // A site before 0.4.0 does not send IsIdRetired, and would never take a new id, so waiting would not help.
-        var willTakeNewId = head.IsIdRetired is not null;
-        if (willTakeNewId && site.HasRetired(head.Site.Id))
+        if (ReplacesRetiredId(head) && site.HasRetired(head.Site.Id))
         {
             throw new LinkException(
                 LinkReason.OtherSite,
@@ -78,6 +84,12 @@ internal sealed partial class SiteLink
             );
         }
     }
+
+    /// <summary>
+    /// Whether the other site takes a new id once it learns that its id is retired. A release before 0.4.0 does not, so
+    /// waiting for it would not help. Such a release is recognized by not sending <c>IsIdRetired</c> itself.
+    /// </summary>
+    private static bool ReplacesRetiredId(PageHead head) => head.IsIdRetired is not null;
 
     private static LinkException LostRevisionError(long revision) =>
         new(
@@ -88,8 +100,9 @@ internal sealed partial class SiteLink
         );
 
     /// <summary>
-    /// Whether to switch to the version of the merge rules that belongs to this site's page format, and has the same
-    /// number. The switch prevents a downgrade to 0.2.0, so it waits until a table is shared with a later release.
+    /// Whether this site has been upgraded, and should now switch to newer merge rules. Page format 2 allows version 2
+    /// of the rules, and format 3 version 3. The switch prevents a downgrade to 0.2.0, so it waits until it is useful:
+    /// until a site with a later release shares a table with this one.
     /// </summary>
     private static bool ShouldAdoptNewerRules(OwnSite self, SiteRow site, PageHead head)
     {
@@ -102,8 +115,9 @@ internal sealed partial class SiteLink
     /// <summary>Records that the other site now accepts another page format, as after an upgrade.</summary>
     private Task<SiteRow> StoreRemoteFormatAsync(OwnSite self, SiteRow site, PageHead head, CancellationToken stop)
     {
-        // Only the third format says which rows are on clients' leases. Once both sites accept it, a comparison brings
-        // that for the rows which were replicated earlier. A higher round starts one.
+        // Pages in the older formats don't say which rows are on clients' leases. So once both sites accept the third,
+        // a comparison fetches that for the tables which are already copied. Comparisons are numbered (Round), and
+        // storing a number that neither site has used starts one.
         var bothAcceptClientLeases = Math.Min(self.Format, head.Site.Format) >= PageFormats.Third;
         var startsComparison = !site.Copied.IsEmpty && bothAcceptClientLeases;
         var round = startsComparison ? Math.Max(site.Round, head.Round) + 1 : site.Round;
@@ -116,24 +130,27 @@ internal sealed partial class SiteLink
     /// </summary>
     private async Task RestartAsync(SiteRow site, PageHead head, CancellationToken stop)
     {
+        // With the same id, the cause is the compaction. A new site has no copied tables, and nothing to report.
         var hasSameId = head.Site.Id == site.Id;
-        if (!site.Copied.IsEmpty)
+        var hasCopiedTables = !site.Copied.IsEmpty;
+        if (hasCopiedTables)
         {
             LogCompares(log, name, hasSameId ? "has dropped changes that are missing here" : "was restored");
         }
 
-        // A copy can't bring a row that was changed and then expired there meanwhile. SiteWarnings reports that risk.
-        if (hasSameId && !site.Copied.IsEmpty && SharedLeases.HasDeadlines(local))
+        // If rows have TTLs, the compacted revisions may have changed one that has since expired there. No copy brings
+        // that change back. GapTime makes SiteWarnings report this risk.
+        if (hasSameId && hasCopiedTables && SharedLeases.HasDeadlines(local))
         {
             site = site with { GapTime = local.Now };
         }
 
-        // The link is no longer caught up. It continues at the newest revision, and with Copied empty it copies every
-        // table again.
+        // Tell the leader's other jobs, which read State, that the link is no longer caught up.
         State = State with
         {
             CaughtUpHead = null,
         };
+        // Continue at the newest revision. With Copied empty, the next step copies every table again.
         var restarted = site.WithId(head.Site.Id) with
         {
             Lineage = head.Site.Lineage,

@@ -1,33 +1,46 @@
 namespace RaftCluster.Node.Replication.Sites;
 
-/// <content>The link's status, and what it logs.</content>
+/// <content>
+/// The status of the link that replicates the site <c>name</c> into this cluster (<c>local</c>), and what it logs.
+/// </content>
 internal sealed partial class SiteLink
 {
     /// <summary>
     /// The other site's newest revision at an earlier timestamp. Under constant writes a link never quite catches up.
     /// But once it has passed this revision, it has everything as of that timestamp, which bounds its lag.
     /// </summary>
+    /// <remarks>
+    /// For example, at 12:00:00 the other site is at revision 500. Two seconds later the link has applied 520, and the
+    /// site is at 600. The link has then caught up as of 12:00:00, and its next target is 600 at 12:00:02.
+    /// </remarks>
     private (long Revision, long At) _catchUpTarget;
 
     /// <summary>The link's status. Safe to read from any thread.</summary>
     public LinkState State { get; private set; } = LinkState.NotContacted(local.Time);
 
     /// <summary>Publishes how far the link is, after it has applied a page.</summary>
+    /// <param name="head">The page's head, which has the other site's state.</param>
+    /// <param name="followed">The tables whose initial copy is complete, and whose changes the link applies.</param>
+    /// <param name="tableToCopy">A table that still awaits its initial copy; null for none.</param>
     private void UpdateState(PageHead head, List<LinkedTable> followed, string? tableToCopy)
     {
         var now = local.Time.GetTimestamp();
         // head.Revision is the other site's newest revision, and head.Next the first that this link has not applied.
         var revisionsBehind = head.Revision - head.Next + 1;
         var isAtNewest = revisionsBehind == 0;
+        var hasPassedTarget = head.Next > _catchUpTarget.Revision;
+
+        // With a fault or a pending copy, some table lacks changes, whatever the link's position.
         var followsAllTables = State.Fault is null && tableToCopy is null;
         var caughtUpAt = State.CaughtUpAt;
-        // The link has caught up as of now, or as of the time of the target that it has just passed. Set a new target.
-        if (followsAllTables && (isAtNewest || head.Next > _catchUpTarget.Revision))
+        if (followsAllTables && (isAtNewest || hasPassedTarget))
         {
+            // The link has caught up as of now, or as of the target's time. Before the first target that time is 0.
             caughtUpAt = isAtNewest ? now : Math.Max(caughtUpAt, _catchUpTarget.At);
             _catchUpTarget = (head.Revision, now);
         }
 
+        // With nothing left to do, the next request may wait at the other site for new changes.
         _isCaughtUp = isAtNewest && tableToCopy is null;
         State = State with
         {
@@ -40,13 +53,20 @@ internal sealed partial class SiteLink
         };
     }
 
+    /// <summary>
+    /// Removes the tables that are not followed from a head. Jobs such as the removal of tombstones take
+    /// <see cref="LinkState.CaughtUpHead"/> as proof that all changes of its tables have arrived.
+    /// </summary>
     private static PageHead WithOnlyTables(PageHead head, List<LinkedTable> tables) =>
         head with
         {
             Tables = [.. tables.Select(static table => table.Advertised)],
         };
 
-    /// <summary>Records why the link is stalled (null if it works), and logs only when that changes.</summary>
+    /// <summary>
+    /// Records why the link is stalled, or with null that it works again. It logs only when the reason changes, because
+    /// every retry calls it.
+    /// </summary>
     private void ReportFault(LinkException? fault)
     {
         if (fault is not null && fault.Reason != State.Fault?.Reason)

@@ -1,11 +1,14 @@
 namespace RaftCluster.Node.Replication.Sites;
 
-/// <content>Requests pages, and checks that the expected site has responded, with a plausible clock.</content>
+/// <content>
+/// Requests pages from the other site, and checks that the expected site has responded, with a plausible clock.
+/// <c>self</c> is this site's identity, <c>name</c> the other site's name, and <c>site</c> the local row about it.
+/// </content>
 internal sealed partial class SiteLink
 {
     /// <summary>
     /// The other site takes long to read a huge transaction, which looks like a timeout. So while attempts time out,
-    /// each fifth one waits <see cref="LongTimeoutFactor"/> times as long.
+    /// each fifth one waits <see cref="LongTimeoutFactor"/> times as long: 6, 6, 6, 6 and then 60 seconds.
     /// </summary>
     private const int AttemptsPerLongTimeout = 5;
 
@@ -17,13 +20,16 @@ internal sealed partial class SiteLink
     /// </summary>
     private static readonly TimeSpan _idleTimeout = SiteClient.LongPollTime + TimeSpan.FromSeconds(4);
 
+    /// <summary>How far the other site's clock was ahead of this site's, in each of the last few responses.</summary>
     private readonly Queue<TimeSpan> _clockOffsets = new();
 
     // Rises with each failure, so that the next attempt tries the site's next URL.
     private int _addressIndex;
+
+    // How many attempts have timed out since the link last completed a step.
     private int _timeoutsSinceSuccess;
 
-    /// <summary>Requests a page of a table copy, which is short enough to be read at once.</summary>
+    /// <summary>Requests a page of a table copy or a comparison, which is short enough to be read at once.</summary>
     private async Task<SitePage> GetCompletePageAsync(OwnSite self, SiteRow site, string query, CancellationToken stop)
     {
         using var body = new PageBody(maxBytes: int.MaxValue, local.Time);
@@ -39,13 +45,16 @@ internal sealed partial class SiteLink
         CancellationToken stop
     )
     {
-        var waitsLong = _timeoutsSinceSuccess % AttemptsPerLongTimeout == AttemptsPerLongTimeout - 1;
+        var attempt = _timeoutsSinceSuccess + 1;
+        var waitsLong = attempt % AttemptsPerLongTimeout == 0;
         var idleTimeout = waitsLong ? _idleTimeout * LongTimeoutFactor : _idleTimeout;
         var url = site.Urls[_addressIndex % site.Urls.Length];
         var page = await client.GetPageAsync(self, name, url, query, idleTimeout, body, stop);
         ThrowIfOtherCluster(site, page.Head);
         var ahead = TimeSpan.FromMicroseconds(page.Head.Clock - local.Now);
+        // Record the response first, so that the link's status shows the clock offset even if the page is rejected.
         RecordResponse(page.Head, ahead);
+        // The write with the later time wins a conflict, so a site whose clock is more than a minute ahead is rejected.
         return ahead <= IncomingChanges.MaxClockLead
             ? page
             : throw new LinkException(
@@ -62,7 +71,8 @@ internal sealed partial class SiteLink
             throw new LinkException(LinkReason.OtherSite, $"the cluster at its address is called {head.Site.Name}");
         }
 
-        // A restore changes a site's id and keeps its lineage. Neither is known before the first response.
+        // A site's lineage is the first id that it ever had. A restore changes the id and keeps the lineage, so another
+        // lineage means another cluster. Both are stored here at the first response, and are 0 until then.
         var hasRespondedBefore = site.Id != 0;
         if (hasRespondedBefore && head.Site.Lineage != site.Lineage)
         {
@@ -74,6 +84,7 @@ internal sealed partial class SiteLink
         }
     }
 
+    /// <summary>Copies what the head reports into <c>State</c>, the link's status for operators and metrics.</summary>
     private void RecordResponse(PageHead head, TimeSpan clockOffset)
     {
         // A slow response makes the remote clock look late, so the greatest of the last few offsets is reported.
@@ -88,10 +99,13 @@ internal sealed partial class SiteLink
             LastResponseAt = local.Time.GetTimestamp(),
             Version = head.Version,
             ClockOffset = _clockOffsets.Max(),
+            // The revision of this site up to which the other site has applied the changes.
             Confirmed = head.Confirmed,
             AdvertisedTables = head.Tables,
-            // The time of its log never runs backwards, so it stays ahead after a fast clock was corrected.
+            // Time is the time of the other site's log, and Clock its wall clock. The log's time never runs backwards,
+            // so it stays ahead after a fast clock was corrected.
             HistoryAhead = TimeSpan.FromMicroseconds(head.Time - head.Clock),
+            // The size in bytes of the largest transaction that the other site's disks have space for.
             MaxWeight = head.MaxWeight,
         };
     }

@@ -16,15 +16,16 @@ namespace RaftCluster.Node.Replication.Sites;
 /// <remarks>
 /// This file has the loop. The other parts are <c>SiteLink.Requests.cs</c> (fetches pages), <c>SiteLink.Heads.cs</c>
 /// (reacts to restores, rollbacks and upgrades), <c>SiteLink.Copies.cs</c> (initial copies), <c>SiteLink.Apply.cs</c>
-/// (applies a page), <c>SiteLink.Comparisons.cs</c>, and <c>SiteLink.Logging.cs</c> (the status and the log).
+/// (applies a page), <c>SiteLink.Comparisons.cs</c>, and <c>SiteLink.Logging.cs</c> (the status and the log). In all of
+/// them, <c>self</c> is this site's identity, and <c>site</c> is the local row about the other site.
 /// </remarks>
-/// <param name="name">The site.</param>
+/// <param name="name">The other site.</param>
 /// <param name="local">This cluster.</param>
 /// <param name="client">Sends requests to the site.</param>
 /// <param name="log">Where it is logged when the link stalls and resumes.</param>
 internal sealed partial class SiteLink(string name, LocalSite local, SiteClient client, ILogger log)
 {
-    /// <summary>The pause before a retry grows with each failure in a row, up to this many times.</summary>
+    /// <summary>The pause before a retry grows with each failure in a row: 100 ms, 200 ms, and so on to 1 s.</summary>
     private const int MaxRetryPauses = 10;
 
     /// <summary>
@@ -45,6 +46,9 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
 
     private int _failuresInRow;
 
+    /// <summary>Whether a comparison of both sites' rows is running. It makes one step after each page.</summary>
+    private bool IsComparing => _comparison is not null;
+
     /// <summary>Runs while this node is the leader. After any error it retries with the site's next address.</summary>
     public async Task RunAsync(CancellationToken stop)
     {
@@ -58,12 +62,13 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
             }
             catch (StorageException failed)
             {
+                // A node whose row store has failed must exit.
                 local.Consensus.Fail(failed);
                 return;
             }
             catch (Exception failed)
             {
-                // No response of another site may end the link, or the node.
+                // Any other error is retried, so that a bad response from another site can't end the link or the node.
                 RecordFailure(failed, stop);
                 await Task.Delay(_retryPause * _failuresInRow, local.Time, stop)
                     .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -77,7 +82,8 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
     private async Task StepAsync(CancellationToken stop)
     {
         var (self, site) = ReadSites();
-        // A restore suspends the links until an operator resumes them. The reason Here blames this cluster.
+        // A restored cluster may be a test copy that must not touch the live sites. So its links are suspended until an
+        // operator resumes them. The reason Here says that the cause is in this cluster.
         if (site.IsSuspended)
         {
             throw new LinkException(LinkReason.Here, ShareAdvice.OfRestored(self.Name));
@@ -85,6 +91,7 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
 
         ResetCursorIfRowChanged(site);
         var query = QueryOfNextPage();
+        // A page can be larger than memory. So "page" gets the head and the first changes, and "body" streams the rest.
         using var body = new PageBody(StagedChunks.MaxChunkBytes, local.Time);
         var page = await GetPageAsync(self, site, query, body, stop);
         var head = page.Head;
@@ -96,9 +103,11 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
             return;
         }
 
-        // Adopt the other site's definitions. "problem" says why some table can't be replicated; null if all can.
+        // Adopt the other site's definitions. "tables" are those that can be replicated, and "problem" says why another
+        // one can't; null if all can.
         var (tables, problem) = await _definitions.ReconcileAsync(self, site, head, stop);
-        // A table is followed once its initial copy is complete. The other tables are copied first.
+        // A table is followed once its initial copy is complete. The other tables are copied first, as of the
+        // revision that the followed ones have reached, so that no transaction is applied to only some of its tables.
         var completeCopies = site.Copied.ToHashSet();
         var followed = tables.FindAll(table => completeCopies.Contains(table.CopyRecord));
         if (FindTablesToCopy(tables, followed) is { Count: > 0 } tablesToCopy)
@@ -108,6 +117,7 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
         }
 
 #if CHAOS
+        // A deliberate bug, which the chaos tests must detect: after a failure, the link skips to the newest revision.
         page =
             StateMachine.Mutant.Is(StateMachine.SiteMutants.IgnorePosition) && _failuresInRow > 0
                 ? new SitePage(head with { Next = head.Revision + 1 }, default)
@@ -115,12 +125,15 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
 #endif
         var transactionCount = await ApplyPageAsync(self, site, page, body, followed, stop);
         // A change of homes is adopted only once the link has passed it, so a new home has all writes of the old one.
+        // Advertised.Revision is the other site's revision at which it last changed the table's definition.
         foreach (var table in followed.Where(table => table.Advertised.Revision < head.Next))
         {
             await _definitions.AdoptHomesAsync(table, self.Name, name, stop);
         }
 
+        // The page was applied, so any earlier fault has ended. This replaces it by the problem, or clears it if null.
         ReportFault(problem);
+        // This also sets _isCaughtUp, if the page has reached the other site's newest revision and no copy is due.
         UpdateState(head, followed, tableToCopy: tables.Except(followed).FirstOrDefault()?.Local.Name);
         await CompareAsync(head, followed, stop);
         // Several transactions in one page mean that writes keep coming.
@@ -149,15 +162,17 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
 
     private string QueryOfNextPage()
     {
-        // While a comparison runs, it makes one step between two pages, so a long wait would slow it down.
-        var waitIfCaughtUp = _comparison is null ? SiteClient.LongPollTime : _batchDelay;
+        // "wait" is how long the other site may hold the request while it has no changes. A running comparison advances
+        // only between two pages, so a long wait would slow it down.
+        var waitIfCaughtUp = IsComparing ? _batchDelay : SiteClient.LongPollTime;
         var wait = Duration.Format(_isCaughtUp ? waitIfCaughtUp : TimeSpan.Zero);
         return string.Create(CultureInfo.InvariantCulture, $"from={_cursor.Next}&wait={wait}");
     }
 
     private void RecordFailure(Exception failed, CancellationToken stop)
     {
-        // The reason Starting means that something has changed here during the step, which a retry resolves.
+        // Two failures are not reported: a stop of the link, and the reason Starting. That reason means that the site's
+        // row or a table was changed here during the step, which a retry resolves.
         var fault = LinkException.Of(failed);
         if (!stop.IsCancellationRequested && fault.Reason != LinkReason.Starting)
         {
@@ -187,9 +202,13 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
     /// <param name="RowRevision">The revision of the site's row from which the cursor started.</param>
     /// <param name="RowReadAt">When it started from that row, as a timestamp of the monotonic clock.</param>
     /// <param name="Next">The other site's revision to request next.</param>
-    /// <param name="Mark">Identifies the other site's transaction before <c>Next</c>.</param>
+    /// <param name="Mark">
+    /// The revision and time of the other site's transaction before <c>Next</c>. If that site later reports another
+    /// time for this revision, it was rolled back.
+    /// </param>
     /// <param name="HasPassedWrites">
     /// Whether the other site did more than store its links' positions in the revisions since the stored position.
+    /// If so, the new position is worth storing, because that site can then compact those revisions.
     /// </param>
     private readonly record struct Cursor(
         long RowRevision,

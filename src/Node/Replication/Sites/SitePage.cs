@@ -21,7 +21,8 @@ internal sealed record SitePage(PageHead Head, ReadOnlyMemory<byte> Changes)
     private const int PrefixLength = sizeof(byte) + sizeof(int);
 
     /// <summary>
-    /// One of <see cref="PageFormats"/>. A link stalls at a page that is newer than its site accepts.
+    /// The oldest of <see cref="PageFormats"/> that can hold the page's changes. A link stalls at a page whose format
+    /// is newer than its site accepts.
     /// </summary>
     public byte Format { get; init; } = PageFormats.First;
 
@@ -36,8 +37,8 @@ internal sealed record SitePage(PageHead Head, ReadOnlyMemory<byte> Changes)
     }
 
     /// <summary>
-    /// The offset of the changes in a page that starts with these bytes. If they are too few to tell, it is the number
-    /// of bytes that are needed for that.
+    /// How many bytes a reader of a streamed page needs before it can parse the head, given the bytes that it has so
+    /// far. With a head of 200 bytes that is 205. While even the head's length is missing, it is 5.
     /// </summary>
     public static long StartOfChanges(ReadOnlySpan<byte> page) =>
         page.Length < PrefixLength
@@ -70,12 +71,21 @@ internal sealed record SitePage(PageHead Head, ReadOnlyMemory<byte> Changes)
             );
         }
 
-        var length = page.Length < PrefixLength ? -1 : BinaryPrimitives.ReadInt32LittleEndian(page.Span[1..]);
-        return
-            length >= 0
-            && length <= page.Length - PrefixLength
-            && JsonSerializer.Deserialize(page.Span.Slice(PrefixLength, length), SiteJson.Default.PageHead) is { } head
-            ? new SitePage(head, page[(PrefixLength + length)..]) { Format = page.Span[0] }
-            : throw new LinkException(LinkReason.Malformed, "its response is cut short");
+        if (page.Length < PrefixLength)
+        {
+            throw CutShortError();
+        }
+
+        var headLength = BinaryPrimitives.ReadInt32LittleEndian(page.Span[1..]);
+        if (headLength < 0 || headLength > page.Length - PrefixLength)
+        {
+            throw CutShortError();
+        }
+
+        var headJson = page.Span.Slice(PrefixLength, headLength);
+        var head = JsonSerializer.Deserialize(headJson, SiteJson.Default.PageHead) ?? throw CutShortError();
+        return new SitePage(head, Changes: page[(PrefixLength + headLength)..]) { Format = page.Span[0] };
     }
+
+    private static LinkException CutShortError() => new(LinkReason.Malformed, "its response is cut short");
 }

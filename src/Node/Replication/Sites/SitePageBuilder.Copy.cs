@@ -9,6 +9,11 @@ namespace RaftCluster.Node.Replication.Sites;
 /// Reads a page of one table at one revision, for an initial copy or a comparison. The table is read in three stages,
 /// each from another stored table. A page ends with a bookmark (<see cref="PageHead.After"/>), which the requesting
 /// site sends back for the next page: one byte for the stage, followed by the last key that was read.
+/// <para>
+/// SitePageBuilder.cs declares the page's limits and state. <c>_rows</c> is the read view, <c>_tables</c> has the
+/// tables that are shared with the requesting site, and <c>_head</c> is the page's head. <c>Add</c> appends a record to
+/// the buffer <c>_changes</c>, and <c>PageOf</c> makes a page of that buffer and a head.
+/// </para>
 /// </content>
 internal sealed partial class SitePageBuilder
 {
@@ -30,14 +35,14 @@ internal sealed partial class SitePageBuilder
     /// </summary>
     private bool IsCopyPageFull => _changes.WrittenCount >= MaxBytes / 2 || _bytesRead >= MaxReadBytes;
 
-    /// <summary>Whether a bookmark is past all rows and tombstones.</summary>
+    /// <summary>Whether a bookmark is past all rows and tombstones, which is where a comparison stops.</summary>
     public static bool IsInLostVersions(byte[] after) => after is [(byte)Stage.Lost, ..];
 
     /// <summary>Reads a table as it was at a revision: its rows, its tombstones, and its lost versions.</summary>
     /// <param name="name">The table.</param>
     /// <param name="revision">The revision, at most the view's.</param>
     /// <param name="after">The bookmark of the previous page; empty for the first.</param>
-    /// <param name="withLost">False to end before the lost versions.</param>
+    /// <param name="withLost">False to end before the lost versions, which a comparison ignores.</param>
     /// <returns>Null when the table is not shared with the site.</returns>
     public SitePage? Copy(string name, long revision, byte[] after, bool withLost = true)
     {
@@ -62,8 +67,9 @@ internal sealed partial class SitePageBuilder
             foreach (var row in _rows.Range(StoredTableOf(stage, name), KeysToRead(stage, name, after), revision))
             {
                 AddCopiedRow(table, stage, row, revision);
-                // The tombstone stage reads the record of every row, and may send none of them. So its reads count
-                // toward the page's limit.
+
+                // The other stages send all that they read, so the page's length bounds their reads. This one reads the
+                // record of every row, and may send none. So its reads have a limit of their own.
                 _bytesRead += stage == Stage.Tombstones ? row.Value.Length : 0;
                 if (++scanned == MaxScanned || IsCopyPageFull)
                 {
@@ -87,10 +93,13 @@ internal sealed partial class SitePageBuilder
             Next = revision + 1,
             Last = HistoryMark.Of(_rows, revision),
         };
-        // Forgotten tombstones can't be sent one by one, so the first page carries the vector that covers them.
+
+        // Forgotten tombstones are no longer stored. The first page carries the version vector that covers them, so
+        // that the other site knows of those deletes. It is encoded as a record without a key or versions.
         if (isFirstPage && SharedRows.Forgotten(_rows, table, revision) is { Origins.IsEmpty: false } forgotten)
         {
-            return head with { Forgotten = new SharedRecord(Key: default, RowVersions.Of(forgotten, [])).ToArray() };
+            var vectorOnly = new SharedRecord(Key: default, RowVersions.Of(forgotten, []));
+            return head with { Forgotten = vectorOnly.ToArray() };
         }
 
         return head;
@@ -101,17 +110,10 @@ internal sealed partial class SitePageBuilder
         switch (stage)
         {
             case Stage.Rows:
-                // The value is in the row, and its version is in $versions. A row that was not written since the table
-                // became shared has no record there, and counts as written by the base origin.
-                var stored = _rows.Get(
-                    SystemTables.Versions,
-                    SharedRows.RecordKeyOf(table.Name, row.Key.Span),
-                    revision
-                );
-                var record = SharedRows.Of(row.Key, stored?.Value, row.Value, table.Definition.Sharing.Base);
-                Add(SiteChangeKind.Row, table, WithExpiryFromLease(record, row, revision));
+                Add(SiteChangeKind.Row, table, RecordOfLiveRow(table, row, revision));
                 break;
             case Stage.Tombstones when SharedRecord.Read(row.Value) is { Versions.Newest.IsDelete: true } removed:
+                // The other records in $versions are of rows that exist, which the first stage has sent.
                 Add(SiteChangeKind.Row, table, removed);
                 break;
             case Stage.Lost:
@@ -120,6 +122,16 @@ internal sealed partial class SitePageBuilder
                 Add(SiteChangeKind.Lost, table, ConflictRecord.Read(row.Value) with { Sender = 0 });
                 break;
         }
+    }
+
+    /// <summary>Assembles the record of a row that exists, from its value, its versions and its expiry.</summary>
+    private SharedRecord RecordOfLiveRow(Table table, Row row, long revision)
+    {
+        // The value is in the row, and its versions are in $versions. A row that was not written since the table became
+        // shared has nothing there. It counts as written by the base origin, and only its lease has its expiry.
+        var stored = _rows.Get(SystemTables.Versions, SharedRows.RecordKeyOf(table.Name, row.Key.Span), revision);
+        var record = SharedRows.Of(row.Key, stored?.Value, row.Value, baseOrigin: table.Definition.Sharing.Base);
+        return WithExpiryFromLease(record, row, revision);
     }
 
     private static string StoredTableOf(Stage stage, string table) =>
@@ -149,8 +161,8 @@ internal sealed partial class SitePageBuilder
             return keys;
         }
 
-        // The prefix is not taken from the bookmark, so a request can't reach into another table. Appending a zero byte
-        // to the last key gives the next possible one.
+        // Put back the prefix that BookmarkOf has omitted. It does not come from the request, so a forged bookmark
+        // can't reach into another table. Appending a zero byte to the last key gives the next possible one.
         var prefix = stage == Stage.Rows ? [] : SharedRows.RecordKeyOf(table, []);
         byte[] start = [.. prefix, .. bookmark.AsSpan(1), 0];
         return keys with { Start = start };

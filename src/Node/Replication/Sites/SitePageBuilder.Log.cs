@@ -14,6 +14,10 @@ namespace RaftCluster.Node.Replication.Sites;
 /// What is sent are the writes to two system tables: the rows' records in <c>$versions</c>, and the lost versions in
 /// <c>$conflicts</c>. A key of either is the shared table's name, a zero byte, and then the row's key.
 /// </para>
+/// <para>
+/// <c>_rows</c> is the read view, <c>_head</c> the page's head as of that view, and <c>_changes</c> the buffer to which
+/// <c>Add</c> appends. SitePageBuilder.cs declares them, and the limits of a page.
+/// </para>
 /// </content>
 internal sealed partial class SitePageBuilder
 {
@@ -22,12 +26,19 @@ internal sealed partial class SitePageBuilder
     /// </summary>
     private const int MaxChanges = 4000;
 
-    /// <summary>At this length a transaction is interrupted, and continues in the next chunk of the page.</summary>
+    /// <summary>
+    /// A page is normally full at <see cref="MaxBytes"/>, but it never ends within a transaction. One that takes the
+    /// buffer to this length is interrupted, and continues in the next chunk of the same page.
+    /// </summary>
     private const int MaxChunkBytes = 2 * MaxBytes;
 
+    /// <summary>How far the page's last transaction was sent, if it was interrupted.</summary>
     private Progress? _resumeAt;
 
-    /// <summary>Whether the page's revisions did more than store links' positions in <c>$sites</c>.</summary>
+    /// <summary>
+    /// Whether the page's revisions did more than store links' positions in <c>$sites</c>. If not, the site stores no
+    /// new position for them, or two idle sites would keep storing each other's positions.
+    /// </summary>
     private bool _hasOtherThanPositions;
 
     /// <summary>
@@ -40,25 +51,29 @@ internal sealed partial class SitePageBuilder
     /// </summary>
     public bool HasMoreChunks => _resumeAt is not null;
 
+    /// <summary>Records that are read but left out count too, so that the site gets its page in time.</summary>
     private bool IsLogPageFull =>
         _changeCount >= MaxChanges || _changes.WrittenCount >= MaxBytes || _bytesRead >= MaxReadBytes;
 
     /// <summary>
     /// Whether the site knows the kinds of changes <c>Replaced</c>, which drops a lost version, and <c>CopiedLost</c>.
+    /// One that accepts only the first page format, as older releases do, gets neither.
     /// </summary>
     private bool AcceptsLostVersionUpdates => Format >= PageFormats.Second;
 
     /// <summary>Reads transactions from a revision on. The last one may continue in <see cref="ReadRest"/>.</summary>
     public SitePage ReadLog(long from)
     {
-        // The requesting site compares this mark with the one that it has stored, to notice a rollback of this site.
+        // Before and Last give the revision and time of the transaction before the page, and of its last one. If Before
+        // differs from the previous page's Last, the requesting site knows that this site was rolled back.
         var before = HistoryMark.Of(_rows, from - 1);
         var isCompacted = from < _rows.OldestRevision;
         var isNothingNew = from > _head.Revision;
         if (isCompacted || isNothingNew)
         {
+            // Compacted tells the site to copy the tables again.
             var nextToRequest = isNothingNew ? from : PageHead.Compacted;
-            return new SitePage(_head with { Next = nextToRequest, Before = before, Last = before }, default);
+            return new SitePage(_head with { Next = nextToRequest, Before = before, Last = before }, Changes: default);
         }
 
         var next = from;
@@ -107,6 +122,11 @@ internal sealed partial class SitePageBuilder
     }
 
     /// <summary>Adds the iterator's current transaction, or as much of it as fits into one chunk.</summary>
+    /// <remarks>
+    /// The first pass over it sends its writes. If it also removes lost versions, a second pass may send those
+    /// removals. It does so only if the transaction writes a row, which is known only after the first pass. Without a
+    /// write they were removed for their age or number, and each site does that by itself.
+    /// </remarks>
     /// <returns>Where to continue; null when the transaction is complete.</returns>
     private Progress? AddTransaction(IChangeIterator iterator, Progress progress)
     {
@@ -124,7 +144,7 @@ internal sealed partial class SitePageBuilder
             }
             else
             {
-                // A transaction that had nothing for the site is left out completely.
+                // Commit marks the transaction's end. One that had nothing for the site is left out completely.
                 if (progress.IsResumed || _changes.WrittenCount > lengthBefore)
                 {
                     SiteChange.Commit.WriteTo(_changes);
@@ -177,6 +197,7 @@ internal sealed partial class SitePageBuilder
             return;
         }
 
+        // Since is the last revision before the table was shared. The initial copy brings the rows up to there.
         var isBeforeSharing = iterator.Revision <= table.Definition.Sharing.Since;
         if (isBeforeSharing || iterator.ReadAfter() is not { } written)
         {
@@ -203,22 +224,27 @@ internal sealed partial class SitePageBuilder
             return;
         }
 
-        // The row's value is stored in the table itself, and is not repeated in its record.
+        // The stored record lacks the row's value, which is in the table itself. It may also lack the row's expiry,
+        // which is then taken from the row's lease. The site needs both.
         var record = SharedRecord.Read(stored);
         var row = _rows.Get(table.Name, record.Key.Span, revision);
         Add(SiteChangeKind.Row, table, WithExpiryFromLease(record.WithValue(row?.Value), row, revision));
-        // An agreed version was dropped because a concurrent, later one has the same value, which is no conflict. The
-        // site may have got the writes in another order, and stored that version as lost.
-        foreach (var agreed in AcceptsLostVersionUpdates ? record.Agreed : [])
+        if (AcceptsLostVersionUpdates)
         {
-            AddReplaced(table, record.Key, agreed);
+            // Agreed lists the versions that were dropped because a concurrent, later one has the same value, which is
+            // no conflict. The site may have got the writes in another order, and stored such a version as lost.
+            foreach (var agreed in record.Agreed)
+            {
+                AddReplaced(table, record.Key, agreed);
+            }
         }
     }
 
     private void AddLostVersion(Table table, ReadOnlyMemory<byte> stored)
     {
-        // The Sender of a lost version is the site from whose table copy it came. If that is a third site, it is sent
-        // as CopiedLost, which the requesting site stores even if its row has replaced that version.
+        // A site skips a plain Lost from the log if its row has already replaced that version. That would usually hit
+        // one which came here in a third site's table copy, because a copy sends the rows first. CopiedLost is stored
+        // anyway. Sender names the source of that copy (0 for none), and is not forwarded.
         var lost = ConflictRecord.Read(stored);
         var isCopiedFromThirdSite = lost.Sender != 0 && lost.Sender != _requesterId;
         var kind = isCopiedFromThirdSite && AcceptsLostVersionUpdates ? SiteChangeKind.CopiedLost : SiteChangeKind.Lost;
@@ -239,7 +265,10 @@ internal sealed partial class SitePageBuilder
         }
     }
 
-    // Adds a change that tells the site to drop the lost version with this stamp.
+    /// <summary>
+    /// Adds a change that tells the site to drop the lost version with this stamp. A change always carries a record, so
+    /// the stamp is wrapped in an otherwise empty one.
+    /// </summary>
     private void AddReplaced(Table table, ReadOnlyMemory<byte> key, Stamp stamp)
     {
         var version = new RowVersion(stamp, IsDelete: true, Content: default);
@@ -250,12 +279,13 @@ internal sealed partial class SitePageBuilder
     private Table? SharedTableOf(ReadOnlySpan<byte> key) =>
         _tables.GetValueOrDefault(Encoding.UTF8.GetString(key[..key.IndexOf((byte)0)]));
 
+    /// <summary>Whether a change removes a lost version. <c>$conflicts</c> also lists open conflicts.</summary>
     private static bool DropsLostVersion(IChangeIterator iterator) =>
         iterator.Kind == ChangeOperation.Delete
         && iterator.Table.SequenceEqual("$conflicts"u8)
         && SharedRows.IsLostVersionKey(iterator.Key);
 
-    /// <summary>How far a transaction was sent. The first pass over it sends its writes.</summary>
+    /// <summary>How far <see cref="AddTransaction"/> has got with a transaction.</summary>
     /// <param name="Position">Where the previous chunk ended; the default in the first chunk.</param>
     /// <param name="WritesRecords">Whether the first pass has met a change of a row's record.</param>
     /// <param name="DropsLostVersion">Whether the first pass has met the removal of a lost version.</param>
@@ -270,10 +300,7 @@ internal sealed partial class SitePageBuilder
         /// <summary>Whether an earlier chunk has sent a part of the transaction.</summary>
         public readonly bool IsResumed => Position.Revision != 0;
 
-        /// <summary>
-        /// Removals of lost versions are sent only if a write caused them, which is known only after the first pass.
-        /// Those for age or number come without a write, and each site makes them itself.
-        /// </summary>
+        /// <summary>Whether a write has removed lost versions, and those removals are still to be sent.</summary>
         public readonly bool NeedsSecondPass => WritesRecords && DropsLostVersion && !IsSecondPass;
     }
 }

@@ -42,8 +42,8 @@ internal sealed partial class SitePageBuilder
     /// <param name="rows">A read view.</param>
     /// <param name="definitions">Finds tables.</param>
     /// <param name="self">This cluster.</param>
-    /// <param name="site">The requesting site.</param>
-    /// <param name="requesterId">Its current id.</param>
+    /// <param name="site">The local row about the requesting site: how far this site has replicated that one.</param>
+    /// <param name="requesterId">The id that the requesting site has sent with its request.</param>
     /// <param name="clock">The cluster's clock.</param>
     public SitePageBuilder(
         IRowReader rows,
@@ -59,7 +59,8 @@ internal sealed partial class SitePageBuilder
         var byIsSharedWithRequester = SharedTables(rows, definitions)
             .ToLookup(table => table.Definition.Sites.Contains(site.Name));
         _tables = byIsSharedWithRequester[true].ToDictionary(static table => table.Name, StringComparer.Ordinal);
-        // If the requesting site has a new id, it was restored, and what was stored about its old history is void.
+        // If the requesting site has a new id, it was restored, and the stored position refers to its old history.
+        // So the head confirms none of its revisions, and reports no table as copied.
         site = site.Id == requesterId ? site : site with { Position = 0, Copied = [], Mark = null };
         _head = BuildHead(self, site, byIsSharedWithRequester[false], clock);
     }
@@ -82,30 +83,36 @@ internal sealed partial class SitePageBuilder
             .Select(row => definitions.Of(Encoding.UTF8.GetString(row.Key.Span), row))
             .Where(static table => !table.Definition.Sites.IsEmpty);
 
-    /// <summary>The part of the head that does not depend on which changes the page has.</summary>
+    /// <summary>
+    /// The part of the head that does not depend on which changes the page has. Most of it reports on the opposite
+    /// direction: how far this site's own link has replicated the requesting site.
+    /// </summary>
     private PageHead BuildHead(OwnSite self, SiteRow site, IEnumerable<Table> sharedWithOthersOnly, TimeProvider clock)
     {
+        // Each initial copy has connected two sharings of a table. Here is the base origin (the id) of this site's
+        // sharing, and There that of the requesting site's.
         var remoteBases = site.Copied.ToDictionary(static copy => (copy.Table, copy.Here), static copy => copy.There);
         var lineageOf = TableLineage.TextsOf(_rows, _tables.Count);
         return new PageHead(
-            self,
-            Product.Version,
-            Now(clock),
-            _rows.Position.Time,
-            _rows.Position.Revision,
+            Site: self,
+            Version: Product.Version,
+            Clock: Now(clock),
+            Time: _rows.Position.Time,
+            Revision: _rows.Position.Revision,
             Confirmed: site.Position,
             Tables: AdvertiseTables(remoteBases, lineageOf)
         )
         {
-            // These two let the requesting site detect that it was rolled back: its transaction at the confirmed
-            // revision, as it was received here, and whether it uses an id that it had already replaced.
+            // These two let the requesting site detect that it was rolled back. Mark has the time of its transaction at
+            // the confirmed revision, so a stored mark of another revision is left out. IsIdRetired says that it uses
+            // an id which it had already replaced.
             Mark = site.Mark?.Revision == site.Position ? site.Mark : null,
             IsIdRetired = site.HasRetired(_requesterId),
             // The number of the last comparison that this site has started, and what the last finished one found.
             Round = site.Round,
             Compared = site.Compared,
-            // These two tell the requesting site why a table is missing: this site shares it without the requester,
-            // or has left it.
+            // These two tell the requesting site why a table is missing from Tables. Without has the tables that this
+            // site shares with other sites only, and Left those that it has copied and no longer shares at all.
             Without =
             [
                 .. sharedWithOthersOnly.Select(static table => new OtherSharing(
@@ -124,7 +131,10 @@ internal sealed partial class SitePageBuilder
     /// <param name="remoteBases">
     /// For a table and its local base origin, the base origin of the requesting site's sharing that was copied into it.
     /// </param>
-    /// <param name="lineageOf">Returns the text of a table's lineage.</param>
+    /// <param name="lineageOf">
+    /// Returns a table's lineage as text: the sharings that it has merged with or left. By that the requesting site
+    /// checks that its table of this name is the same table.
+    /// </param>
     private ImmutableArray<AdvertisedTable> AdvertiseTables(
         Dictionary<(string Table, ulong LocalBase), ulong> remoteBases,
         Func<string, string?> lineageOf
@@ -134,6 +144,7 @@ internal sealed partial class SitePageBuilder
                 table.Name,
                 AdvertisedTable.TextOf(table.Definition),
                 table.Revision,
+                // Which of the requesting site's sharings this site is replicating; 0 until it has copied one.
                 Follows: remoteBases.GetValueOrDefault((table.Name, table.Definition.Sharing.Base))
             )
             {
@@ -152,32 +163,40 @@ internal sealed partial class SitePageBuilder
             return;
         }
 
-        // A merged row with branches can't be expressed in the first format. The page is then marked as the second,
-        // and a site that reads only the first stalls at it until it is upgraded.
-        if (record.Versions.Merged is { IsBranched: true })
-        {
-            RequiredFormat = PageFormats.Second;
-        }
-
-        // Remove the expiries that the site can't read. It keeps such a row until the expiry arrives as a delete.
-        record = Format switch
-        {
-            PageFormats.First => record with { Expiries = Expiries.None },
-            PageFormats.Second => record with { Expiries = record.Expiries.WithoutClientLeases() },
-            _ => record,
-        };
-        // The list of agreed versions is local bookkeeping, and a receiver rejects a record that has one.
+        record = FitToFormat(record);
+        // Agreed lists the concurrent versions that a merge here dropped because they had the same value. That is local
+        // bookkeeping, and a receiver rejects a record that has it.
         record = record.Agreed.IsEmpty ? record : record with { Agreed = [] };
         new SiteChange(kind, table.Name, record.ToArray()).WriteTo(_changes);
         _changeCount++;
     }
 
+    /// <summary>Removes from a record what a requesting site with an older page format can't read.</summary>
+    private SharedRecord FitToFormat(SharedRecord record)
+    {
+        // The first format can't express the branches of a merged row, and removing them would lose writes. So the page
+        // is marked as the second, and a site that reads only the first stalls at it until it is upgraded.
+        if (record.Versions.Merged is { IsBranched: true })
+        {
+            RequiredFormat = PageFormats.Second;
+        }
+
+        // Expiries can be removed safely. That site then keeps the row until its expiry here arrives there as a delete.
+        return Format switch
+        {
+            PageFormats.First => record with { Expiries = Expiries.None },
+            PageFormats.Second => record with { Expiries = record.Expiries.WithoutClientLeases() },
+            _ => record,
+        };
+    }
+
     /// <summary>
     /// Adds a row's expiry from its lease, if its record has none. That is so for rows from before the table was
-    /// shared, or before this site replicated expiries.
+    /// shared, or before this site replicated expiries. <c>row</c> is the row as of <c>revision</c>; null if deleted.
     /// </summary>
     private SharedRecord WithExpiryFromLease(SharedRecord record, Row? row, long revision)
     {
+        // Here it is this site's own format that counts, not the requester's. Lease is 0 for a row without one.
         var self = _head.Site;
         var replicatesDeadlines = self.Format >= PageFormats.Second;
         if (row is not { Lease: > 0 } || !replicatesDeadlines)
@@ -191,10 +210,12 @@ internal sealed partial class SitePageBuilder
             return record;
         }
 
+        // A lease is of one of two kinds. ExpiryOf gives the deadline of a put's TTL, and OfClientLease refers to a
+        // lease that a client has created. Each returns "never" for the other kind, and adding that changes nothing.
         var lease = LeaseRecord.Read(stored.Value.Span);
         var expiries = record.Expiries.With(
             record.Versions.Newest!.Stamp,
-            ExpiryLeases.ExpiryOf(row.Lease, lease, _head.Clock)
+            ExpiryLeases.ExpiryOf(row.Lease, lease, now: _head.Clock)
         );
         var replicatesClientLeases = self.Format >= PageFormats.Third;
         if (replicatesClientLeases)

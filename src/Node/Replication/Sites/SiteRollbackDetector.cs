@@ -17,16 +17,22 @@ internal sealed class SiteRollbackDetector(LocalSite local)
 {
     private static readonly TimeSpan _confirmationTimeout = TimeSpan.FromSeconds(10);
 
+    /// <summary>The confirmation in the last page that showed no rollback.</summary>
     private (long Confirmed, HistoryMark? Mark) _lastChecked;
 
     /// <summary>
-    /// Takes a new id if this site was rolled back, as after a restore. The other sites then compare all tables with
-    /// it.
+    /// Gives this site a new id if a page shows that it was rolled back. The other sites then treat it like a restored
+    /// one: they copy its tables again, and send back the writes that it has lost.
     /// </summary>
     /// <param name="self">This site's identity when it sent the request.</param>
-    /// <param name="head">The other site's response.</param>
+    /// <param name="head">
+    /// The head of the other site's response. <c>Confirmed</c> is the last revision of this site that it has applied,
+    /// and <c>Mark</c> has the time of that transaction. <c>IsIdRetired</c> says that it has seen this site replace the
+    /// id in the request; an older release sends null.
+    /// </param>
     /// <param name="stop">Cancels the wait.</param>
     /// <returns>Whether it was rolled back.</returns>
+    /// <exception cref="LinkException">It could not be decided or recorded now. The link tries again.</exception>
     public async ValueTask<bool> RecoverAsync(OwnSite self, PageHead head, CancellationToken stop)
     {
         // Most pages repeat the confirmation of the one before, which need not be checked again.
@@ -40,16 +46,21 @@ internal sealed class SiteRollbackDetector(LocalSite local)
         // A follower may have sent the other site a revision that this leader has yet to apply. So catch up, and check
         // again.
         using var limit = new TimeLimit(_confirmationTimeout, local.Time, stop);
-        _ =
-            await ReadBarrier.WaitAsync(local.Consensus, limit.Token)
-            ?? throw new LinkException(LinkReason.Here, "this cluster commits no writes now");
+        if (await ReadBarrier.WaitAsync(local.Consensus, limit.Token) is null)
+        {
+            // No majority has confirmed the leader in time.
+            throw new LinkException(LinkReason.Here, "this cluster commits no writes now");
+        }
+
         if (!ShowsLostTransaction(head))
         {
             return false;
         }
 
         var newIdentity = BuildNewIdentity(self);
-        // First block the writes to the rows whose home this site is, because it may have lost their latest versions.
+
+        // This site may have lost the latest versions of the rows whose home it is, so their writes must wait until it
+        // has caught up. Block them first: once the id is new, no page shows the rollback any more.
         await HomeManager.BlockWritesAsync(local, stop);
         _ = await local.ProposeAsync(newIdentity, stop);
         return true;
@@ -66,22 +77,29 @@ internal sealed class SiteRollbackDetector(LocalSite local)
         }
 
         // OwnSite.For generates a new id only if the stored cluster id differs from the current one, as after a
-        // restore. Inverting the stored one's bits makes it differ.
+        // restore. Inverting the stored one's bits makes it differ. SetBackTime raises the warning for operators.
         var asIfRestored = current with
         {
             Cluster = ~current.Cluster,
             SetBackTime = local.Now,
         };
-        return OwnSite.For(self.Name, current.Cluster, asIfRestored).ToReplace(rows);
+
+        // ToReplace builds a transaction that writes the site's row, unless that has changed since it was read.
+        return OwnSite.For(self.Name, cluster: current.Cluster, known: asIfRestored).ToReplace(rows);
     }
 
-    // Whether the other site knows a later id of this site (IsIdRetired; null from a site that is too old to report
-    // it), a later revision, or another transaction at the same revision.
+    /// <summary>Whether the other site knows of a transaction of this site that is missing here.</summary>
     private bool ShowsLostTransaction(PageHead head)
     {
         using var rows = local.Store.Read();
-        return head.IsIdRetired == true
-            || head.Confirmed > rows.Position.Revision
-            || (head.Mark is { } mark && HistoryMark.Differ(mark, HistoryMark.Of(rows, mark.Revision)));
+
+        // The transaction that replaced this site's id is lost, or the confirmed revision does not exist here.
+        if (head.IsIdRetired == true || head.Confirmed > rows.Position.Revision)
+        {
+            return true;
+        }
+
+        // The revision exists, but with another time: this site has written it again since the rollback.
+        return head.Mark is { } mark && HistoryMark.Differ(mark, HistoryMark.Of(rows, mark.Revision));
     }
 }

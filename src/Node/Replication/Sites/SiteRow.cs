@@ -24,7 +24,7 @@ namespace RaftCluster.Node.Replication.Sites;
 /// another cluster of the same name. It is unrelated to <c>TableLineage</c>.
 /// </param>
 /// <param name="Confirmed">The revision of this cluster up to which it has confirmed the changes.</param>
-/// <param name="Format">The newest page format that it accepts, as it last reported.</param>
+/// <param name="Format">The newest format of pages (the responses to a link) that it has reported to accept.</param>
 internal sealed record SiteRow(
     ImmutableArray<Uri> Urls,
     long Position,
@@ -43,7 +43,7 @@ internal sealed record SiteRow(
     /// </summary>
     public HistoryMark? Mark { get; init; }
 
-    /// <summary>The number of the last comparison with it that has started.</summary>
+    /// <summary>The number of the last comparison of both sites' rows that has started.</summary>
     public long Round { get; init; }
 
     /// <summary>What the last comparison with it found; null for none.</summary>
@@ -75,13 +75,16 @@ internal sealed record SiteRow(
     public long Revision { get; set; }
 
     /// <summary>
-    /// Whether <see cref="Copied"/> is stored in a separate row. Every page writes the site's row, but seldom changes
-    /// that list.
+    /// Whether <see cref="Copied"/> is stored in a separate row. The link rewrites the site's row with each new
+    /// position, and would otherwise write a long, unchanged list each time. Once true, it stays so.
     /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsCopiedApart { get; set; }
 
-    /// <summary>The oldest format of log entries whose readers understand this row.</summary>
+    /// <summary>
+    /// The format of the log entry that writes this row. With a separate list it is a newer one, so that a release
+    /// which would not find the list can't apply the entry.
+    /// </summary>
     [JsonIgnore]
     public byte EntryFormat => IsCopiedApart ? EntryFormats.OfCopiesApart : EntryFormats.OfSharedTables;
 
@@ -112,8 +115,9 @@ internal sealed record SiteRow(
             : null;
 
     /// <summary>
-    /// Whether a table's initial copy from this site is complete, under its current local sharing. <c>Here</c> is the
-    /// id of the local sharing into which a copy was made, and <c>Base</c> the id of the current one.
+    /// Whether a table's initial copy from that site is complete. A copy no longer counts if the table was unshared and
+    /// shared again since. <c>Here</c> is the id of the local sharing at the time of the copy, and <c>Base</c> the id
+    /// of the current one.
     /// </summary>
     public bool HasCopyOf(Table table) => Copied.Any(copy => copy.Here == table.Definition.Sharing.Base);
 
@@ -136,7 +140,10 @@ internal sealed record SiteRow(
         };
     }
 
-    /// <summary>Returns the operation that writes its row. A separately stored list stays as it is.</summary>
+    /// <summary>
+    /// Returns the operation that writes its row. It leaves a separately stored list as it is, so a caller that has
+    /// changed <see cref="Copied"/> must use <see cref="ToPuts"/>.
+    /// </summary>
     public Operation ToPut() =>
         new Operation.Put(
             SystemTables.Sites,
@@ -150,12 +157,13 @@ internal sealed record SiteRow(
 
     /// <summary>Returns the operations that write its row, and the separate list if that has changed.</summary>
     /// <param name="storesCopiedSeparately">
-    /// Whether <see cref="Copied"/> may be stored in a separate row, which nodes of an older version would not find.
+    /// Whether to store <see cref="Copied"/> in a separate row. <see cref="LocalSite"/> passes true once the list is
+    /// long and all nodes run a release that finds it there, and always if <see cref="IsCopiedApart"/> is true already.
     /// </param>
     /// <returns>The site as it is stored then, and the writes.</returns>
     public (SiteRow Site, Operation[] Puts) ToPuts(bool storesCopiedSeparately)
     {
-        if (!storesCopiedSeparately || (IsCopiedApart && Copied.SequenceEqual(CopiedAsStored)))
+        if (!storesCopiedSeparately || IsSeparateListCurrent())
         {
             return (this, [ToPut()]);
         }
@@ -180,6 +188,10 @@ internal sealed record SiteRow(
             Revision
         );
 
+    /// <summary>Whether the separate row already holds <see cref="Copied"/>.</summary>
+    private bool IsSeparateListCurrent() => IsCopiedApart && Copied.SequenceEqual(CopiedAsStored);
+
+    /// <summary>Decodes a site's row, and adds its list of copied tables if that is stored separately.</summary>
     private static SiteRow Of(IRowReader rows, Row row)
     {
         var site = JsonSerializer.Deserialize(row.Value.Span, SiteJson.Default.SiteRow)! with
@@ -187,10 +199,13 @@ internal sealed record SiteRow(
             Name = Encoding.UTF8.GetString(row.Key.Span),
             Revision = row.Revision,
         };
-        if (
-            !site.IsCopiedApart
-            || rows.Get(SystemTables.Sites, KeyOfCopiedList(site.Name), rows.Position.Revision) is not { } list
-        )
+        if (!site.IsCopiedApart)
+        {
+            return site;
+        }
+
+        // Without the list, no table counts as copied, so all are copied again.
+        if (rows.Get(SystemTables.Sites, KeyOfCopiedList(site.Name), rows.Position.Revision) is not { } list)
         {
             return site;
         }

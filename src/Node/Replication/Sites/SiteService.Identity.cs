@@ -3,16 +3,18 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <content>
-/// Keeps this site's identity up to date: its id after a restore, and its page format after an upgrade.
+/// Keeps this site's identity (<see cref="OwnSite"/>) up to date: its id after a restore, and its page format after an
+/// upgrade. The id is the origin with which the site stamps its writes. <c>_local</c> is this cluster.
 /// </content>
 internal sealed partial class SiteService
 {
+    /// <summary>Completes once this site has a valid id, or needs none. The constructor checks that first.</summary>
     private readonly TaskCompletionSource _identityAssigned = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>
-    /// Whether this site may stamp writes. False until a restored site has its new id, and a cluster that has just
-    /// started has its spare origin (see <c>SpareOrigin</c>). A write under the old origin would count as replacing
-    /// that origin's earlier writes, including those that this site has lost and no client here has read.
+    /// Whether this site may stamp writes. A stamp counts as replacing all earlier writes of its origin, so a site that
+    /// may have lost writes needs another origin first. After a restore that is a new id. After a restart of all nodes,
+    /// whose disks may have been rolled back, it is a spare origin, which <c>_origin</c> chooses.
     /// </summary>
     public bool HasIdentity => _identityAssigned.Task.IsCompleted && _origin.IsSafe();
 
@@ -24,6 +26,8 @@ internal sealed partial class SiteService
         {
             // Make the leader check the identity now, instead of at its next poll.
             Wake();
+
+            // Decided completes once a leader has chosen between the usual origin and a spare one.
             await Task.WhenAll(_identityAssigned.Task, _origin.Decided)
                 .WaitAsync(cancellation)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -32,6 +36,7 @@ internal sealed partial class SiteService
         return HasIdentity;
     }
 
+    /// <summary>Gives a new or restored site its id. The leader calls it at every poll.</summary>
     private async Task EnsureIdentityAsync(CancellationToken leadershipEnded)
     {
         try
@@ -46,7 +51,8 @@ internal sealed partial class SiteService
         }
         catch (LinkException fault) when (fault.Reason == LinkReason.Version)
         {
-            // Some members are too old for shared tables. So no table is shared, and writes need not wait for an id.
+            // The proposal was rejected, because some members are too old for shared tables. So no table is shared, and
+            // writes need not wait for an id.
         }
 
         _ = _identityAssigned.TrySetResult();
@@ -57,18 +63,24 @@ internal sealed partial class SiteService
     {
         using var rows = _local.Store.Read();
         var self = OwnSite.Read(rows);
+
+        // The stored name, or else the one from the node's options. A cluster with neither is not a site.
         var name = self?.Name ?? _options.Site;
-        // A restore gives the cluster a new cluster id, so the stored one no longer matches.
+
+        // Cluster is the id of the cluster that generated the site's id. A restored cluster has another one.
         var hasIdOfThisCluster = self?.Cluster == _options.ClusterId;
         if (name is null || hasIdOfThisCluster)
         {
             return null;
         }
 
-        // A restored cluster may be a copy for a test, which must not touch the live sites. So its links are suspended.
+        // For generates the new id. ToReplace makes a transaction that stores it, unless the row has changed meanwhile.
+        var identity = WithFormat(OwnSite.For(name, _options.ClusterId, known: self));
+        var identityUpdate = identity.ToReplace(rows);
+
+        // A restored cluster may be a copy for a test, which must not touch the live sites. So the same transaction
+        // suspends its links to all other sites, until an operator resumes them.
         var isRestored = self is not null;
-        // ToReplace makes a transaction that writes the site's row, unless that has changed since this read.
-        var identityUpdate = WithFormat(OwnSite.For(name, _options.ClusterId, self)).ToReplace(rows);
         var suspensions = SiteRow
             .ReadAll(rows)
             .Others.Where(_ => isRestored)
@@ -91,7 +103,10 @@ internal sealed partial class SiteService
         return configured == self ? null : configured.ToReplace(rows);
     }
 
-    /// <summary>On the leader, sets the page format that the cluster's state version allows.</summary>
+    /// <summary>
+    /// Sets the newest page format that the cluster's state version allows. Other sites send no newer pages than that.
+    /// On a follower it changes nothing, because only the leader stores the identity.
+    /// </summary>
     private OwnSite WithFormat(OwnSite self) =>
         IsLeader ? self with { Format = PageFormats.OfNode(_local.Consensus.StateVersion) } : self;
 }

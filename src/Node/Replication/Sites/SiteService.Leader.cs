@@ -3,15 +3,17 @@ using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Replication.Sites;
 
-/// <content>The loops that run while this node leads: one manages the links, and three clean up.</content>
+/// <content>
+/// The loops that run while this node leads: one manages the links, and three clean up. <c>_local</c> is this cluster,
+/// and <c>_links</c> has the running links by the name of their site. <c>CaughtUpHeadOf</c> returns the head of a
+/// site's last page if all its changes up to there have arrived, and otherwise null.
+/// </content>
 internal sealed partial class SiteService
 {
-    /// <summary>
-    /// One sweep an hour with the default backlog limit of a week. A shorter limit sweeps more often.
-    /// </summary>
+    // Two intervals scale with the backlog limit: the time for which history is kept for a site that has not confirmed
+    // it. The default of a week gives a sweep every hour, and a comparison every six hours. A limit of one day gives
+    // about 9 and 51 minutes. A longer limit than the default changes nothing.
     private const int SweepsPerBacklogLimit = 7 * 24;
-
-    /// <summary>One comparison every six hours with the default backlog limit.</summary>
     private const int ComparisonsPerBacklogLimit = 7 * 4;
 
     private const int SecondsPerHour = 3600;
@@ -26,10 +28,7 @@ internal sealed partial class SiteService
     /// </summary>
     private long _leaderSince;
 
-    /// <summary>
-    /// How often tombstones are swept. It scales with the backlog limit: the time for which history is kept for a site
-    /// that has not confirmed it.
-    /// </summary>
+    /// <summary>How often tombstones are swept.</summary>
     private TimeSpan TombstoneSweepInterval =>
         TimeSpan.FromSeconds(Math.Clamp(BacklogLimit.TotalSeconds / SweepsPerBacklogLimit, min: 1, SecondsPerHour));
 
@@ -43,6 +42,8 @@ internal sealed partial class SiteService
     /// Runs the four loops until the leadership ends, and then stops the links. The cleanup loops remove old lost
     /// versions, expire rows whose lease no site will end (orphans), and forget tombstones that all sites have.
     /// </summary>
+    /// <param name="term">The Raft term. The caller passes it to every job of a leader; this one needs none.</param>
+    /// <param name="leadershipEnded">Ends the loops.</param>
     private async Task LeadAsync(long term, CancellationToken leadershipEnded)
     {
         var lostVersions = new LostVersionRetention(_local.Consensus, _local.Store, _local.Time)
@@ -74,10 +75,12 @@ internal sealed partial class SiteService
     /// </summary>
     private async Task ReconcileAsync(CancellationToken leadershipEnded)
     {
+        // A new or restored site gets its id.
         await EnsureIdentityAsync(leadershipEnded);
 
         // The first leader after a restart of all nodes switches to a spare origin, in case the disks were rolled back.
         await _origin.AcquireAsync(leadershipEnded);
+
         string[] configured;
         var previousId = _idOfLinks;
         using (var rows = _local.Store.Read())
@@ -86,10 +89,12 @@ internal sealed partial class SiteService
             _idOfLinks = OwnSite.Read(rows)?.Id;
         }
 
-        // If this site's id has changed, restart all links: their state says nothing about what it lacks now.
-        await StopLinksAsync(_idOfLinks == previousId ? _links.Keys.Except(configured) : _links.Keys);
+        // Stop the links to sites that were removed. A new id means that this site has lost writes, so what its links
+        // remember as applied is void. Then all are stopped, and started again below.
+        var hasSameId = _idOfLinks == previousId;
+        await StopLinksAsync(hasSameId ? _links.Keys.Except(configured) : _links.Keys);
 
-        // Store which page format this site accepts, if that has changed, as after an upgrade.
+        // After an upgrade, store the newer page format that this site accepts. The links report it to the other sites.
         if (configured.Length > 0 && FindNewFormat() is { } formatUpdate)
         {
             _ = await _local.ProposeAsync(formatUpdate, leadershipEnded);
@@ -111,9 +116,12 @@ internal sealed partial class SiteService
         var link = new SiteLink(site, _local, Client, _log)
         {
             ComparisonPeriod = ComparisonPeriod,
+            // An operator requests a comparison by raising this number, which the link polls.
             RequestedRound = () => _requestedRounds.GetValueOrDefault(site),
         };
         var stop = CancellationTokenSource.CreateLinkedTokenSource(leadershipEnded);
+
+        // Task.Run keeps the link's first steps from delaying the loop that starts it.
         var running = BackgroundTasks.RunAsync(
             "site link",
             OnFailure.Restart,
@@ -141,6 +149,8 @@ internal sealed partial class SiteService
     {
         using var limit = new TimeLimit(_pollInterval, _local.Time, leadershipEnded);
         await _wake.WaitAsync(limit.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+
+        // The timeout is no error, but the end of the leadership must keep the loop from running once more.
         leadershipEnded.ThrowIfCancellationRequested();
     }
 
@@ -164,7 +174,8 @@ internal sealed partial class SiteService
             }
             catch (Exception ended) when (ended is LinkException or OperationCanceledException)
             {
-                // The leadership is ending, or a write failed. The current or next leader tries again.
+                // The leadership is ending, or a proposal has failed, which LocalSite reports as a LinkException. The
+                // next iteration, or the next leader, tries again.
             }
             catch (StorageException failed)
             {

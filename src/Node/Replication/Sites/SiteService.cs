@@ -8,8 +8,8 @@ namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
 /// The service behind shared tables. On the leader it maintains this site's identity, runs a <see cref="SiteLink"/> to
-/// each other site, and runs the cleanup jobs for tombstones, lost versions and orphaned rows. In a cluster that shares
-/// nothing, it only polls.
+/// each other site, and runs the cleanup jobs for tombstones, lost versions and orphaned rows (those on a lease that no
+/// site will end). In a cluster that shares nothing, it only polls.
 /// </summary>
 /// <remarks>
 /// This file has what the API calls. <c>SiteService.Leader.cs</c> has the leader's loops, and
@@ -29,8 +29,12 @@ internal sealed partial class SiteService : IAsyncDisposable
     /// <summary>For each site, the number (round) of the last comparison that an operator has requested.</summary>
     private readonly ConcurrentDictionary<string, long> _requestedRounds = new(StringComparer.Ordinal);
 
+    /// <summary>Unblocks writes to the rows whose home this site is, once it has caught up after a restore.</summary>
     private readonly HomeManager _homes;
+
+    /// <summary>Stamps writes with a temporary origin after a restart, in case the disks were rolled back.</summary>
     private readonly SpareOrigin _origin;
+
     private readonly Task _run;
 
     /// <param name="local">This cluster.</param>
@@ -38,7 +42,8 @@ internal sealed partial class SiteService : IAsyncDisposable
     /// <param name="log">Where the state of the links is reported.</param>
     public SiteService(LocalSite local, NodeOptions options, ILogger log)
     {
-        // The links get from _local what only this service knows.
+        // The links and jobs get two things that only this service knows: which tables each site has advertised, and
+        // the revision at which this node became the leader.
         _local = local with
         {
             AdvertisedBy = AdvertisedBy,
@@ -50,13 +55,15 @@ internal sealed partial class SiteService : IAsyncDisposable
         Client = new SiteClient(options, local.Time);
         Warnings = new SiteWarnings(local, LinkOf, options.SiteBacklog, log);
 
-        // Writes of shared rows wait for _identityAssigned. A site that needs no new id can let them through at once.
+        // A new or restored site must get its id from the leader before it stamps a write, so writes of shared rows
+        // wait for _identityAssigned. FindNewIdentity returns null if no new id is needed, and they may pass at once.
         if (FindNewIdentity() is null)
         {
             _identityAssigned.SetResult();
         }
 
         _homes = new HomeManager(local, CaughtUpHeadOf);
+        // Runs LeadAsync whenever this node is the leader.
         _run = WhileLeading.RunAsync("sites", local.Consensus, LeadAsync, local.Consensus.Fail, _stop.Token);
     }
 
@@ -66,7 +73,9 @@ internal sealed partial class SiteService : IAsyncDisposable
     /// <summary>The risks that an operator should know of.</summary>
     public SiteWarnings Warnings { get; }
 
-    /// <summary>The list of tables that this node last sent to each site.</summary>
+    /// <summary>
+    /// The list of tables that this node last sent to each site, so that the next page needs only the differences.
+    /// </summary>
     public TableLists SentTableLists { get; } = new();
 
     /// <summary>For how long history is kept for a site that has not confirmed it.</summary>
@@ -94,7 +103,8 @@ internal sealed partial class SiteService : IAsyncDisposable
             return false;
         }
 
-        // The link starts a comparison when it sees a round that neither site has started yet.
+        // Comparisons are numbered. Round is the last that this site has started, and RemoteRound the other site's.
+        // The link polls _requestedRounds, and starts a comparison when it finds a higher number there.
         _requestedRounds[name] = Math.Max(known.Row.Round, known.Link.RemoteRound) + 1;
         return true;
     }
@@ -117,12 +127,16 @@ internal sealed partial class SiteService : IAsyncDisposable
             {
                 Round = Math.Max(site.Round, _requestedRounds.GetValueOrDefault(site.Name)),
             };
+            // The revision of this site up to which the other has the changes. What the link last received is newer
+            // than the stored value, but is null before the first response.
+            var confirmed = state.Confirmed ?? site.Confirmed;
             found.Add(
                 new SiteStatus(
                     withRound,
                     state,
-                    SiteBacklog.Of(rows, shared, state.Confirmed ?? site.Confirmed, _local.Now),
+                    SiteBacklog.Of(rows, shared, confirmed, _local.Now),
                     shared.ConvertAll(static table => table.Name),
+                    // The tables whose definition that site has received, but which it does not share in return.
                     state.FindRejected(shared)
                 )
             );
@@ -141,7 +155,10 @@ internal sealed partial class SiteService : IAsyncDisposable
         _stop.Dispose();
     }
 
-    /// <summary>The head of the last page that reached a site's newest revision; null for none.</summary>
+    /// <summary>
+    /// The head of the last page that reached a site's newest revision; null for none. All that the site had written by
+    /// then is here.
+    /// </summary>
     private PageHead? CaughtUpHeadOf(string site) => LinkOf(site)?.CaughtUpHead;
 
     /// <summary>

@@ -16,14 +16,29 @@ internal sealed class SiteTrust(string? siteAuthorities, string? clusterAuthorit
     // The object identifier of the extended key usage "TLS server authentication".
     private static readonly Oid _serverAuthentication = new("1.3.6.1.5.5.7.3.1");
 
-    /// <summary>Validates a certificate. The files are read for each connection, so they may change.</summary>
-    /// <exception cref="LinkException">It is not accepted. Returning false would hide the cause.</exception>
-    public bool Accept(object connection, X509Certificate? certificate, X509Chain? sent, SslPolicyErrors errors) =>
-        FindProblem(((SslStream)connection).TargetHostName, certificate as X509Certificate2, sent, errors)
-            is { } problem
-            ? throw new LinkException(LinkReason.Tls, problem)
-            : certificate is not null;
+    /// <summary>
+    /// The <see cref="RemoteCertificateValidationCallback"/> of the connections to other sites. The CA files are read
+    /// for each connection, so they may change while the node runs.
+    /// </summary>
+    /// <param name="connection">The connection's <see cref="SslStream"/>.</param>
+    /// <param name="certificate">The certificate that the other site has shown.</param>
+    /// <param name="sent">Its chain, whose <c>ExtraStore</c> has the intermediates that came with it.</param>
+    /// <param name="errors">What .NET has found by checking the host name, and the chain to the system's CAs.</param>
+    /// <returns>True. It rejects a certificate by throwing, because false would hide the cause.</returns>
+    /// <exception cref="LinkException">The certificate is not accepted.</exception>
+    public bool Accept(object connection, X509Certificate? certificate, X509Chain? sent, SslPolicyErrors errors)
+    {
+        var host = ((SslStream)connection).TargetHostName;
+        if (FindProblem(host, certificate as X509Certificate2, sent, errors) is { } problem)
+        {
+            throw new LinkException(LinkReason.Tls, problem);
+        }
 
+        // This is always true, because a missing certificate has thrown above.
+        return certificate is not null;
+    }
+
+    /// <summary>Why a certificate is not accepted, as a sentence about the other site; null if it is.</summary>
     private string? FindProblem(string host, X509Certificate2? certificate, X509Chain? sent, SslPolicyErrors errors)
     {
         if (certificate is null)
@@ -36,13 +51,14 @@ internal sealed class SiteTrust(string? siteAuthorities, string? clusterAuthorit
             return $"its certificate names {string.Join(", ", NodeCertificates.NamesOf(certificate))}, and not {host}";
         }
 
-        // The system's CAs accept it, and no file restricts the trust. Otherwise the chain is checked against the
-        // file's CAs.
+        // The system's CAs count only if no file names those of the other sites.
         if (siteAuthorities is null && errors == SslPolicyErrors.None)
         {
             return null;
         }
 
+        // Check the chain against the sites' CAs, or else the cluster's. With neither file, the check against no CA
+        // fails, and supplies the reason for the message.
         try
         {
             var authorities = (siteAuthorities ?? clusterAuthorities) is { } file

@@ -11,9 +11,9 @@ namespace RaftCluster.Node.Replication.Sites;
 internal sealed record SiteWarning(string Kind, string Site, string Text);
 
 /// <summary>
-/// Finds the risks to shared tables that only an operator can resolve or judge: an old version, a history that is ahead
-/// of its clock, a rollback, and a gap in replication.
-/// <para>A gap means that another site had compacted changes before they arrived here.</para>
+/// Finds the risks to shared tables that only an operator can resolve or judge. Two last as long as their cause: a site
+/// runs an old version, or the time of its log is ahead of its clock. Two are past events: this site was rolled back,
+/// or there was a gap, which means that another site had compacted changes before they arrived here.
 /// </summary>
 /// <param name="local">This cluster.</param>
 /// <param name="linkOf">The state of the link to a site; null for none.</param>
@@ -43,9 +43,8 @@ internal sealed partial class SiteWarnings(
     public List<SiteWarning> Find(IRowReader rows)
     {
         var (self, others) = SiteRow.ReadAll(rows);
-        // The version and the clock of a site matter only once a table was copied from it.
-        var copiedFrom = others.Where(static site => !site.Copied.IsEmpty).ToList();
         var found = new List<SiteWarning>();
+        // A cluster that has no site name, or knows no other site, shares nothing.
         if (self is null || others.IsEmpty)
         {
             return found;
@@ -59,12 +58,17 @@ internal sealed partial class SiteWarnings(
 
         foreach (var site in others)
         {
+            // GapTime is when the link last found a gap while shared rows had TTLs. Without TTLs a gap is harmless,
+            // because copying the tables again brings every row.
             if (FormatIfRecent(site.GapTime) is { } time)
             {
                 found.Add(OfGap(self.Name, site.Name, time));
             }
         }
 
+        // Versions and clocks matter only where rows are replicated. So check the sites from which a table was copied,
+        // and this site itself if there is any.
+        var copiedFrom = others.Where(static site => !site.Copied.IsEmpty).ToList();
         if (copiedFrom.Count > 0)
         {
             var localHistoryAhead = TimeSpan.FromMicroseconds(rows.Position.Time - local.Now);
@@ -96,7 +100,8 @@ internal sealed partial class SiteWarnings(
     /// <param name="site">The site's name.</param>
     /// <param name="pageFormat">The newest page format that it accepts. The third comes with state version 6.</param>
     /// <param name="historyAhead">
-    /// How far the time of its log is ahead of its clock. Its writes are stamped no earlier than the time of its log.
+    /// How far the time of its log is ahead of its clock. The log's time never runs backwards, so it stays ahead after
+    /// a fast clock was corrected. Writes are stamped with it, and the later stamp wins a conflict.
     /// </param>
     private static IEnumerable<SiteWarning> OfVersionAndClock(string site, byte pageFormat, TimeSpan historyAhead)
     {

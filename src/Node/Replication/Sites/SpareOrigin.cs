@@ -26,23 +26,31 @@ internal sealed class SpareOrigin(LocalSite local)
     private const int MaximumSpares = 63;
 
     private readonly TaskCompletionSource _safe = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    // The cluster's clock and the applied revision when this node started.
     private readonly long _startTime = local.Now;
     private readonly long _startRevision = local.Store.Applied.Revision;
 
     /// <summary>Completes once a leader has decided under which origin the cluster writes.</summary>
     public Task Decided => _safe.Task;
 
+    /// <summary>
+    /// Whether the cluster's state version has spare origins. Below it, members of an older release would ignore one,
+    /// so the site always writes under its usual origin.
+    /// </summary>
+    private bool IsSupported => local.Consensus.StateVersion >= EntryFormats.OfSpareOrigin;
+
     /// <summary>Whether writing is safe: no stamp could claim to supersede a lost write.</summary>
     public bool IsSafe()
     {
-        // Below that state version there are no spare origins, so there is nothing to wait for.
-        if (Decided.IsCompleted || local.Consensus.StateVersion < EntryFormats.OfSpareOrigin)
+        if (Decided.IsCompleted || !IsSupported)
         {
             return true;
         }
 
         using var rows = local.Store.Read();
-        // Only a leader chooses the origin. A follower knows that one has, once it sees a write from after its own
+
+        // A leader decides in AcquireAsync. A follower knows that one has, once it sees a write from after its own
         // start. LedTerm is 0 on a node that does not lead.
         var isLeader = local.Consensus.LedTerm != 0;
         if (!isLeader && HasClusterContinued(rows))
@@ -51,8 +59,9 @@ internal sealed class SpareOrigin(LocalSite local)
             return true;
         }
 
-        // The decision is still open, so writes must wait, unless this cluster is no site and has nothing to protect.
-        return rows.SizeOf(SystemTables.Sites).Rows == 0;
+        // The decision is still open, so writes must wait, unless this cluster shares nothing.
+        var isNoSite = rows.SizeOf(SystemTables.Sites).Rows == 0;
+        return isNoSite;
     }
 
     /// <summary>Switches to a spare origin if this node is the first leader since the cluster started.</summary>
@@ -63,7 +72,7 @@ internal sealed class SpareOrigin(LocalSite local)
             return;
         }
 
-        if (local.Consensus.StateVersion >= EntryFormats.OfSpareOrigin)
+        if (IsSupported)
         {
             // Apply the committed log first. It may add other sites that the rows on disk don't have yet, and without
             // any other site no spare origin would be chosen.
@@ -87,12 +96,14 @@ internal sealed class SpareOrigin(LocalSite local)
         Transaction release;
         using (var rows = local.Store.Read())
         {
-            // Origin is the spare origin, and null while the site writes under its usual one (Id). Stop if there is
-            // none to release, or if some other site's changes have not all arrived.
-            if (
-                OwnSite.Read(rows) is not { Origin: not null } self
-                || SiteRow.ReadAll(rows).Others.Any(site => caughtUpHead(site.Name) is null)
-            )
+            // The site's own row has its usual origin in Id, and the spare one in Origin, which is null for none.
+            if (OwnSite.Read(rows) is not { Origin: not null } self)
+            {
+                return;
+            }
+
+            // Any other site may have a write that this one has lost, until all its changes have arrived.
+            if (SiteRow.ReadAll(rows).Others.Any(site => caughtUpHead(site.Name) is null))
             {
                 return;
             }
@@ -104,8 +115,10 @@ internal sealed class SpareOrigin(LocalSite local)
         await local.WriteOriginAsync(release, stop);
     }
 
-    // The transaction that switches to a new spare origin; null if this cluster has no links, or was not restarted as a
-    // whole.
+    /// <summary>
+    /// The transaction that switches to a new spare origin. Null if there is no other site, or if another leader has
+    /// already decided, as when only this node has restarted.
+    /// </summary>
     private Transaction? FindAcquisition()
     {
         using var rows = local.Store.Read();
@@ -115,8 +128,8 @@ internal sealed class SpareOrigin(LocalSite local)
             return null;
         }
 
-        // XOR with 1 to 63 changes only the lowest six bits of the id, so the upper half still identifies the site's
-        // name. The spare origin that is in use is not chosen again.
+        // XOR with 1 to 63 changes only the lowest six bits of the id, so its upper half is still the hash of the
+        // site's name. A spare origin that is still in use is not chosen again: its writes may be lost too.
         ulong spare;
         do
         {
@@ -129,7 +142,7 @@ internal sealed class SpareOrigin(LocalSite local)
     /// <summary>Whether another leader has written since this node started, and so has already decided.</summary>
     /// <remarks>
     /// A higher revision alone does not show that, because a starting node also applies entries from before its start.
-    /// So the time of the last transaction is checked too.
+    /// So the time of the last transaction, which its <see cref="HistoryMark"/> has, is checked too.
     /// </remarks>
     private bool HasClusterContinued(IRowReader rows) =>
         rows.Position.Revision > _startRevision && HistoryMark.Of(rows, rows.Position.Revision)?.Time > _startTime;

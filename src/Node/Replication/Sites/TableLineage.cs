@@ -21,7 +21,7 @@ namespace RaftCluster.Node.Replication.Sites;
 /// nothing in <c>Merged</c>, and A1 and B1 in <c>Left</c>. If B still offers the old table, A finds B1 in
 /// <c>Left</c>, and keeps the two tables apart.
 /// </remarks>
-/// <param name="Base">The base origin of the site's sharing that this lineage describes.</param>
+/// <param name="Base">The base origin of the site's own sharing, which this lineage describes.</param>
 /// <param name="Edition">
 /// The last edition of that sharing's definition. The edition counts the definition's changes.
 /// </param>
@@ -46,12 +46,12 @@ internal sealed record TableLineage(
     private const int MaxOrigins = 1000;
 
     /// <summary>
-    /// How far the edition must have risen for a site to count as added again: the table's owner removes it in one
-    /// edition, and adds it in another.
+    /// How far the edition must have risen for a site to count as added again: the table's owner (the first of its
+    /// sites) removes it in one edition, and adds it in another.
     /// </summary>
     private const int EditionsToReturn = 2;
 
-    /// <summary>Whether it has merged with nothing yet.</summary>
+    /// <summary>Whether the table has not merged with another site's table yet, in its current sharing.</summary>
     [JsonIgnore]
     public bool IsNew => Merged.IsEmpty;
 
@@ -69,13 +69,13 @@ internal sealed record TableLineage(
             : default;
 
     /// <summary>
-    /// Returns a lookup of the stored lineages, for reading about <paramref name="tables"/> of them. One scan is
-    /// cheaper than single reads, unless most rows are of dropped tables.
+    /// Returns a function that gives a table's stored text, or null, for a caller that needs those of about
+    /// <paramref name="tables"/> tables. One scan is cheaper than single reads, unless most rows are of dropped tables.
     /// </summary>
     public static Func<string, string?> TextsOf(IRowReader rows, int tables)
     {
-        // More than half of the stored lineages are not needed, so each is read on its own.
-        if (rows.SizeOf(SystemTables.Lineages).Rows > 2 * tables)
+        var areMostRowsUnneeded = rows.SizeOf(SystemTables.Lineages).Rows > 2 * tables;
+        if (areMostRowsUnneeded)
         {
             return table => Read(rows, table).Text;
         }
@@ -101,7 +101,8 @@ internal sealed record TableLineage(
             return stored with { Edition = sharing.Edition };
         }
 
-        // The site has left the table of the earlier sharing. If the list gets too long, the oldest entries go.
+        // A stored lineage is of an earlier sharing, so the site has left that table. Without one, it has left nothing.
+        // If the list gets too long, the oldest entries go.
         var left = stored?.Left.Concat(stored.Merged.Select(one => new OtherSharing(one, stored.Edition))) ?? [];
         return new TableLineage(sharing.Base, sharing.Edition, Merged: [], Left: [.. left.TakeLast(MaxOrigins)]);
     }
@@ -109,7 +110,10 @@ internal sealed record TableLineage(
     /// <summary>Whether both describe the same table, that is, they have a sharing in common.</summary>
     public bool IsSameTable(TableLineage other) => Sharings().Intersect(other.Sharings()).Any();
 
-    /// <summary>Whether an earlier sharing of this site had merged with the other's table.</summary>
+    /// <summary>
+    /// Whether this site was once part of the other's table, in an earlier sharing. Unlike <see cref="HasLeft"/>, it
+    /// stays true after the site was added again.
+    /// </summary>
     public bool WasPartOf(TableLineage other) =>
         Left.Select(static left => left.Base).Intersect(other.Sharings()).Any();
 
@@ -119,24 +123,23 @@ internal sealed record TableLineage(
     /// The base origin of this site's sharing that the other site has copied; 0 if it has copied none.
     /// </param>
     /// <remarks>
-    /// Example: site B leaves at edition 3. The owner A removes it in edition 4, and adds it again in edition 5. B
-    /// counts as having left until A advertises edition 5, and no longer follows the sharing that B has ended.
+    /// Example: site B ends its sharing B1 at edition 3, and starts B2. The owner A removes B in edition 4, and adds it
+    /// again in edition 5. But two changes of columns would also give edition 5, without A having noticed anything. A
+    /// would then still follow B1. So B counts as having left until A advertises edition 5 and no longer follows B1.
     /// </remarks>
     public bool HasLeft(TableLineage other, ulong copiedByOther)
     {
         var otherSharings = other.Sharings().ToHashSet();
-
-        // The other site has noticed once it follows no sharing of this site, or already the current one.
-        var hasOtherNoticedDeparture = copiedByOther == 0 || copiedByOther == Base;
+        var followsEndedSharing = copiedByOther != 0 && copiedByOther != Base;
         return Left.Any(left => otherSharings.Contains(left.Base) && !WasAddedAgain(left));
 
         bool WasAddedAgain(OtherSharing left) =>
-            hasOtherNoticedDeparture && other.Edition >= left.Edition + EditionsToReturn;
+            !followsEndedSharing && other.Edition >= left.Edition + EditionsToReturn;
     }
 
     /// <summary>
-    /// Whether <paramref name="other"/> has a sharing that is unknown here, of a site whose earlier sharing has merged
-    /// here. That site has left the table and returned.
+    /// Whether <paramref name="other"/> shows that some site has left the table and returned: it has a sharing that is
+    /// unknown here, of a site whose earlier sharing has merged here.
     /// </summary>
     /// <remarks>
     /// The upper half of a base origin is a hash of its site's name. So if B1 of site B has merged here and B2 appears,
@@ -159,6 +162,8 @@ internal sealed record TableLineage(
     /// <summary>
     /// Returns a transaction that writes its row, unless the row or the table has changed since they were read.
     /// </summary>
+    /// <param name="table">The table's name, with the revision of its definition as it was read.</param>
+    /// <param name="revision">The revision of the lineage's row as it was read; 0 if there was none.</param>
     public Transaction ToReplace(TableRequirement table, long revision)
     {
         var key = Encoding.UTF8.GetBytes(table.Table);

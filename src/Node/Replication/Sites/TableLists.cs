@@ -4,11 +4,15 @@ using System.Collections.Immutable;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// Delta-encodes the list of tables in page heads, so that idle tables cost no bytes. Both the sender and the receiver
-/// cache the last list for each site, and a head then carries only what has changed. If they have cached different
-/// lists, it carries all tables. In a delta, <c>List</c> is the id of the new list, <c>Tables</c> has the new and
-/// changed tables, <c>Gone</c> the names of the removed ones, and <c>Without</c> is null if it is unchanged.
+/// Delta-encodes the list of tables in page heads, so that idle tables cost no bytes. The sender and the receiver each
+/// have an instance, which caches the last list for each site. The receiver names its cached list in each request. If
+/// the sender has the same one, the head carries only what has changed since; otherwise it carries all tables.
 /// </summary>
+/// <remarks>
+/// A list has two parts: <c>Tables</c> are the tables that are shared with the receiver, and <c>Without</c> those that
+/// are shared only with other sites. For example, list 7 has the tables a and b. Then b is dropped and c is added. The
+/// delta has <c>List</c> 8 (the new id), <c>Tables</c> [c], <c>Gone</c> [b], and <c>Without</c> null for unchanged.
+/// </remarks>
 internal sealed class TableLists
 {
     private readonly ConcurrentDictionary<string, TableList> _last = new(StringComparer.Ordinal);
@@ -23,13 +27,13 @@ internal sealed class TableLists
     public PageHead ToDelta(string site, ulong cachedByReceiver, PageHead head)
     {
         var last = LastListOf(site);
-        // Without is the list of the tables that are shared only with other sites. It is cached along with Tables.
         var without = head.Without ?? [];
         var hasSameWithout = last is not null && last.Without.SequenceEqual(without);
         var list = last;
         if (list is null || !hasSameWithout || !list.Tables.SequenceEqual(head.Tables))
         {
-            // The list has changed, so it gets a new random id.
+            // The list has changed, so it gets a new id. That is random, because the receiver may ask any node of this
+            // site next, and must not match another node's list by chance.
             list = new TableList(SiteIds.New(site), head.Tables, without);
             _last[site] = list;
         }
@@ -65,7 +69,7 @@ internal sealed class TableLists
     /// <exception cref="LinkException">The head is a delta, but no list is cached.</exception>
     public PageHead FromDelta(string site, TableList? cachedByReceiver, PageHead head)
     {
-        // A head with a list of removed tables, even an empty one, is a delta.
+        // Only a delta has Gone, even if that is empty.
         if (head.Gone is { } gone)
         {
             var before =
@@ -74,20 +78,15 @@ internal sealed class TableLists
                     LinkReason.Malformed,
                     "it sends changes of a list of tables that it never sent"
                 );
-            var replaced = gone.Concat(head.Tables.Select(static table => table.Name))
-                .ToHashSet(StringComparer.Ordinal);
-            var tables = before.Tables.Where(table => !replaced.Contains(table.Name)).Concat(head.Tables);
             head = head with
             {
-                Tables =
-                    replaced.Count == 0
-                        ? before.Tables
-                        : [.. tables.OrderBy(static table => table.Name, StringComparer.Ordinal)],
+                Tables = ApplyDelta(before.Tables, head.Tables, gone),
                 Without = head.Without ?? before.Without,
                 Gone = null,
             };
         }
 
+        // A sender that does not cache lists sends no id.
         if (head.List is { } id)
         {
             _last[site] = new TableList(id, head.Tables, head.Without ?? []);
@@ -95,12 +94,29 @@ internal sealed class TableLists
 
         return head;
     }
+
+    /// <summary>The tables after a delta, ordered by name like those of a complete head.</summary>
+    private static ImmutableArray<AdvertisedTable> ApplyDelta(
+        ImmutableArray<AdvertisedTable> before,
+        ImmutableArray<AdvertisedTable> newOrChanged,
+        ImmutableArray<string> gone
+    )
+    {
+        var replaced = gone.Concat(newOrChanged.Select(static table => table.Name)).ToHashSet(StringComparer.Ordinal);
+        if (replaced.Count == 0)
+        {
+            return before;
+        }
+
+        var tables = before.Where(table => !replaced.Contains(table.Name)).Concat(newOrChanged);
+        return [.. tables.OrderBy(static table => table.Name, StringComparer.Ordinal)];
+    }
 }
 
 /// <summary>The part of a head that describes tables.</summary>
 /// <param name="Id">Distinguishes it from the other lists of its site.</param>
-/// <param name="Tables">The head's <see cref="PageHead.Tables"/>.</param>
-/// <param name="Without">Its <see cref="PageHead.Without"/>.</param>
+/// <param name="Tables">The tables that are shared with the receiver.</param>
+/// <param name="Without">The tables that are shared only with other sites.</param>
 internal sealed record TableList(
     ulong Id,
     ImmutableArray<AdvertisedTable> Tables,

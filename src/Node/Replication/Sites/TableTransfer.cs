@@ -8,8 +8,9 @@ namespace RaftCluster.Node.Replication.Sites;
 /// resumes after a broken connection.
 /// </summary>
 /// <remarks>
-/// A table that is empty here is filled page by page. For others, the differing rows are collected and applied in one
-/// revision, so that readers never see only a part of a transaction.
+/// If the tables are all empty here, they are filled page by page. Otherwise the rows that this site lacks are buffered
+/// and applied in one revision, so that readers never see only a part of a transaction. Only differences that exceed
+/// the buffer are split.
 /// <para>
 /// Example: site A copies <c>orders</c> as of revision 500 of B. The last entry of the copy stores the position 500,
 /// and marks the table as copied. The link then follows the changes of B from revision 501.
@@ -18,7 +19,7 @@ namespace RaftCluster.Node.Replication.Sites;
 /// <param name="local">This cluster.</param>
 /// <param name="sourceId">The other site's id.</param>
 /// <param name="revision">The other site's revision at which the tables are read.</param>
-/// <param name="copies">The tables.</param>
+/// <param name="copies">The tables, as the entries that will record them as copied in the other site's row.</param>
 /// <param name="links">How many links may copy them at once, and so share the memory budget.</param>
 internal sealed class TableTransfer(
     LocalSite local,
@@ -33,6 +34,10 @@ internal sealed class TableTransfer(
     /// </summary>
     private const int MaxBufferedBytes = 32 << 20;
 
+    /// <summary>
+    /// The changes to apply, in chunks that each become one revision. A chunk is limited to this link's share of the
+    /// memory budget for copies (<c>Transfers</c>).
+    /// </summary>
     private readonly ChangeChunks _buffered = new(Math.Min(MaxBufferedBytes, local.Transfers.Maximum / links));
 
     /// <summary>
@@ -44,7 +49,10 @@ internal sealed class TableTransfer(
     /// <summary>The other site's transaction at the revision, stored so that its rollback can be detected.</summary>
     private HistoryMark? _markAtRevision;
 
-    /// <summary>Whether all tables were empty here when the copy first started; null before that.</summary>
+    /// <summary>
+    /// Whether all tables were empty here when the copy first started; null before that. A resumed copy keeps the
+    /// value, because it would find its own rows.
+    /// </summary>
     private bool? _wereTablesEmpty;
 
     private int _tableIndex;
@@ -55,7 +63,7 @@ internal sealed class TableTransfer(
     /// <summary>The revision of the other site at which the tables are read.</summary>
     public long Revision => revision;
 
-    /// <summary>The table that is being copied.</summary>
+    /// <summary>The table that is being copied; the last one once all pages have arrived.</summary>
     public string Table => copies[Math.Min(_tableIndex, copies.Count - 1)].Table;
 
     /// <summary>
@@ -72,7 +80,10 @@ internal sealed class TableTransfer(
             $"copy={table}&at={revision}&after={Uri.EscapeDataString(Convert.ToBase64String(after))}"
         );
 
-    /// <summary>Whether it copies these tables from this site.</summary>
+    /// <summary>
+    /// Whether an interrupted copy may resume: the other site has the same id, and the tables and their sharings are
+    /// the same.
+    /// </summary>
     public bool Matches(SiteRow site, IEnumerable<LinkedTable> tables) =>
         site.Id == sourceId && tables.Select(static table => table.CopyRecord).SequenceEqual(copies);
 
@@ -80,9 +91,9 @@ internal sealed class TableTransfer(
     /// Copies the remaining pages, and records the tables as copied in the site's row. It ends early if the other site
     /// has compacted the revision.
     /// </summary>
-    /// <param name="site">The site's row.</param>
+    /// <param name="site">This cluster's row about the other site, which has the link's position.</param>
     /// <param name="tables">The tables as they are defined now.</param>
-    /// <param name="fetch">Requests a page from the site.</param>
+    /// <param name="fetch">Requests a page from the other site, given the query string.</param>
     /// <param name="stop">Cancels the copy.</param>
     public async Task RunAsync(
         SiteRow site,
@@ -124,10 +135,12 @@ internal sealed class TableTransfer(
         _forgotten.Clear();
         await _buffered.ApplyRestAsync(local, WithCopyCompleted(site), localTables, stop);
 
-        // Applies the chunks that have ended. The one that is still being filled stays in the buffer.
+        // Applies the chunks that have ended; the one that is still being filled stays. Each entry also rewrites the
+        // site's row, on the condition that it is unchanged, so the next one needs the row with its new revision.
         async Task ApplyAsync() => site = await _buffered.ApplyFullAsync(local, site, localTables, stop);
     }
 
+    /// <summary>Keeps the vector of forgotten tombstones from a table's first page, if it adds anything here.</summary>
     private void CollectForgotten(PageHead head, LinkedTable table)
     {
         var isFirstPage = _bookmark.Length == 0;
@@ -140,6 +153,7 @@ internal sealed class TableTransfer(
     /// <summary>Moves to the table's next page, or after its last one to the next table.</summary>
     private void MovePast(PageHead head)
     {
+        // Last is the transaction at the copied revision. After is the bookmark, and null on a table's last page.
         _markAtRevision = head.Last;
         if (head.After is { } bookmark)
         {
@@ -152,6 +166,7 @@ internal sealed class TableTransfer(
         }
     }
 
+    /// <summary>The site's row after the copy. The new entries replace those of earlier copies of the tables.</summary>
     private SiteRow WithCopyCompleted(SiteRow site) =>
         site with
         {
@@ -162,7 +177,7 @@ internal sealed class TableTransfer(
             Compared = site.Compared ?? new ComparedRows(Round: 0, Ended: local.Now),
         };
 
-    // Validates a page, and buffers the rows that this site lacks.
+    /// <summary>Validates a page, and buffers the rows that this site lacks. Empty tables lack all.</summary>
     private void Buffer(SitePage page, LinkedTable table)
     {
         using var rows = local.Store.Read();

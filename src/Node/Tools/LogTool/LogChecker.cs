@@ -24,6 +24,11 @@ internal sealed record LogStep(LogFinding Finding, long? Index, Replaced? Replac
 /// Checks a log's records, in the order of writing, against the rules of docs/internals/formats/log.md. A node does the
 /// same at startup, but this class continues after damage where it can.
 /// </summary>
+/// <remarks>
+/// The files are append-only, so a truncation is a record with an index that the log already has: after the records 7,
+/// 8 and 9, another 8 replaces 8 and 9. A segment's base is the entry after which it continues. A reset is a segment
+/// with which the log starts again, after a snapshot.
+/// </remarks>
 internal sealed class LogChecker
 {
     // The terms of the entries so far; null before the first segment. Its floor is the index before the first entry
@@ -72,14 +77,14 @@ internal sealed class LogChecker
                             written.Entry.Index
                         );
                         // Continue as if the log began with this record, so that the error is reported only once.
-                        Restart(written.Entry.Index - 1, written.PreviousTerm);
+                        Restart(floor: written.Entry.Index - 1, written.PreviousTerm);
                     }
 
-                    yield return new LogStep(written, written.Entry.Index, Append(written));
+                    yield return new LogStep(written, written.Entry.Index, Replaces: Append(written));
                     break;
                 case LogFinding.Damaged:
                     _isInterrupted = true;
-                    yield return new LogStep(finding, LastIndex + 1);
+                    yield return new LogStep(finding, Index: LastIndex + 1);
                     break;
                 default:
                     yield return new LogStep(finding, Index: null);
@@ -139,12 +144,15 @@ internal sealed class LogChecker
     {
         var index = written.Entry.Index;
         var terms = _terms!;
+
+        // A record may also replace entries from segments that were compacted since. Only those above the floor are
+        // known, and can be reported.
         var first = Math.Max(index, terms.Floor + 1);
         Replaced? replaced =
             first <= terms.Last ? new Replaced(first, terms.Last, terms.TermAt(first)!.Value, terms.LastTerm) : null;
         if (index <= terms.Floor)
         {
-            Restart(index - 1, written.PreviousTerm);
+            Restart(floor: index - 1, written.PreviousTerm);
         }
         else
         {

@@ -11,7 +11,10 @@ namespace RaftCluster.Node.Tools.LogTool;
 /// </summary>
 internal sealed class Verification
 {
+    // Each step's finding is a LogFinding.Damaged. Its index is the first entry that can't be trusted; null for none.
     private readonly List<LogStep> _damage = [];
+
+    // Checks the order of the records, and knows the first and last entry. An index of 0 means that there is none.
     private readonly LogChecker _checker;
     private readonly string _folder;
 
@@ -21,6 +24,8 @@ internal sealed class Verification
     // An incomplete write at the end of the log. A crash leaves that, and it is no damage.
     private LogFinding.Torn? _torn;
     private long? _voteTerm;
+
+    // Whether the vote file's two copies differ, as after a crash between writing them. That is no damage either.
     private bool _voteNeedsRepair;
 
     private Verification(string folder, LogChecker checker)
@@ -73,7 +78,7 @@ internal sealed class Verification
         }
 
         writer.WriteLine($"records   {_totals.Records}, by which {_totals.Replaced} entries were replaced");
-        // The index 0 means none. A log without entries may still know the last one before it, as after a snapshot.
+        // A log without entries may still know the last one before it, as after a snapshot.
         var afterEntry =
             _checker.LastIndex == 0 ? "" : $" after entry {_checker.LastIndex} of term {_checker.LastTerm}";
         writer.WriteLine(
@@ -168,6 +173,7 @@ internal sealed class Verification
         }
     }
 
+    // Adds one finding of the scan to the totals, or to the damage.
     private void Count(LogStep step)
     {
         switch (step.Finding)
@@ -181,6 +187,7 @@ internal sealed class Verification
             case LogFinding.Written written:
                 _totals.Records++;
                 _totals.Replaced += step.Replaces?.Count ?? 0;
+                // A record with a good checksum may still hold an entry that no node could apply.
                 if (Malformed.FindError(written.Entry) is { } malformed)
                 {
                     AddDamage(written.File, written.Offset, malformed, written.Entry.Index);
@@ -204,6 +211,7 @@ internal sealed class Verification
         var path = Path.Combine(_folder, LogFolder.Vote);
         if (!File.Exists(path))
         {
+            // A node stores its term before any entry, so only an empty log may lack the file.
             if (_totals.Records > 0)
             {
                 AddDamage(LogFolder.Vote, offset: 0, "it is missing beside a log that has entries", index: null);
@@ -224,10 +232,11 @@ internal sealed class Verification
         _voteTerm = vote.Term;
         _voteNeedsRepair = first?.Sequence != second?.Sequence;
         // Sequence counts the earlier saves of the file. Above 0 the node has been in use, so it must have had a log.
+        // If other damage was found, that already explains why no segment could be read.
         if (_totals.Segments == 0 && IsSound && vote.Sequence > 0)
         {
             AddDamage(
-                LogFolder.SegmentName(1),
+                file: LogFolder.SegmentName(1),
                 offset: 0,
                 $"all segments are missing, and the vote file beside them is in term {vote.Term}",
                 index: 1
@@ -235,6 +244,7 @@ internal sealed class Verification
         }
         else if (vote.Term < _checker.LastTerm)
         {
+            // A node stores a term before it accepts entries of that term, so this file is older than the log.
             AddDamage(
                 LogFolder.Vote,
                 offset: 0,

@@ -55,7 +55,8 @@ internal static partial class BackupCommand
     public static Task<int> RunAsync(string[] words, TextWriter output, TextWriter error)
     {
         var verb = words.Length == 0 ? "" : words[0];
-        // The last case is restore. An unknown verb is parsed like it, so that --help still works.
+        // The options that take a value, and the switches, of each verb. The last case is restore. An unknown verb is
+        // parsed like it, so that --help still works.
         (string[] Options, string[] Switches) own = verb switch
         {
             "list" or "rows" => ([], []),
@@ -87,6 +88,7 @@ internal static partial class BackupCommand
             problem ??= $"backup {verb} needs {(verb == "list" ? "a folder or a URL" : "the file of a backup")}";
         }
 
+        // Only the first usage error is reported. For any verb but restore, the variable restore stays null.
         BackupRestore? restore = null;
         RestoreTarget target = default;
         problem ??= ReadTarget(arguments, out target);
@@ -109,6 +111,7 @@ internal static partial class BackupCommand
                         ArchiveListing.Print(await location.ListAsync(), asJson, output);
                         return ExitCode.Ok;
                     case "rows":
+                        // Only the last of the named files is read.
                         await using (var rows = Console.OpenStandardOutput())
                         {
                             BackupRows.Print((await location.NamedFilesAsync())[^1], rows);
@@ -221,6 +224,9 @@ internal static partial class BackupCommand
         // raisedTo is the revision at which the new cluster continues, if it was raised; otherwise null.
         var (position, identity, raisedTo) = restored!;
         var data = Path.GetFullPath(restore.Data);
+
+        // Warn about tables without a leader. Their rows are not in the log's history, so they come from one backup
+        // file, as they were when it was made, whatever revision is restored.
         foreach (var table in restored.Leaderless.Where(table => table.File is null))
         {
             error.WriteLine(
@@ -236,6 +242,7 @@ internal static partial class BackupCommand
             );
         }
 
+        // These are the placed tables whose rows were left out.
         foreach (var table in restored.PostponedTables)
         {
             error.WriteLine(

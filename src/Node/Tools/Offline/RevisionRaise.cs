@@ -10,9 +10,13 @@ using RaftCluster.StateMachine.Subscriptions;
 namespace RaftCluster.Node.Tools.Offline;
 
 /// <summary>
-/// Moves a restored or recovered store past every revision that the old cluster can have reached. etcd clients know no
-/// epochs, so only a "compacted" error makes them read everything again. Lease ids and fences derive from revisions
-/// too. If the revision and the history are kept, only those ids are moved, by an offset.
+/// Moves a restored or recovered store past every revision that the old cluster can have reached. For example, a backup
+/// ends at revision 100, and an etcd client has seen 150. It knows no epochs, so its watch would miss the new revisions
+/// 101 to 150. After a raise it gets the error "compacted", which makes it read everything again.
+/// <para>
+/// Lease ids and fences derive from revisions too, and must not repeat. If the revision and the history are kept, only
+/// those ids are moved, by an offset. That offset is a note: a small replicated value outside the rows.
+/// </para>
 /// </summary>
 internal static class RevisionRaise
 {
@@ -65,6 +69,8 @@ internal static class RevisionRaise
     public static long TargetOf(in AppliedPosition position, DateTimeOffset now)
     {
         var clock = UnixTime.ToMicroseconds(now);
+
+        // The position's time is that of the last entry, in microseconds too.
         if (clock > position.Revision && clock > position.Time)
         {
             return clock;
@@ -164,6 +170,8 @@ internal static class RevisionRaise
         var target = TargetOf(rows.Applied with { Revision = rows.Applied.Revision + offset }, now);
         if (!raises)
         {
+            // An id is the revision plus the offset, so this offset continues the ids at the target. The nodes of an
+            // older state version know no offset, so nothing is written for them.
             return KeepsIdsApart(raises, stateVersion) ? [Notes.EncodeIdOffset(target - rows.Applied.Revision)] : [];
         }
 
@@ -179,6 +187,7 @@ internal static class RevisionRaise
     /// </summary>
     private static Transaction[] KubernetesKeyTransactions(IRowReader view)
     {
+        // Keys below /registry/ show that Kubernetes uses this cluster.
         var key = "compact_rev_key"u8.ToArray();
         var revision = view.Position.Revision;
         return
@@ -194,6 +203,7 @@ internal static class RevisionRaise
     /// </summary>
     private static Transaction[] RaiseTransactions(IRowReader view, long target)
     {
+        // Reached is where a subscription continues to read. SaveProgress must name the revision of its definition.
         var moves =
             from name in SubscriptionRow.Names(view)
             let found = SubscriptionRow.Find(view, name)!

@@ -23,8 +23,9 @@ internal abstract record MergedColumn
     internal abstract int Rank { get; }
 
     /// <summary>
-    /// The value that reads return for a column; null for none. If the stored value is missing or does not fit the
-    /// column's rule, it is the value that the table defines for rows from before the column was added.
+    /// The value that reads return for a column; null for none. <paramref name="forms"/> has the table's column
+    /// definitions. If the stored value is missing or does not fit the column's rule, the result is the column's
+    /// <c>Earlier</c> value, which rows from before the column was added show, or else the JSON null.
     /// </summary>
     public static ReadOnlyMemory<byte>? VisibleValue(
         IReadOnlyDictionary<string, MergedColumn> columns,
@@ -33,6 +34,7 @@ internal abstract record MergedColumn
     )
     {
         var value = columns.GetValueOrDefault(name)?.Value;
+        // Return the stored value if the table does not define the column, or if the value fits the column's rule.
         if (!forms.TryGetValue(name, out var form) || (value is { } json && form.Rule.Accepts(json.Span)))
         {
             return value;
@@ -53,15 +55,18 @@ internal abstract record MergedColumn
         VersionVector otherSeen
     )
     {
-        // A form with a lower rank is dropped, as if that replica had not written the column.
+        // At least one state is not null. A form with a lower rank is dropped, as if that replica had not written the
+        // column. The remaining state is still merged with null, because a set or map must lose the items that the
+        // other replica has seen and no longer has.
         if (one is null || other?.Rank > one.Rank)
         {
-            return other!.Merge(null, otherSeen, seen);
+            return other!.Merge(other: null, seen: otherSeen, otherSeen: seen);
         }
 
         return one.Merge(other?.Rank == one.Rank ? other : null, seen, otherSeen);
     }
 
+    /// <summary>Merges this state with another of the same form, or with null if the other replica has none.</summary>
     private protected abstract MergedColumn Merge(MergedColumn? other, VersionVector seen, VersionVector otherSeen);
 
     /// <summary>A register in which the latest value wins.</summary>
@@ -110,7 +115,8 @@ internal abstract record MergedColumn
         /// </summary>
         public Sum Write(ReadOnlySpan<byte> value, in Stamp stamp)
         {
-            // The new part is the old part, plus the value, minus the current total.
+            // The new part is the old part, plus the value, minus the current total. With the parts {A: 5, B: -2}, A
+            // writes 10 by setting its part to 5 + 10 - 3 = 12.
             var part = Parts.TryGetValue(stamp.Origin, out var known) ? known.Part : "0";
             var newPart = Add(Add(Encoding.ASCII.GetBytes(part), value), Negative(Total()));
             return new Sum(Parts.SetItem(stamp.Origin, (stamp.Number, Encoding.ASCII.GetString(newPart))));
@@ -172,6 +178,7 @@ internal abstract record MergedColumn
                 var json = new StringBuilder().Append(IsMap ? '{' : '[');
                 foreach (var (item, writes) in Items)
                 {
+                    // A comma goes before every item but the first, which follows the opening bracket.
                     json.Append(json.Length > 1 ? "," : "").Append(item);
                     if (IsMap)
                     {
@@ -187,7 +194,7 @@ internal abstract record MergedColumn
         internal override int Rank => IsMap ? 3 : 2;
 
         /// <summary>Returns a copy with exactly these items. Unchanged items keep their writes.</summary>
-        /// <param name="items">Each element's JSON, or each member's name and value.</param>
+        /// <param name="items">Each element's JSON with an empty value, or each member's name and value.</param>
         /// <param name="rowExisted">Whether the row existed, so that its items can stay.</param>
         /// <param name="stamp">The write.</param>
         public Collection Write(
@@ -196,6 +203,7 @@ internal abstract record MergedColumn
             in Stamp stamp
         )
         {
+            // Clear returns an empty dictionary with the same key order; Items itself is immutable.
             var written = Items.Clear();
             foreach (var (item, memberValue) in items)
             {
@@ -214,12 +222,12 @@ internal abstract record MergedColumn
 
         private protected override MergedColumn Merge(MergedColumn? other, VersionVector seen, VersionVector otherSeen)
         {
-            var otherState = (other as Collection)?.Items ?? Items.Clear();
+            var otherItems = (other as Collection)?.Items ?? Items.Clear();
             var merged = Items.Clear().ToBuilder();
-            foreach (var item in Items.Keys.Union(otherState.Keys))
+            foreach (var item in Items.Keys.Union(otherItems.Keys))
             {
                 var writes = Items.GetValueOrDefault(item, _noWrites);
-                var otherWrites = otherState.GetValueOrDefault(item, _noWrites);
+                var otherWrites = otherItems.GetValueOrDefault(item, _noWrites);
                 // A dot is the stamp of a write. One that only one side has stays, unless the other side has seen it,
                 // and so must have removed it.
                 var kept = Dots.Merge([.. writes.Keys], seen, [.. otherWrites.Keys], otherSeen);

@@ -34,6 +34,8 @@ internal sealed class ThreeWayMerge
     private static readonly ReadOnlyMemory<byte> _null = "null"u8.ToArray();
 
     private readonly ImmutableArray<TableColumn> _columns;
+
+    // The row as the writer saw it, the row that it wrote, and the leader's times and UUIDs for columns that it lacks.
     private readonly JsonMembers _base;
     private readonly JsonMembers _value;
     private readonly JsonMembers _generated;
@@ -104,7 +106,7 @@ internal sealed class ThreeWayMerge
 
         if (!_isInsert && !overwrites)
         {
-            return new MergeResult.Conflict([]);
+            return new MergeResult.Conflict(Columns: []);
         }
 
         if (IsSchemaless)
@@ -130,7 +132,8 @@ internal sealed class ThreeWayMerge
     // A delete is a conflict if any column has changed since the writer read the row.
     private MergeResult Delete(ImmutableArray<TableColumn> columns, JsonMembers row)
     {
-        // A device that deletes its own new row has never seen the time or the UUID that the leader gave it.
+        // Generated columns that the base lacks are skipped: a device that deletes its own new row has never seen the
+        // time or the UUID that the leader gave it.
         ImmutableArray<string> changedSinceRead =
         [
             .. columns
@@ -152,7 +155,7 @@ internal sealed class ThreeWayMerge
             var name = column.Name;
             var from = BaseOf(column, row);
             var to = IsSchemaless ? _value[name] : FirstNonEmpty(_value[name], DefaultOf(column));
-            // Skip the columns that the writer has not changed.
+            // Skip the columns that the writer has not changed: those that neither of its rows has, and equal values.
             if ((_value[name].IsEmpty && _base[name].IsEmpty) || ColumnMerge.AreSame(column.Rule, from, to))
             {
                 continue;
@@ -163,6 +166,7 @@ internal sealed class ThreeWayMerge
                 return MissingValue(column);
             }
 
+            // Apply the change by the column's rule. For example, a sum that the writer took from 5 to 7 grows by 2.
             if (new ColumnMerge(from, to, overwrites).TryApply(column.Rule, row[name], out var merged))
             {
                 isChanged |= !merged.Span.SequenceEqual(row[name].Span);
@@ -201,10 +205,9 @@ internal sealed class ThreeWayMerge
             return _null;
         }
 
-        // The base lacks the column, so it is unknown what the writer saw. The row may have today's default, or the
-        // value for rows from before the column was added, which can differ. If it has today's default, assume that the
-        // writer saw that. Otherwise assume the earlier value. Without one, a plain column was null, and a sum, a set
-        // or a map had its default.
+        // The base lacks the column, so what the writer saw must be guessed. If the row has the current default, assume
+        // that the writer saw that. Otherwise assume Earlier, the value that rows from before the column show. Without
+        // one, a plain column (rule Newest) was null, and a sum, a set or a map had its default.
         return !column.Default.IsEmpty && JsonMembers.AreSame(row[column.Name], column.Default)
             ? column.Default
             : FirstNonEmpty(column.Earlier, column.Rule == ColumnRule.Newest ? _null : column.Default);
@@ -231,7 +234,10 @@ internal sealed class ThreeWayMerge
                 )),
         ];
 
-    /// <summary>The row as reads return it.</summary>
+    /// <summary>
+    /// The row as reads return it. A column that is missing, or has a type that is not allowed, shows its earlier
+    /// value, or else null.
+    /// </summary>
     private JsonMembers WithVisibleValues(JsonMembers stored)
     {
         var row = new JsonMembers();

@@ -16,7 +16,10 @@ namespace RaftCluster.Node.Features.Etcd.Access;
 /// some keys does not create administrators.
 /// </summary>
 /// <param name="headers">Creates response headers.</param>
-/// <param name="rows">Reads and edits the roles.</param>
+/// <param name="rows">
+/// Reads and edits the roles. An edit is a function from the current row, which is null if there is none, to a
+/// <see cref="RowEdit"/>: the new value, null to delete the row, or an <see cref="EtcdStatus"/> that rejects the edit.
+/// </param>
 internal sealed class RoleService(EtcdHeaders headers, AccessRows rows)
 {
     /// <summary>The revision in a response's header. These responses report none.</summary>
@@ -52,7 +55,7 @@ internal sealed class RoleService(EtcdHeaders headers, AccessRows rows)
                 call,
                 SystemTables.Roles,
                 request.Name,
-                static (_, current) => current is null ? Store(new RoleRow([])) : EtcdStatus.RoleExists,
+                static (_, current) => current is null ? Store(new RoleRow(Permissions: [])) : EtcdStatus.RoleExists,
                 response
             );
     }
@@ -129,7 +132,8 @@ internal sealed class RoleService(EtcdHeaders headers, AccessRows rows)
                 var row = RoleRow.Find(view, request.Role);
                 if (row is null && AccessRows.BuiltInRightOf(request.Role) is { } right)
                 {
-                    // A built-in role that may read has one permission, for all keys: from the zero byte on.
+                    // Rights ascend from Monitor over Read and Write to Admin. A built-in role that may read has one
+                    // permission, for all keys: from the zero byte on, without an end.
                     response.Perm.AddRange(
                         right < Right.Read
                             ? []
@@ -138,6 +142,7 @@ internal sealed class RoleService(EtcdHeaders headers, AccessRows rows)
                     return Reply.Of(response);
                 }
 
+                // This comes before "not found", so that a user can't find out which other roles exist.
                 if (!MaySee(call, view, request.Role))
                 {
                     return EtcdStatus.PermissionDenied;
@@ -153,9 +158,14 @@ internal sealed class RoleService(EtcdHeaders headers, AccessRows rows)
         call.CheckRight(Right.Admin) is null
         || TokenRow.Find(view, call.Caller!.Name)?.RolesIn(view).Any(grant => grant.Name == role) == true;
 
+    /// <summary>The edit that stores a role, or rejects it if its row would be too long.</summary>
     private static RowEdit Store(RoleRow role) =>
         role.ToJson() is { Length: <= RoleRow.MaxRowLength } json ? new RowEdit(json) : _tooLong;
 
+    /// <summary>
+    /// Converts etcd's permission. Its empty end, for a single key, becomes null, and its zero byte, for no upper
+    /// bound, becomes an empty end. <see cref="ToMessage"/> does the reverse.
+    /// </summary>
     private static KeyPermission Read(ByteString key, ByteString end, Kind kind) =>
         new(
             key.ToByteArray(),

@@ -15,6 +15,11 @@ namespace RaftCluster.Node.Features.Etcd.Access;
 /// <param name="api">The node's services.</param>
 /// <param name="headers">Creates response headers.</param>
 /// <param name="rows">Reads and edits the tokens.</param>
+/// <remarks>
+/// The built-in roles of users, in ascending order, are monitor, read, write and admin. The right <c>Site</c> is apart:
+/// another site uses such a token to replicate shared tables. A token's <c>On</c> limits it to some keys, unless it is
+/// empty. An edit returns a <see cref="RowEdit"/>: the new row, or a rejection, which converts to one implicitly.
+/// </remarks>
 internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessRows rows)
 {
     private static readonly EtcdStatus _setByOption = new(
@@ -62,7 +67,8 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
             return request.HashedPassword.Length > 0 ? _hashed : _empty;
         }
 
-        // A user who signs in by certificate gets a random password that is never revealed.
+        // A user who signs in by certificate gets a random password that is never revealed. A token stores only the
+        // hash. Its property Password has the salt and the number of rounds, not the password.
         var (hash, salt) = await api.Passwords.HashAsync(
             isByCertificate ? TokenRow.NewSecret() : request.Password,
             call.Deadline.Token
@@ -73,7 +79,7 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
             request.Name,
             (_, existing) =>
                 existing is null
-                    ? Store(call, new TokenRow(Right.Monitor, On: [], [.. hash]) { Password = salt })
+                    ? Store(call, new TokenRow(Right.Monitor, On: [], Hash: [.. hash]) { Password = salt })
                     : EtcdStatus.UserExists,
             new AuthUserAddResponse { Header = NewHeader() }
         );
@@ -108,7 +114,7 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
             call,
             request.Name,
             // An edit without a value deletes the row, which every node can apply, so it has the oldest format.
-            static (_, _) => new RowEdit(Value: null, EntryFormats.OfTransactions),
+            static (_, _) => new RowEdit(Value: null, Format: EntryFormats.OfTransactions),
             new AuthUserDeleteResponse { Header = NewHeader() }
         );
 
@@ -150,7 +156,8 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
     // These responses report no revision.
     private ResponseHeader NewHeader() => headers.At(revision: 0);
 
-    // A caller may not create or extend a token that expires later than its own.
+    // A caller may not create, take over or strengthen a token that expires later than its own, or it could use that
+    // one to outlast its own expiry. Returns the rejection, or null.
     private static EtcdStatus? CheckLifetime(EtcdCall call, TokenRow user) =>
         EtcdRejections.OfAny(call.Caller?.RequireNoLaterExpiry(user));
 
@@ -161,7 +168,7 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
     {
         var defined = user.RolesIn(view).Select(static role => role.Name).ToList();
         var builtIn = Rights.Text(user.Right);
-        // If a defined role has taken the name admin, report the built-in one as root.
+        // If a defined role has taken the name admin, report the built-in one as root, which is etcd's name for it.
         if (user.Right == Right.Admin && RoleRow.Find(view, builtIn) is not null)
         {
             builtIn = AccessRows.Root;
@@ -177,6 +184,7 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
     {
         if (RoleRow.Find(view, role) is { } defined)
         {
+            // A grant names the revision that created the role, so that it does not apply to a later role of that name.
             var roles = user
                 .Roles.RemoveAll(existing => existing.Name == role)
                 .Add(new RoleGrant(role, defined.Created));
@@ -188,6 +196,7 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
                 : RowEdit.Of(user with { Roles = roles });
         }
 
+        // No defined role has that name, so it must be a built-in one.
         if (AccessRows.BuiltInRightOf(role) is not { } right)
         {
             return EtcdStatus.RoleNotFound;
@@ -217,7 +226,8 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
         };
         if (user.Right == AccessRows.BuiltInRightOf(role))
         {
-            // Keep the token's key restrictions, or the next built-in role would apply to all rows.
+            // The user falls back to the lowest role. Its limit to some keys (On) stays, or the next built-in role that
+            // it is granted would apply to all rows.
             return RowEdit.Of(rest with { Right = Right.Monitor });
         }
 

@@ -19,7 +19,10 @@ namespace RaftCluster.Node.Features.Etcd.Elections;
 /// <param name="rows">Reads the leader's row.</param>
 internal sealed class ElectionService(NodeServices api, EtcdHeaders headers, Claims claims, RangeService rows)
 {
-    /// <summary>Waits to be elected.</summary>
+    /// <summary>
+    /// Creates a claim, and waits until it is the oldest. The response's key and revision identify the claim in later
+    /// calls.
+    /// </summary>
     public async ValueTask<Reply> CampaignAsync(EtcdCall call, CampaignRequest request)
     {
         var (claim, rejection) = await claims.AcquireAsync(call, request.Name, request.Lease, request.Value);
@@ -41,7 +44,8 @@ internal sealed class ElectionService(NodeServices api, EtcdHeaders headers, Cla
     }
 
     /// <summary>
-    /// Sets a new value for the leader, if its claim still exists. <c>Rev</c> is the revision that created the claim.
+    /// Sets a new value for the leader, if its claim still exists. <c>IfHeld</c> checks that: the key's row must still
+    /// be the one that was created at the revision <c>Rev</c>.
     /// </summary>
     public async ValueTask<Reply> ProclaimAsync(EtcdCall call, ProclaimRequest request)
     {
@@ -75,8 +79,8 @@ internal sealed class ElectionService(NodeServices api, EtcdHeaders headers, Cla
             return EtcdStatus.LeaderMissing;
         }
 
-        // A resignation deletes whatever key it names. So it is exempt from the caller's rate limits only if that key
-        // is a real claim.
+        // Releasing a claim is exempt from the caller's rate limits. But a resignation deletes whatever key it names,
+        // so AdmitRelease treats it as an ordinary write unless that key is a real claim.
         if (claims.AdmitRelease(call, leader.Key) is { } limited)
         {
             return limited;
@@ -90,6 +94,7 @@ internal sealed class ElectionService(NodeServices api, EtcdHeaders headers, Cla
                 new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = leader.Key } }
             )
         );
+        // This succeeds even if the claim was gone already.
         return response is null ? rejection! : Reply.Of(new ResignResponse { Header = response.Header });
     }
 
@@ -121,6 +126,7 @@ internal sealed class ElectionService(NodeServices api, EtcdHeaders headers, Cla
 
         // The budget reserves memory for the rows that are being sent.
         var budget = call.NewBudget();
+        // This aborts the call if the client stops reading.
         await using var stallTimer = stream.AbortWhenStalled(api.Time);
         try
         {
@@ -146,10 +152,12 @@ internal sealed class ElectionService(NodeServices api, EtcdHeaders headers, Cla
     }
 
     /// <summary>
-    /// Sends the current leader, or waits until there is one. It returns only the key, because a value may be long.
+    /// Sends the current leader, or waits until there is one. It returns a copy of the key and not the row, so that a
+    /// long value does not stay in memory while the leader is followed.
     /// </summary>
     /// <returns>
-    /// The leader's key, or null if the caller must search again; or the status that ends the stream.
+    /// The leader's key and the revision at which it was sent; or the status that ends the stream. With neither, the
+    /// caller must search again.
     /// </returns>
     private async ValueTask<(ByteString? Key, long Revision, EtcdStatus? Rejection)> SendCurrentLeaderAsync(
         EtcdCall call,
@@ -161,7 +169,7 @@ internal sealed class ElectionService(NodeServices api, EtcdHeaders headers, Cla
         var (found, rejection) = await FindAsync(call, request);
         if (found is null)
         {
-            return (null, 0, rejection);
+            return (Key: null, Revision: 0, rejection);
         }
 
         var row = found.Kv;
@@ -173,8 +181,8 @@ internal sealed class ElectionService(NodeServices api, EtcdHeaders headers, Cla
         }
 
         // There is no candidate. The first one to write its claim is the leader.
-        using var first = new ChangeWaiter(api.Feeds, Claims.KeysOf(request.Name), revision + 1, budget);
-        while (row is null && await first.NextAsync(call.Aborted) is { Count: > 0 } events)
+        using var changes = new ChangeWaiter(api.Feeds, Claims.KeysOf(request.Name), revision + 1, budget);
+        while (row is null && await changes.NextAsync(call.Aborted) is { Count: > 0 } events)
         {
             row = events.Find(static one => one.Type == Event.Types.EventType.Put)?.Kv;
         }
@@ -192,12 +200,13 @@ internal sealed class ElectionService(NodeServices api, EtcdHeaders headers, Cla
     /// <returns>The status that ends the stream; null to continue.</returns>
     private async ValueTask<EtcdStatus?> SendAsync(EtcdCall call, IEtcdStream stream, KeyValue row, long revision)
     {
-        if (!call.TryRefreshCaller(out var now))
+        if (!call.TryRefreshCaller(out var currentCaller))
         {
             return EtcdStatus.InvalidToken;
         }
 
-        call.Caller = now;
+        call.Caller = currentCaller;
+        // A range with an empty end is a single key.
         if (call.CheckRead(KeyRanges.Of(row.Key, ByteString.Empty)) is { } denied)
         {
             return denied;
@@ -236,6 +245,8 @@ internal sealed class ElectionService(NodeServices api, EtcdHeaders headers, Cla
             // The next wait releases their memory budget, so drop the events now.
             events.Clear();
         }
+
+        // The wait has ended without events: their history was compacted, or the node stops. The caller starts over.
 
         return null;
     }

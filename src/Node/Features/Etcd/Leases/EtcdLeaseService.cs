@@ -52,6 +52,7 @@ internal sealed class EtcdLeaseService(NodeServices api, EtcdHeaders headers, Et
             return EtcdStatus.TooLongLease;
         }
 
+        // Every lease takes memory, so their number is limited.
         if (api.WriteMemoryLimits.RejectLease(call) is { } full)
         {
             return EtcdRejections.Of(full);
@@ -62,7 +63,8 @@ internal sealed class EtcdLeaseService(NodeServices api, EtcdHeaders headers, Et
         {
             Id = request.ID > 0 ? request.ID : NewId(),
 
-            // The lease may have more rows than one of the HTTP API, and records its creator for later access checks.
+            // IsLarge lets the lease have more rows than a lease of the HTTP API. On records its creator, for later
+            // access checks.
             IsLarge = true,
             On = LeaseScopes.DescribeCreator(call),
         };
@@ -111,6 +113,8 @@ internal sealed class EtcdLeaseService(NodeServices api, EtcdHeaders headers, Et
 
         // Term 0 marks a revocation, which applies in any term. Only an expiry names the term in which it was noticed.
         var end = EntryCodec.EncodeTransaction(Transaction.Of(new Operation.EndLeases([request.ID], Term: 0)));
+
+        // A lease with many rows must not share its log entry with other large removals, which the leader arranges.
         var isLarge = api.WriteMemoryLimits.IsLarge(api.Store, end);
         var (outcome, rejection) = await proposals.ProposeAsync(end, call, removesMany: isLarge);
         if (isLarge && rejection == EtcdStatus.NotCapable)
@@ -138,7 +142,7 @@ internal sealed class EtcdLeaseService(NodeServices api, EtcdHeaders headers, Et
     {
         using var end = CancellationTokenSource.CreateLinkedTokenSource(call.Aborted);
         var period = TimeSpan.FromMilliseconds(500);
-        var leaderless = TimeSpan.Zero;
+        var timeWithoutLeader = TimeSpan.Zero;
 
         // A client that requires a leader must learn in time that it has to switch nodes, even while it sends nothing.
         await using var timer = call.NeedsLeader ? api.Time.CreateTimer(CheckLeader, null, period, period) : null;
@@ -148,13 +152,14 @@ internal sealed class EtcdLeaseService(NodeServices api, EtcdHeaders headers, Et
         }
         catch (OperationCanceledException) when (end.IsCancellationRequested && !call.Aborted.IsCancellationRequested)
         {
+            // The client has not left, so CheckLeader has ended the stream.
             return EtcdStatus.NoLeader;
         }
 
         void CheckLeader(object? state)
         {
-            leaderless = api.Consensus.Leadership.Leader is null ? leaderless + period : TimeSpan.Zero;
-            if (leaderless >= EtcdLimits.MaxLeaderless)
+            timeWithoutLeader = api.Consensus.Leadership.Leader is null ? timeWithoutLeader + period : TimeSpan.Zero;
+            if (timeWithoutLeader >= EtcdLimits.MaxLeaderless)
             {
                 end.Cancel();
             }
@@ -168,6 +173,7 @@ internal sealed class EtcdLeaseService(NodeServices api, EtcdHeaders headers, Et
             var (request, error) = await stream.ReadAsync(LeaseKeepAliveRequest.Parser, end);
             if (request is null)
             {
+                // Without an error, the client has ended the stream.
                 return error ?? EtcdStatus.Ok;
             }
 
@@ -213,6 +219,8 @@ internal sealed class EtcdLeaseService(NodeServices api, EtcdHeaders headers, Et
 
         using var view = call.ReadRows();
         var response = new LeaseLeasesResponse { Header = headers.At(view.Position.Revision) };
+
+        // There may be very many leases, so the scan yields its thread after each time slice.
         var pace = call.BeginRead();
         var found = new List<(long Created, long Id)>();
         foreach (var lease in LeaseRecord.All(view))
@@ -276,6 +284,7 @@ internal sealed class EtcdLeaseService(NodeServices api, EtcdHeaders headers, Et
             return denied;
         }
 
+        // This renews the lease, and leaves its time or the rejection in call.Result.
         await api.Session.ReportLeaseTimeAsync(call, id, renews: true);
         if (call.Result is not Result.LeaseTime && !IsAbsent(call.Result))
         {
@@ -325,7 +334,8 @@ internal sealed class EtcdLeaseService(NodeServices api, EtcdHeaders headers, Et
     /// </summary>
     private async ValueTask<EtcdStatus?> CheckAccessAsync(EtcdCall call, LeaseUse use, long id)
     {
-        // A lagging node can't tell whose lease it is, so catch up first.
+        // Only a caller with limits needs the rows of the lease checked. A lagging node may not have them yet, so it
+        // catches up first.
         var error = call.Caller is { HasLimits: true } ? await reads.ConfirmAsync(call) : null;
         return error
             ?? EtcdRejections.OfAny(

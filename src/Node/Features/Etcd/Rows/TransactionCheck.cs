@@ -10,7 +10,10 @@ namespace RaftCluster.Node.Features.Etcd.Rows;
 /// <summary>Validates transactions, puts and deletes by etcd's rules, before anything is proposed.</summary>
 internal static class TransactionCheck
 {
-    /// <summary>Validates a transaction; null if it is valid.</summary>
+    /// <summary>
+    /// Validates a transaction; null if it is valid. It checks each operation, then their total number, and last that
+    /// neither branch writes a key twice.
+    /// </summary>
     public static EtcdStatus? Check(TxnRequest request, NodeOptions options) =>
         Check(request, options.EtcdMaxOperations, options)
         ?? (CountOf(request) > EtcdLimits.MaxNestedOperations ? EtcdStatus.TooManyOperations : null)
@@ -33,6 +36,7 @@ internal static class TransactionCheck
             return EtcdStatus.RequestTooLarge;
         }
 
+        // "Ignore" means to keep the row's current value or lease, so the request must not bring a new one.
         if (request.IgnoreValue && !request.Value.IsEmpty)
         {
             return EtcdStatus.ValueProvided;
@@ -43,6 +47,7 @@ internal static class TransactionCheck
             return EtcdStatus.LeaseProvided;
         }
 
+        // No lease has a negative id here.
         if (request.Lease < 0)
         {
             return EtcdStatus.LeaseNotFound;
@@ -61,8 +66,8 @@ internal static class TransactionCheck
     private static bool IsTooLong(ByteString key) => key.Length > FieldLimits.MaximumLongKeyLength;
 
     /// <summary>
-    /// Whether a value is too long. The node's default limit is lower than etcd's, and etcd's clients rely on the
-    /// higher one. So the limit applies here only if the operator has changed it.
+    /// Whether a value exceeds the node's limit for values. That limit's default is lower than what etcd accepts, and
+    /// etcd's clients rely on that. So it applies here only if the operator has changed it.
     /// </summary>
     private static bool IsTooLong(ByteString value, NodeOptions options) =>
         value.Length > options.MaxValue && options.MaxValue != NodeOptions.DefaultMaxValue;
@@ -77,6 +82,9 @@ internal static class TransactionCheck
             .Success.Concat(request.Failure)
             .Sum(static operation => operation.RequestTxn is { } inner ? 1 + CountOf(inner) : 1);
 
+    /// <summary>
+    /// Validates one level of a transaction, whose longest list may have <paramref name="max"/> items.
+    /// </summary>
     private static EtcdStatus? Check(TxnRequest request, int max, NodeOptions options)
     {
         var operations = Math.Max(request.Compare.Count, Math.Max(request.Success.Count, request.Failure.Count));
@@ -95,7 +103,8 @@ internal static class TransactionCheck
             return EtcdStatus.RequestTooLarge;
         }
 
-        // As in etcd, a nested transaction may have only the operations that this level leaves of the limit.
+        // As in etcd, a nested transaction may have only the operations that this level leaves of the limit. With a
+        // limit of 128 and a longest list of 100 here, that is 28.
         return request
             .Success.Concat(request.Failure)
             .Select(operation => Check(operation, max - operations, options))
@@ -116,9 +125,11 @@ internal static class TransactionCheck
 
     /// <summary>
     /// The keys that a branch writes. No key may be put twice, or both put and deleted, but it may be deleted twice.
-    /// Two exceptions that etcd allows, and programs rely on, are allowed too: a delete with no upper bound, and a
-    /// delete after a nested transaction that puts.
     /// </summary>
+    /// <remarks>
+    /// etcd's own check misses two cases, and programs rely on that, so they pass here too. A delete with no upper
+    /// bound conflicts with no put. And a nested transaction may delete what an earlier nested one has put.
+    /// </remarks>
     private sealed class WriteSet
     {
         private readonly HashSet<ByteString> _puts = [];
@@ -132,6 +143,7 @@ internal static class TransactionCheck
             var all = new WriteSet();
             all._deletes.AddRange(
                 operations
+                    // This is null for other operations. An "open" end means no upper bound.
                     .Select(static operation => operation.RequestDeleteRange)
                     .Where(static delete => delete is not null && !KeyRanges.IsOpen(delete.RangeEnd))
                     .Select(static delete => KeyRanges.Of(delete.Key, delete.RangeEnd))
@@ -142,7 +154,8 @@ internal static class TransactionCheck
                     .Where(static inner => inner is not null)
             )
             {
-                // Only one of the two branches runs, so they may have keys in common.
+                // Each branch must be valid by itself, and put no key that is written already. The two are not checked
+                // against each other, because only one of them runs.
                 if (
                     Of(inner.Success) is not { } then
                     || Of(inner.Failure) is not { } otherwise

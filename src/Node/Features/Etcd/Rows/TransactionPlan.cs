@@ -8,7 +8,7 @@ namespace RaftCluster.Node.Features.Etcd.Rows;
 
 /// <summary>One request in a branch of a transaction.</summary>
 /// <param name="Request">The request.</param>
-/// <param name="Results">How many log operations it translates to.</param>
+/// <param name="Results">How many log operations it translates to. Each has one result when it is applied.</param>
 /// <param name="Then">The branch of a nested transaction that is taken when its comparisons hold.</param>
 /// <param name="Else">The branch that is taken otherwise.</param>
 internal readonly record struct TransactionStep(
@@ -20,13 +20,16 @@ internal readonly record struct TransactionStep(
 
 /// <summary>
 /// Translates one branch of an etcd transaction into the operations of a log entry. A request that returns previous
-/// values or a count gets an additional read operation.
+/// values (<c>PrevKv</c>) or a count gets an additional read operation. For example, a put with <c>PrevKv</c> becomes a
+/// get and a put. The steps record that, so that the results can be matched to the requests again.
 /// </summary>
 internal sealed class TransactionPlan
 {
     private readonly List<Operation> _operations = [];
     private readonly List<TransactionStep> _steps = [];
     private readonly bool _withReads;
+
+    // Whether a nested transaction, at any depth, has too many conditions or operations.
     private readonly bool _hasOversizedNested;
 
     /// <summary>Plans a branch.</summary>
@@ -40,7 +43,7 @@ internal sealed class TransactionPlan
         _withReads = withReads;
         foreach (var request in branch)
         {
-            var before = _operations.Count;
+            var countBefore = _operations.Count;
             var then = (TransactionPlan?)null;
             var otherwise = (TransactionPlan?)null;
             switch (request.RequestCase)
@@ -64,17 +67,20 @@ internal sealed class TransactionPlan
                     break;
             }
 
-            _steps.Add(new TransactionStep(request, _operations.Count - before, then, otherwise));
+            _steps.Add(new TransactionStep(request, Results: _operations.Count - countBefore, then, otherwise));
         }
     }
 
-    /// <summary>The requests.</summary>
+    /// <summary>One step for each request of the branch, in order.</summary>
     public IReadOnlyList<TransactionStep> Steps => _steps;
 
     /// <summary>The operations for the log entry.</summary>
     public ImmutableArray<Operation> Operations => [.. _operations];
 
-    /// <summary>Whether these conditions and operations fit in a log entry.</summary>
+    /// <summary>
+    /// Whether a transaction fits in a log entry. The limit applies to its conditions, to both branches together, and
+    /// in the same way to each nested transaction.
+    /// </summary>
     public static bool Fits(ImmutableArray<Condition> conditions, TransactionPlan then, TransactionPlan otherwise) =>
         Math.Max(conditions.Length, then._operations.Count + otherwise._operations.Count)
             <= Transaction.MaximumOperations
@@ -89,7 +95,8 @@ internal sealed class TransactionPlan
     {
         if (range.Revision > 0 || !_withReads)
         {
-            // History does not change, so the responding node can read it outside the entry.
+            // It reads an old revision, or all reads were moved out of the entry. History does not change, so the
+            // responding node reads it afterwards.
             return;
         }
 
@@ -101,15 +108,15 @@ internal sealed class TransactionPlan
         }
 
         var keys = KeyRanges.Of(range.Key, range.RangeEnd);
-        // Read one row beyond the limit, to learn whether there are more. The total count then needs a read of its own.
-        // A request with a filter, or another order than by key, needs all rows, and is limited afterwards.
+        // Read one row beyond the limit, to learn whether there are more. A request with a filter, or another order
+        // than by key (not IsByKey), needs all rows, and is limited afterwards. The limit 0 means none.
         var isLimited = RangeResponses.IsByKey(range) && range.Limit > 0;
         _operations.Add(
             new Operation.Range(
                 TableNames.KeyValue,
                 keys.Start,
                 keys.End,
-                isLimited ? (int)Math.Min(range.Limit + 1, int.MaxValue) : int.MaxValue,
+                Limit: isLimited ? (int)Math.Min(range.Limit + 1, int.MaxValue) : int.MaxValue,
                 // Sorting by value needs the values, even if only keys are returned.
                 KeysOnly: range.KeysOnly && range.SortTarget != RangeRequest.Types.SortTarget.Value,
                 CountOnly: range.CountOnly,
@@ -118,6 +125,7 @@ internal sealed class TransactionPlan
         );
         if (isLimited && !range.CountOnly)
         {
+            // etcd's response has the count of the whole range. A count ignores the limit, which only must be valid.
             _operations.Add(new Operation.Range(TableNames.KeyValue, keys.Start, keys.End, Limit: 1, CountOnly: true));
         }
     }

@@ -28,8 +28,12 @@ internal sealed class SortedRecords(string folder, int maxMemory, Func<long, boo
 
     // The offsets of each sorted run in the file.
     private readonly List<(long Start, long End)> _runs = [];
+
+    // The records that are not in the file yet, and how many bytes of the buffer they fill.
     private byte[] _memory = [];
     private int _used;
+
+    // The temporary file, which is null until the first run is written, and its length.
     private SafeFileHandle? _file;
     private long _length;
 
@@ -86,10 +90,11 @@ internal sealed class SortedRecords(string folder, int maxMemory, Func<long, boo
             yield break;
         }
 
+        // Merge the runs: the queue has each run's reader, ordered by its current record. No run is empty.
         var next = new PriorityQueue<RunReader, (long, int)>();
         for (var at = 0; at < _runs.Count; at++)
         {
-            var run = new RunReader(_file!, _runs[at].Start, _runs[at].End, at);
+            var run = new RunReader(_file!, _runs[at].Start, _runs[at].End, order: at);
             run.Next();
             next.Enqueue(run, run.SortKey);
         }
@@ -111,6 +116,9 @@ internal sealed class SortedRecords(string folder, int maxMemory, Func<long, boo
     /// <inheritdoc/>
     public void Dispose() => _file?.Dispose();
 
+    /// <summary>
+    /// Sorts the records in memory. Those with the same number stay in the order in which they were added.
+    /// </summary>
     private void Sort() =>
         CollectionsMarshal
             .AsSpan(_index)
@@ -175,6 +183,8 @@ internal sealed class SortedRecords(string folder, int maxMemory, Func<long, boo
     private sealed class RunReader(SafeFileHandle file, long start, long end, int order)
     {
         private byte[] _buffer = new byte[64 << 10];
+
+        // The offset in the file of the next bytes to buffer. The unread bytes of the buffer are from _at to _filled.
         private long _next = start;
         private int _at;
         private int _filled;
@@ -214,6 +224,7 @@ internal sealed class SortedRecords(string folder, int maxMemory, Func<long, boo
                 return;
             }
 
+            // Move the unread bytes to the front, of a larger buffer if the record needs one.
             var rest = _buffer.AsSpan(_at, _filled - _at);
             var buffer = count > _buffer.Length ? new byte[count] : _buffer;
             rest.CopyTo(buffer);

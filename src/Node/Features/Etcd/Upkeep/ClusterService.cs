@@ -7,7 +7,11 @@ using RaftCluster.Node.Features.Etcd.Wire;
 
 namespace RaftCluster.Node.Features.Etcd.Upkeep;
 
-/// <summary>etcd's <c>Cluster</c> service, which lists and changes the members.</summary>
+/// <summary>
+/// etcd's <c>Cluster</c> service, which lists and changes the members. etcd's tools add a member by its peer address
+/// alone, before its node runs. Until that node joins, it is an <see cref="UnstartedMember"/>: a learner with a
+/// placeholder name.
+/// </summary>
 /// <param name="api">The node's services.</param>
 /// <param name="headers">Creates response headers.</param>
 /// <param name="rows">Waits until this node is up to date, for a linearizable list.</param>
@@ -16,8 +20,8 @@ internal sealed class ClusterService(NodeServices api, EtcdHeaders headers, Etcd
     private string Scheme => api.Options.Security.Certificates is null ? "http" : "https";
 
     /// <summary>
-    /// Whether an id belongs to a member. That includes the id that it had before its node joined, because the tool
-    /// that added it knows only that one.
+    /// Whether an etcd id belongs to a member. The id derives from the name, so it changes when the node joins. The
+    /// placeholder's id still counts, because the tool that added the member knows only that one.
     /// </summary>
     public static bool HasId(Consensus.Member member, ulong id) =>
         EtcdHeaders.IdOf(member.Id) == id || EtcdHeaders.IdOf(UnstartedMember.NameOf(member.Peer)) == id;
@@ -44,6 +48,8 @@ internal sealed class ClusterService(NodeServices api, EtcdHeaders headers, Etcd
         }
 
         var status = api.Consensus.Status;
+
+        // A follower's list may be stale. This marker makes the node forward the call to the leader.
         if (status.Role != Role.Leader)
         {
             return new(LeaderCalls.ForwardToLeader);
@@ -145,8 +151,13 @@ internal sealed class ClusterService(NodeServices api, EtcdHeaders headers, Etcd
         return status.Role == Role.Leader ? status.Members.FirstOrDefault(known => HasId(known.Member, id)) : null;
     }
 
+    /// <summary>
+    /// Applies a change of the members. On success it builds the response, which then has the new members. Otherwise it
+    /// translates the rejection into etcd's error.
+    /// </summary>
     private static async ValueTask<Reply> ChangeAsync(EtcdCall call, MemberChange change, Func<IMessage> response)
     {
+        // This checks the right to change members, and leaves the list of members or the rejection in call.Result.
         await ClusterRequests.ChangeMembersAsync(call, change, body: default);
         if (call.Result is Result.MembersListed)
         {

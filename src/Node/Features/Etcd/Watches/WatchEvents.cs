@@ -20,7 +20,11 @@ internal readonly record struct WatchStep(
     EtcdStatus? Rejection = null
 );
 
-/// <summary>Converts the changes that a watch's cursor yields into etcd's events. Not thread-safe.</summary>
+/// <summary>
+/// Converts the changes that a watch's cursor yields into etcd's events. The cursor calls <see cref="Receive"/> for
+/// each change, and <see cref="EndTransaction"/> after each revision. A response has complete revisions, unless the
+/// watch allows fragments: a large revision is then sent in several responses. Not thread-safe.
+/// </summary>
 /// <param name="budget">Counts their memory; null for a watch of a few small rows.</param>
 internal sealed class WatchEvents(ResponseMeter? budget) : IChangeReceiver
 {
@@ -54,6 +58,8 @@ internal sealed class WatchEvents(ResponseMeter? budget) : IChangeReceiver
         _rejection = null;
         var events = _events;
         FeedStep step;
+
+        // The cursor may pause inside a large revision. Without fragments, read on to its end.
         do
         {
             step = await cursor.ReadAsync(this, stop);
@@ -62,7 +68,7 @@ internal sealed class WatchEvents(ResponseMeter? budget) : IChangeReceiver
         _events = [];
         if (step == FeedStep.Compacted)
         {
-            return new WatchStep([], HasMore: false, cursor.OldestRevision);
+            return new WatchStep([], HasMore: false, Compacted: cursor.OldestRevision);
         }
 
         if (_failedRevision == 0)
@@ -70,7 +76,8 @@ internal sealed class WatchEvents(ResponseMeter? budget) : IChangeReceiver
             return new WatchStep(events, HasMore: step != FeedStep.AtEnd);
         }
 
-        // Send the earlier revisions first. The one that failed is then retried alone.
+        // Drop the events of the failed revision, and move the cursor back to it. If earlier revisions have events,
+        // send them first: that frees their memory for the retry.
         _ = events.RemoveAll(watchEvent => watchEvent.Kv.ModRevision == _failedRevision);
         cursor.MoveTo(_failedRevision);
         if (events.Count > 0)
@@ -88,6 +95,7 @@ internal sealed class WatchEvents(ResponseMeter? budget) : IChangeReceiver
     /// <returns>False to end this read inside the revision: after a failure, or when a fragment is full.</returns>
     public bool Receive(IChangeIterator change)
     {
+        // Stop after a failure, but continue past a change that the watch does not want.
         if (_failedRevision > 0 || !_watch.Wants(change))
         {
             return _failedRevision == 0;
@@ -123,7 +131,8 @@ internal sealed class WatchEvents(ResponseMeter? budget) : IChangeReceiver
     /// <inheritdoc/>
     public void EndTransaction()
     {
-        // End the slice after a fragmented revision, because other watches have waited for all its fragments.
+        // End the read after a fragmented revision, by making it count as full. The stream's other watches have waited
+        // for all its fragments.
         if (_isContinuation)
         {
             _bytes = SliceBytes;

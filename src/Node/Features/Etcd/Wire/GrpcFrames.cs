@@ -26,6 +26,10 @@ internal interface IMessageMemory
 /// <summary>
 /// Reads and writes the messages of a gRPC stream. Each has the prefix <c>compressed:u8, length:u32 (big-endian)</c>.
 /// </summary>
+/// <remarks>
+/// Each read of the pipe must end with <c>AdvanceTo</c>. With the buffer's start alone, it consumes nothing. With the
+/// buffer's end as a second argument, the next read also waits for more bytes. <c>Decode</c> consumes a message.
+/// </remarks>
 internal static class GrpcFrames
 {
     /// <summary>How many bytes a message may have beyond the limit for requests, as in etcd.</summary>
@@ -59,7 +63,7 @@ internal static class GrpcFrames
         where T : class, IMessage<T>
     {
         // Release the previous message's memory.
-        _ = memory.TryReserve(0);
+        _ = memory.TryReserve(length: 0);
         while (true)
         {
             var read = await input.ReadAsync(stop);
@@ -83,6 +87,7 @@ internal static class GrpcFrames
                     return await DecodeAsync(input, buffer, (int)length, parser, maxLength, memory, stop);
                 }
 
+                // The body is incomplete. It holds memory now, so the wait for the rest has a timeout.
                 input.AdvanceTo(buffer.Start, buffer.End);
                 return read.IsCompleted
                     ? (null, _truncated)
@@ -118,6 +123,7 @@ internal static class GrpcFrames
 
         var length = read.Buffer.Length - PrefixLength;
         var isOneShortMessage = read.IsCompleted && length >= 0 && length <= Math.Min(maxLength, DecodeLimiter.Small);
+        // The prefix must say "not compressed", and give exactly the length that is left.
         if (isOneShortMessage && ReadPrefix(read.Buffer) == (false, length) && memory.TryReserve((int)length))
         {
             return Decode(input, read.Buffer, (int)length, parser, maxLength, memory);
@@ -133,13 +139,14 @@ internal static class GrpcFrames
     {
         var length = message.CalculateSize();
         GrpcTraffic.Sent.Add(length);
-        var prefix = output.GetSpan(PrefixLength);
-        prefix[0] = NotCompressed;
-        BinaryPrimitives.WriteInt32BigEndian(prefix[1..], length);
-        if (prefix.Length - PrefixLength >= length)
+        // The writer usually offers a longer span than was asked for.
+        var span = output.GetSpan(PrefixLength);
+        span[0] = NotCompressed;
+        BinaryPrimitives.WriteInt32BigEndian(span[1..], length);
+        if (span.Length - PrefixLength >= length)
         {
             // Write the prefix and the message into one span, because each call to the server's writer takes a lock.
-            message.WriteTo(prefix.Slice(PrefixLength, length));
+            message.WriteTo(span.Slice(PrefixLength, length));
             output.Advance(PrefixLength + length);
         }
         else
@@ -169,7 +176,7 @@ internal static class GrpcFrames
         return frame;
     }
 
-    /// <summary>The first message of a body; empty when it has none.</summary>
+    /// <summary>The first message of a body, without its prefix; empty when it has no complete one.</summary>
     public static ReadOnlyMemory<byte> Unframe(ReadOnlyMemory<byte> body) =>
         body.Length >= PrefixLength
         && BinaryPrimitives.ReadUInt32BigEndian(body.Span[1..]) is var length
@@ -223,6 +230,7 @@ internal static class GrpcFrames
         }
     }
 
+    /// <summary>Rejects a message that is too long, or compressed with anything but gzip. Otherwise null.</summary>
     private static EtcdStatus? ValidatePrefix(bool isCompressed, uint length, string encoding, int maxLength)
     {
         if (isCompressed && encoding != Gzip)
@@ -284,7 +292,8 @@ internal static class GrpcFrames
         }
         catch (OperationCanceledException)
         {
-            // The server can't drain a body while a read of it is open.
+            // The call was cancelled before Decode ran, so end the read here. The server can't drain a request's body
+            // while a read of it is open.
             input.AdvanceTo(buffer.Start);
             throw;
         }
@@ -361,6 +370,7 @@ internal static class GrpcFrames
             }
         }
 
+        // The reservation so far was for the compressed length.
         return memory.TryReserve(plain.WrittenCount)
             ? (KnownFields<T>.ParserOf(parser).ParseFrom(plain.WrittenSpan), null)
             : (null, EtcdStatus.TooManyRequests);

@@ -37,6 +37,7 @@ internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, DecodeLi
     private const string Message = "grpc-message";
     private const string MessageEncoding = "grpc-encoding";
 
+    // Measures how long the current write has been blocked by a client that does not read.
     private readonly WriteStallTracker _stall = new();
 
     // The memory for the current message; null until the first long one.
@@ -45,7 +46,10 @@ internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, DecodeLi
     // How many bytes of the request's body were read.
     private long _consumed;
 
-    /// <summary>Identifies the owner whose share of the budget its messages count against.</summary>
+    /// <summary>
+    /// The request. Its <c>BudgetOwner</c>, the caller's token, has a share of the memory budget, which the messages
+    /// count against.
+    /// </summary>
     public RequestContext? Call { get; init; }
 
     /// <summary>Whether a request is a gRPC call.</summary>
@@ -74,7 +78,8 @@ internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, DecodeLi
         http.Response.ContentType = ContentType;
     }
 
-    /// <inheritdoc/>
+    /// <summary>Reads the client's next message. By default the wait ends when the client is gone.</summary>
+    /// <returns>The message or the error. Both are null when the client has finished sending.</returns>
     public ValueTask<(T? Message, EtcdStatus? Fault)> ReadAsync<T>(
         MessageParser<T> parser,
         CancellationToken stop = default
@@ -84,12 +89,12 @@ internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, DecodeLi
             http.Request.BodyReader,
             parser,
             http.Request.Headers[MessageEncoding].ToString(),
-            this,
+            memory: this,
             stop.CanBeCanceled ? stop : http.RequestAborted,
             maxLength
         );
 
-    /// <inheritdoc/>
+    /// <summary>Reads the client's only message without waiting; null if that is not possible.</summary>
     public (T? Message, EtcdStatus? Fault)? TryReadSingle<T>(MessageParser<T> parser)
         where T : class, IMessage<T> => GrpcFrames.TryReadSingle(http.Request.BodyReader, parser, maxLength, this);
 
@@ -112,19 +117,20 @@ internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, DecodeLi
             return false;
         }
 
-        // These bytes are charged here now, so the connection must not count them as unread too.
+        // The connection accounts for the input that no call has read yet. This message is charged here now, so report
+        // it as read, or it would count twice.
         BodyReceiver.ReportRead(http, _consumed + length);
         return true;
     }
 
-    /// <inheritdoc/>
+    /// <summary>Reports bytes as read, so that the connection no longer accounts for them.</summary>
     public void CountConsumed(long bytes)
     {
         _consumed += bytes;
         BodyReceiver.ReportRead(http, _consumed);
     }
 
-    /// <inheritdoc/>
+    /// <summary>Decodes a message in its turn. Callers take turns by token, or without one by connection.</summary>
     public ValueTask<T> DecodeQueuedAsync<T>(long cost, Func<T> decode, CancellationToken stop) =>
         decodeLimiter.RunAsync(Call?.BudgetOwner ?? http.Connection.Id, cost, decode, stop);
 
@@ -145,7 +151,7 @@ internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, DecodeLi
         }
     }
 
-    /// <inheritdoc/>
+    /// <summary>Writes a message of a stream, and waits until the connection has accepted it.</summary>
     public async ValueTask WriteAsync(IMessage message)
     {
         _ = Write(message);
@@ -154,7 +160,7 @@ internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, DecodeLi
         _stall.End();
     }
 
-    /// <inheritdoc/>
+    /// <summary>Aborts the call if a write has been blocked for this long. A timer calls it.</summary>
     public void AbortIfStalled(TimeSpan limit)
     {
         if (_stall.Exceeds(limit))
@@ -187,6 +193,7 @@ internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, DecodeLi
         }
     }
 
+    // Buffers a message without flushing it, and returns its length.
     private int Write(IMessage message) => GrpcFrames.Write(http.Response.BodyWriter, message);
 
     /// <summary>Ends the call.</summary>
@@ -252,7 +259,7 @@ internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, DecodeLi
         return wait is null ? new EtcdStatus(StatusCode.Internal, $"malformed {Timeout}: {text}") : null;
     }
 
-    /// <summary>Formats a timeout for the header.</summary>
+    /// <summary>Formats a timeout for the header, in milliseconds. It is at least 1, because 0 means expired.</summary>
     public static string FormatTimeout(TimeSpan wait) =>
         string.Create(CultureInfo.InvariantCulture, $"{Math.Max(1, (long)wait.TotalMilliseconds)}m");
 
@@ -289,7 +296,7 @@ internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, DecodeLi
         var code = Find(Status);
         if (code is null)
         {
-            // A node that does not know the call has no such header.
+            // A node of an older release does not know the call, and responds without this header.
             return EtcdStatus.NotCapable;
         }
 

@@ -12,6 +12,10 @@ namespace RaftCluster.Node.Features.Etcd.Wire;
 /// A stream of the JSON gateway over a WebSocket, as etcd serves it: each message is a request or a response. So a
 /// client can send further requests on a running watch.
 /// </summary>
+/// <remarks>
+/// A background task receives the WebSocket messages, and passes them to <see cref="ReadAsync"/> through a channel,
+/// each with the reservation of its memory. <c>EditorSocket</c> only lends its helpers for WebSockets.
+/// </remarks>
 internal sealed class SocketStream : IEtcdStream, IAsyncDisposable
 {
     private const string BearerProtocol = "Bearer";
@@ -22,7 +26,11 @@ internal sealed class SocketStream : IEtcdStream, IAsyncDisposable
     private readonly WebSocket _socket;
     private readonly DecodeLimiter _decodeLimiter;
     private readonly int _maximumLength;
+
+    // Cancelled when the client is gone, which ends the call.
     private readonly CancellationTokenSource _gone;
+
+    // Measures how long the current write has been blocked.
     private readonly WriteStallTracker _stall = new();
     private readonly Channel<Request> _requests = Channel.CreateBounded<Request>(1);
     private readonly Task _receiving;
@@ -74,13 +82,16 @@ internal sealed class SocketStream : IEtcdStream, IAsyncDisposable
         while (true)
         {
             // Parse the next message from the bytes at hand. If they have none left, both results are null, and the
-            // loop waits for the next WebSocket message.
+            // loop waits for the next WebSocket message. Parsing is costly, so the limiter queues it fairly among
+            // callers, which it tells apart by their token, or else by their connection.
             var (message, error) = await _decodeLimiter.DecodeJsonAsync(
                 _call.BudgetOwner ?? _call.Http.Connection.Id,
                 _rest.Length,
                 () => JsonStream.ParseNext(ref _rest, parser),
                 stop
             );
+
+            // The WebSocket message is used up or unreadable, so release its memory.
             if (_rest.IsEmpty || message is null)
             {
                 _rest = default;
@@ -115,7 +126,9 @@ internal sealed class SocketStream : IEtcdStream, IAsyncDisposable
     public ValueTask WriteAsync(IMessage message) =>
         SendAsync(Encoding.UTF8.GetBytes($"{{\"result\":{GatewayJson.Format(message)}}}"), _gone.Token);
 
-    /// <inheritdoc/>
+    /// <summary>
+    /// Aborts the connection if a write has been blocked this long, because the client has stopped reading.
+    /// </summary>
     public void AbortIfStalled(TimeSpan limit)
     {
         if (_stall.Exceeds(limit))
@@ -136,7 +149,7 @@ internal sealed class SocketStream : IEtcdStream, IAsyncDisposable
                 await SendAsync(JsonStream.Format(status, isStream: true), timeout.Token);
             }
 
-            await _socket.CloseOutputAsync(WebSocketCloseStatus.NormalClosure, null, timeout.Token);
+            await _socket.CloseOutputAsync(WebSocketCloseStatus.NormalClosure, statusDescription: null, timeout.Token);
             await _receiving.WaitAsync(timeout.Token);
         }
         catch (Exception gone) when (EditorSocket.IsDisconnect(gone))
@@ -192,6 +205,8 @@ internal sealed class SocketStream : IEtcdStream, IAsyncDisposable
         {
             while (true)
             {
+                // The reservation passes to the reader with its message. The loop ends when the client has closed the
+                // socket, a message is rejected, or the call has ended and completed the channel.
                 memory = _call.Api.Budgets.Bodies.Open(_call.BudgetOwner);
                 if (
                     await ReceiveMessageAsync(memory) is not { } bytes

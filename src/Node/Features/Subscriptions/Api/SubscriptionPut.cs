@@ -9,6 +9,11 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// Creates a subscription, or changes its definition. Its progress is preserved, so a program may do this at each
 /// start.
 /// </summary>
+/// <remarks>
+/// A subscription's owner is the token whose quota its dead letters count against. Owners are stored only from state
+/// version 6 on, which <c>CanStoreOwnerAndStart</c> checks. A null caller means that the node requires no tokens. Each
+/// check returns its rejection, or null.
+/// </remarks>
 internal sealed class SubscriptionPut(string name, SubscriptionInput input) : SubscriptionWrite(name)
 {
     /// <inheritdoc/>
@@ -37,25 +42,26 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
             return problem;
         }
 
-        var stored = PushSecrets.Read(rows, Name);
-        if (DecideSecrets(request.Node, found, stored, out var secrets) is { } secretsProblem)
+        var storedSecrets = PushSecrets.Read(rows, Name);
+        if (DecideSecrets(request.Node, found, storedSecrets, out var secrets) is { } secretsProblem)
         {
             return secretsProblem;
         }
 
         var json = requested.ToJson();
-        var owner = NewOwner(request, storedOwner);
+        var newOwner = NewOwner(request, storedOwner);
         var keepsDefinition = found is not null && found.Row.Value.Span.SequenceEqual(json);
-        if (keepsDefinition && owner is null && secrets.AsSpan().SequenceEqual(stored?.ToArray()))
+        if (keepsDefinition && newOwner is null && secrets.AsSpan().SequenceEqual(storedSecrets?.ToArray()))
         {
             // Definition, owner and secrets all stay the same, so nothing is written.
             return null;
         }
 
+        // The definition is a row. The secrets are stored outside the rows, and null removes them.
         operations.AddRange(Define(json), Save(ProgressPart.Secrets, secrets));
-        if (owner is not null)
+        if (newOwner is not null)
         {
-            operations.Add(owner.Write(Name));
+            operations.Add(newOwner.Write(Name));
         }
 
         if (found is null)
@@ -64,15 +70,16 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
         }
         else if (changesScope && found.ReadProgress(rows) is var progress && IsDeliveringInitialRows(progress))
         {
-            // The positions of the initial rows count within the table and the prefix. They would now mean other rows,
-            // so the subscription starts again.
+            // The progress says how many of the initial rows are done. With another table or prefix, that number would
+            // mean other rows, so the subscription starts again.
             operations.AddRange(StartAt(request, from: 0, progress));
         }
 
         return null;
     }
 
-    // A subscription that starts "from 0" first delivers the rows that exist at the revision RowsAt.
+    // A subscription that starts "from 0" first delivers the rows that exist at the revision RowsAt, which is otherwise
+    // 0. Next is the oldest revision with unfinished events, so it stays at RowsAt until those rows are done.
     private static bool IsDeliveringInitialRows(SubscriptionProgress progress) =>
         progress.RowsAt > 0 && progress.Next == progress.RowsAt;
 
@@ -140,6 +147,7 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
             );
     }
 
+    /// <summary>Checks a request that names an owner other than the stored one.</summary>
     private Problem? CheckOwner(RequestContext request, SubscriptionOwner? stored)
     {
         if (input.Owner is not { } requested || requested == stored?.Token)
@@ -189,6 +197,7 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
         }
 
         // A read-only token must own fewer than are free, so that it can't use up all of the cluster's subscriptions.
+        // With 100 free at first, it gets 50.
         if (!SubscriptionChecks.MayWrite(caller, input.Definition) && CountOwned(rows, caller?.Name) >= free)
         {
             return new Problem(
@@ -239,7 +248,8 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
         }
 
         GeneratedKey = push.Key is null && stored is null ? PushSecrets.NewKey() : null;
-        // With rotates to a new key. The former one keeps signing for a while, until the receivers have changed over.
+        // If the key differs from the stored one, With rotates to it. The former one keeps signing for a while, until
+        // the receivers have changed over.
         var keys =
             stored?.With(push.Key ?? stored.Key, node.Time.GetUtcNow(), node.Consensus.StateVersion)
             ?? new PushSecrets(push.Key ?? GeneratedKey!, FormerKey: null, FormerUntil: default, Headers: []);

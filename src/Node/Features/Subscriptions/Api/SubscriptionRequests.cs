@@ -13,6 +13,11 @@ internal delegate ValueTask<Result?> SubscriptionStep(Subscription subscription,
 /// Handles requests about the status of subscriptions and their dead letters. They run on the leader, because only it
 /// has the current progress.
 /// </summary>
+/// <remarks>
+/// A deposed leader must not respond from its old state. So a request either saves to the log, which only the leader
+/// can, or confirms the leadership with a round to the majority (<c>confirms: true</c>). <c>Change</c> runs a function
+/// on the subscription's ledger, its state in memory, under its lock.
+/// </remarks>
 internal static class SubscriptionRequests
 {
     /// <summary>The maximum number of dead letters on a page.</summary>
@@ -32,6 +37,7 @@ internal static class SubscriptionRequests
                     return null;
                 }
 
+                // Authorize returns the error, so null means that the caller may see the subscription.
                 var all = manager.FindAll();
                 var allowed = all.FindAll(one => SubscriptionChecks.Authorize(request.Caller, one.Definition) is null);
                 var found = await Task.WhenAll(
@@ -114,7 +120,7 @@ internal static class SubscriptionRequests
                 {
                     true => await SaveChangeAsync(request, found, cancellation),
                     false => Overloaded("the unfinished events of all subscriptions take the memory for a replay"),
-                    // Nothing was done for another reason, so the request is tried again.
+                    // The call was cancelled, or this node no longer serves the subscription. Try again.
                     null => null,
                 },
             body
@@ -152,6 +158,7 @@ internal static class SubscriptionRequests
 
         Result Read(Subscription found)
         {
+            // Start just after the event "after", or without one, at the beginning.
             var from = default(EventPosition);
             return after is not null && found.Ids.Read(after, out from) is { } error
                 ? new Result.Rejected(Problem.Malformed("after", $"after {error}"))
@@ -194,7 +201,8 @@ internal static class SubscriptionRequests
                 ? SubscriptionChecks.Absent(name)
                 : Authorize(context.Caller, found, isReadOnly);
             var result = rejection is null ? await step(found!, cancellation) : new Result.Rejected(rejection);
-            // A deposed leader may have stale state, so it confirms its leadership before it rejects a request.
+            // A rejection saves nothing, and may come from a deposed leader's stale state. So confirm the leadership
+            // now, unless that was done above. A confirmed response is reported as fresh, that is, as the newest.
             var needsConfirmation = result is Result.Rejected && !confirmsLeadership;
             context.IsFresh = (confirmsLeadership || needsConfirmation) && result is not null;
             return !needsConfirmation || await manager.LeadsAsync(confirms: true, cancellation) ? result : null;
@@ -202,8 +210,8 @@ internal static class SubscriptionRequests
     }
 
     /// <summary>
-    /// Checks that a caller may see a subscription, and unless it only reads, that it may also use it. Returns the
-    /// error, or null.
+    /// Checks that a caller may see a subscription. Unless it only reads, it must also be allowed to change it and to
+    /// claim its events, as the token that created it (<c>Owner</c>) is. Returns the error, or null.
     /// </summary>
     public static Problem? Authorize(Caller? caller, Subscription found, bool isReadOnly) =>
         SubscriptionChecks.Authorize(caller, found.Definition)
@@ -221,6 +229,7 @@ internal static class SubscriptionRequests
         CancellationToken cancellation
     )
     {
+        // First read the events of all applied revisions, so that the status includes them.
         await subscription.CatchUpAsync(cancellation);
         var status = subscription.GetStatus();
         return await subscription.SaveAsync(cancellation, savesPosition: true) ? new(status) : null;
@@ -254,8 +263,8 @@ internal static class SubscriptionRequests
         foreach (var letter in DeadLetters.Read(rows, name, from))
         {
             var isFull = items.Count == max || renderer.Bytes >= Subscription.BatchBytes;
-            // An event that was compacted is skipped. The page ends when it is full, or when the next event gets no
-            // memory.
+            // Render returns null if the event got no memory (DeniedBytes), or is no longer stored. The first ends the
+            // page, as a full page does. In the second case the letter is skipped.
             if (!isFull && renderer.Render(letter) is { } json)
             {
                 items.Add((ids.Of(letter.ToPosition()), letter, json));

@@ -37,19 +37,17 @@ internal static class WorkerRequests
     {
         var node = request.Node;
         var started = request.Node.Time.GetTimestamp();
-        // A forwarded request may have less time left. Reserve a quarter of it, at most a second, to save the claim and
-        // send the response.
-        var limit =
+        // Options.Wait is the request's timeout, which after forwarding may be shorter than the wait. Reserve a quarter
+        // of it, at most a second, to save the claim and send the response. So a timeout of 2 s allows a wait of 1.5 s.
+        var maxWait =
             request.Options.Wait
             - TimeSpan.FromTicks(Math.Min(TimeSpan.TicksPerSecond, request.Options.Wait.Ticks / 4));
-        wait = wait < limit ? wait : limit;
+        wait = wait < maxWait ? wait : maxWait;
 
         // The claimed events hold memory until the response is written, so they are disposed after the request.
         Delivery? claimed = null;
         try
         {
-            // When the worker disconnects, a follower cancels the wait at the leader, or the next event would be
-            // claimed for nobody.
             await SubscriptionRequests.RunAsync(request, name, StepAsync);
         }
         finally
@@ -64,19 +62,22 @@ internal static class WorkerRequests
                 return webhookRejection;
             }
 
-            // A subscription with workers may use more memory, so record this one before reading the newest events.
+            // A subscription with workers may use more memory, so record this one before CatchUpAsync reads the newest
+            // events. That record expires, so each pass of the loop renews it.
             found.Change(static ledger => ledger.RecordWorker());
             await found.CatchUpAsync(cancellation);
 
-            // Try to claim events, and wait for more until the time is up. The claim must be saved before the worker
-            // sees it.
+            // Try to claim events, and wait for some until the time is up. Stop if the worker has disconnected, or the
+            // next event would be claimed for nobody. A follower that forwarded the request passes that on.
             while (!request.Aborted.IsCancellationRequested && !found.Stopped.IsCancellationRequested)
             {
+                // If the step is being tried again, an earlier attempt's events may still hold memory.
                 claimed?.Dispose();
                 found.Change(static ledger => ledger.RecordWorker());
                 claimed = found.Claim(max);
                 if (claimed is not null)
                 {
+                    // The claim must be saved before the worker sees it.
                     return await HandOutAsync(found, claimed, cancellation);
                 }
 
@@ -87,6 +88,7 @@ internal static class WorkerRequests
                 }
 
                 var left = wait - node.Time.GetElapsedTime(started);
+                // The time is up, or the node is about to exit: respond without events.
                 if (left <= TimeSpan.Zero || node.Health.Ending.IsCancellationRequested)
                 {
                     return new EventsTaken(Delivery: null, Until: default, found.IsPaused);
@@ -106,6 +108,7 @@ internal static class WorkerRequests
                 }
             }
 
+            // The worker is gone, and needs no response. Or this node has stopped serving the subscription: try again.
             return request.Aborted.IsCancellationRequested ? new Result.Abandoned() : null;
         }
     }
@@ -133,6 +136,7 @@ internal static class WorkerRequests
                 return rejected;
             }
 
+            // Reject the ids of another subscription. Read returns the error, or null.
             foreach (var (list, id) in ids)
             {
                 if (found.Ids.Read(id, out _) is { } error)
@@ -216,7 +220,8 @@ internal static class WorkerRequests
             return null;
         }
 
-        // The claim's time starts now. If it expired during a slow save, another worker may have the events.
+        // The claim's time starts now. Extend returns how many events it holds. That is 0 if it expired during a slow
+        // save, and another worker may have the events.
         return subscription.Change(ledger => ledger.Extend(delivery.Claim)) > 0
             ? new EventsTaken(delivery, subscription.Definition.ClaimFor, IsPaused: false)
             : null;
@@ -239,6 +244,7 @@ internal static class WorkerRequests
     /// </summary>
     private static List<WorkerVerdict> ReadVerdicts(ObjectReader reader, out List<(string List, string Id)> ids)
     {
+        // The local function below can't use an out parameter, so it adds to the same list under this name.
         var allIds = ids = [];
         var verdicts = new List<WorkerVerdict>();
         var listByPosition = new Dictionary<EventPosition, string>();
@@ -287,6 +293,7 @@ internal static class WorkerRequests
                 return malformed;
             }
 
+            // An event may be repeated within a list, but two lists would be two different verdicts.
             var isInOneList = listByPosition.TryAdd(position, list) || listByPosition[position] == list;
             return isInOneList ? null : $"is in {listByPosition[position]} too";
         }
@@ -302,6 +309,7 @@ internal static class WorkerRequests
                 )
             );
 
+    // Claims are numbered in ascending order, so one beyond the last was never given.
     private static Result.Rejected? RejectUnknownClaim(Subscription subscription, long claim) =>
         claim > subscription.Change(static ledger => ledger.LastClaim)
             ? Conflict($"subscription '{subscription.Name}' has never given claim {claim}")

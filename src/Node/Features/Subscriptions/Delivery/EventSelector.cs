@@ -12,8 +12,11 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// Decides which changes are events of a subscription, and assigns each event its lane. Events of one lane are
 /// delivered in order. Not thread-safe.
 /// </summary>
-/// <param name="definition">The subscription.</param>
-/// <param name="tables">The node's definitions.</param>
+/// <param name="definition">
+/// The subscription. <c>Where</c> filters rows by their columns, <c>Changed</c> lists the columns of which an update
+/// must change one, and <c>By</c> is the column whose value chooses the lane in place of the key.
+/// </param>
+/// <param name="tables">Finds the definitions of tables.</param>
 internal sealed class EventSelector(SubscriptionDefinition definition, Definitions tables)
 {
     private readonly byte[] _table = Encoding.UTF8.GetBytes(definition.Table ?? "");
@@ -30,7 +33,7 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
     private (long At, long Definition) _bound = (-1, -1);
     private RowFilter? _filter;
 
-    // Gives a stored row the columns of that definition.
+    // Gives a stored row the columns of that table definition, as a read would.
     private RowShape? _shape;
 
     // Whether that definition has all columns that the subscription names.
@@ -41,7 +44,7 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
 
     /// <summary>
     /// Whether the filter can evaluate the rows of a revision. It can't when the table had lost a column that the
-    /// subscription names, and still lacks it: the filter would then drop every event.
+    /// subscription names, and still lacks it: the filter would then drop every event, so the reader stops there.
     /// </summary>
     public bool CanEvaluate(Func<IRowReader> view, long revision)
     {
@@ -74,7 +77,8 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
         }
 
         var site = change.ReadSite();
-        // By default, changes that other sites made to a shared table are left out.
+        // By default, changes that other sites made to a shared table are left out. The site is null for any other
+        // table.
         if (site is not null && !definition.IncludesOtherSites && site != (_localSite ??= OwnSite.Read(rows())?.Name))
         {
             return null;
@@ -100,7 +104,10 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
             : new EventMetadata(change.Time, op, _lastTable, change.Key.ToArray(), site, lane.Value);
     }
 
-    /// <summary>The event for a row's state at a revision; null when the row is filtered out.</summary>
+    /// <summary>
+    /// The event for one of the initial rows, which a subscription can deliver before any change; null when the row is
+    /// filtered out.
+    /// </summary>
     public EventMetadata? Select(IRowReader rows, string table, Row row, long revision, long time)
     {
         var lane = (ulong?)LaneOf(Encoding.UTF8.GetBytes(table), row.Key.Span);
@@ -158,6 +165,7 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
     /// <summary>Equal values share a lane, however their JSON is written: 7 and 7.0, or an escaped letter.</summary>
     private static ulong LaneOfValue(ReadOnlySpan<byte> json)
     {
+        // The normalized text; null if the JSON is in normal form already, or is neither a string nor a number.
         string? plain = null;
         if (json[0] == '"')
         {
@@ -189,9 +197,9 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
             return;
         }
 
-        // Check first whether the definition has changed. The node caches one definition of a table, so requesting an
-        // older one for each change would parse the old and the current one again and again. If the revision is
-        // compacted, the oldest readable definition is used. A table without a definition counts as revision 0.
+        // Compare the revision of the table's definition before requesting it: the node caches only one definition of a
+        // table, so requesting an older one for each change would parse both again and again. For a compacted revision,
+        // the oldest readable definition is used. A table without a definition counts as revision 0.
         var at = Math.Max(revision, rows.OldestRevision);
         var defined = rows.Get(SystemTables.Tables, _table, at)?.Revision ?? 0;
         if (_bound.Definition != defined)

@@ -12,6 +12,10 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// A new leader fills the window in two steps. The constructor restores the saved open events, of which only position
 /// and state are known. Then the reader of the change log calls <see cref="Add"/>, which supplies their keys and lanes,
 /// and after them adds new events. A second reader calls <see cref="Refill"/> for the parked lanes.
+/// <para>
+/// For example, the events 1 to 9 were read, 1 to 5 were handed out, and 2 and 4 are unfinished. The saved progress is
+/// then "reached 6, open 2 and 4". A new leader reads from 2 on, skips 3 and 5, and adds new events from 6 on.
+/// </para>
 /// </remarks>
 internal sealed class EventWindow
 {
@@ -25,7 +29,8 @@ internal sealed class EventWindow
     public const int EventBytes = 512;
 
     /// <summary>
-    /// How many events a parked lane that does not fail has in the window: enough for the longest batch.
+    /// How many events of a parked lane stay in the window, unless its first one has failed: enough for the longest
+    /// batch.
     /// </summary>
     public const int LaneEvents = 1000;
 
@@ -37,6 +42,8 @@ internal sealed class EventWindow
     // The events from the change log, and the dead letters that are being replayed ("letters").
     private readonly SortedDictionary<EventPosition, PendingEvent> _changes = [];
     private readonly SortedDictionary<EventPosition, PendingEvent> _letters = [];
+
+    // Null for no limit, which is why its answers are compared with false.
     private readonly WindowBudget? _budget;
     private readonly ulong _laneRule;
 
@@ -79,8 +86,10 @@ internal sealed class EventWindow
         }
     }
 
+    /// <summary>The queues of the events, which decide what can be handed out.</summary>
     public Lanes Lanes { get; } = new();
 
+    /// <summary>The parked lanes, each with the position from which it must be read again.</summary>
     public ParkedLanes Parked { get; } = new();
 
     /// <summary>The events of the change log, oldest first.</summary>
@@ -173,7 +182,8 @@ internal sealed class EventWindow
     }
 
     /// <summary>
-    /// Frees memory when the window is at its limit, by parking the lanes that wait for their first event.
+    /// Frees memory when the window is at its limit, by parking the lanes that are blocked by a failed event, or are
+    /// very long.
     /// </summary>
     public void ParkBlockedLanes()
     {
@@ -182,7 +192,8 @@ internal sealed class EventWindow
             return;
         }
 
-        // A lane whose first event has failed keeps only that event. A lane that is merely long keeps LaneEvents.
+        // A lane whose first event has failed keeps only that event. A lane with more than 2,000 events keeps 1,000.
+        // The first event that Trim removes is where the lane is read again later.
         foreach (var (lane, hasFailed) in Lanes.Backlogs(longerThan: 2 * LaneEvents))
         {
             // The number of parked lanes is limited too.
@@ -223,7 +234,10 @@ internal sealed class EventWindow
         RefilledUpTo(position.Next);
     }
 
-    /// <summary>Records that the lanes being refilled have no more events before a position.</summary>
+    /// <summary>
+    /// Records that the lanes being refilled have no more events before a position. Once that reaches the position of
+    /// the first reader, they lack nothing, and are no longer parked.
+    /// </summary>
     public void RefilledUpTo(EventPosition position)
     {
         Parked.Advance(position, _readUpTo);
@@ -241,6 +255,7 @@ internal sealed class EventWindow
             Insert(new PendingEvent(position, isLetter: true));
         }
 
+        // The letter is new, or was restored from saved progress. In both cases it still lacks its key and its lane.
         if (_letters.GetValueOrDefault(position) is { Metadata: null } letter)
         {
             SetMetadata(letter, facts);
@@ -286,6 +301,7 @@ internal sealed class EventWindow
         RemoveFromWindow(pending);
         if (pending.Metadata is { } facts)
         {
+            // If the lane is parked, it may be empty now, and need a refill.
             Parked.OnLeft(facts.Lane);
         }
 

@@ -5,6 +5,11 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// ready, and only while no event of the lane is claimed. An event is either a change from the change log, or a dead
 /// letter that is being replayed. Not thread-safe.
 /// </summary>
+/// <remarks>
+/// An event's <c>Claim</c> is 0 while it is not handed out. Its <c>Due</c> is the time of its next attempt: 0 for at
+/// once, and <c>Never</c> if it has no attempts left. Its <c>Metadata.Lane</c> is the number of its lane. A finished
+/// event stays in its queue until it reaches the front.
+/// </remarks>
 internal sealed class Lanes
 {
     private readonly Dictionary<ulong, Lane> _lanes = [];
@@ -42,6 +47,7 @@ internal sealed class Lanes
         if (lane is not null)
         {
             UnscheduleHead(lane);
+            // This is +1 if the event becomes claimed, -1 if it is released, and otherwise 0.
             lane.Claimed += (claim != 0 ? 1 : 0) - (pending.Claim != 0 ? 1 : 0);
             lane.Changes -= isFinished && !pending.IsLetter ? 1 : 0;
         }
@@ -55,7 +61,7 @@ internal sealed class Lanes
         }
     }
 
-    /// <summary>Turns a change into a replayed dead letter.</summary>
+    /// <summary>Marks a change as a dead letter once its row is written. It keeps its position in its lane.</summary>
     public void MakeLetter(PendingEvent pending)
     {
         pending.IsLetter = true;
@@ -69,8 +75,8 @@ internal sealed class Lanes
     public PendingEvent HeadOf(PendingEvent pending) => _lanes[pending.Metadata!.Lane].Events.Peek();
 
     /// <summary>
-    /// The lanes in which changes wait behind a failed first event, and those with more than
-    /// <paramref name="longerThan"/> changes.
+    /// The lanes that are worth a <see cref="Trim"/>: those in which changes wait behind a failed first event, and
+    /// those with more than <paramref name="longerThan"/> changes.
     /// </summary>
     public List<(ulong Lane, bool HasFailed)> Backlogs(int longerThan) =>
         [
@@ -92,7 +98,8 @@ internal sealed class Lanes
         var lane = _lanes[number];
         var changes = lane.Events.Where(static one => one is { IsFinished: false, IsLetter: false });
         var removed = changes.Skip(keep).ToList();
-        // The lane is read again from one position on, so nothing before an event that must stay can be removed.
+        // The lane is read again from one position on, so nothing before an event that must stay can be removed. Of the
+        // candidates 5, 6, 7 and 8, with 6 claimed, only 7 and 8 go.
         removed.RemoveRange(0, removed.FindLastIndex(MustStay) + 1);
         if (removed.Count > 0)
         {
@@ -104,8 +111,9 @@ internal sealed class Lanes
 
         return removed;
 
-        // Reading again would lose a claim, or that the event is to become a dead letter or has no attempts left. And
-        // a snapshot event, a row that existed when the subscription started, is not in the change log.
+        // Reading again would lose a claim, or that the event is to become a dead letter (IsExpired), or that it has no
+        // attempts left. And a snapshot event, a row that existed when the subscription started, is not in the change
+        // log.
         static bool MustStay(PendingEvent one) =>
             one.Claim != 0
             || one.IsExpired
@@ -147,6 +155,7 @@ internal sealed class Lanes
             : [.. _ready.SelectMany(head => Untried(_lanes[head.Metadata!.Lane])).Take(maxCount)];
     }
 
+    // The events at the front of a lane that have not failed. It stops at the first that has, to keep their order.
     private static IEnumerable<PendingEvent> Untried(Lane lane) =>
         lane.Events.Where(static one => !one.IsFinished).TakeWhile(IsUntried);
 

@@ -8,6 +8,10 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// attempts only when it fails alone: as the only event of its claim, or by a worker's verdict on it. A failed batch
 /// does not show which of its events is bad. Times are in milliseconds since 1970, and the claim 0 means unclaimed.
 /// Raising <c>Version</c> marks the progress as needing to be saved.
+/// <para>
+/// An event with the due time <c>Never</c> has no attempts left. It normally becomes a dead letter, so that its key
+/// continues. With <c>StopsOnFailure</c> it blocks its key instead. <c>_backoff</c> pauses the whole webhook.
+/// </para>
 /// </content>
 internal sealed partial class Ledger
 {
@@ -28,7 +32,8 @@ internal sealed partial class Ledger
                 _backoff.OnSuccess();
                 break;
             case DeliveryOutcome.Failed { IsRateLimit: true } limited:
-                // FailingSince is 0 if the last outcome before this one was a success.
+                // The status 429, or 502 to 504 with Retry-After. FailingSince is 0 if the previous outcome was a
+                // success.
                 var othersGotThrough = FailingSince == 0;
                 _backoff.OnRateLimit(Now, limited.RetryAfter);
                 events.ForEach(one => Defer(one, limited.Why, othersGotThrough));
@@ -46,6 +51,7 @@ internal sealed partial class Ledger
                 break;
         }
 
+        // The status 502 to 504 without Retry-After. It has counted as an attempt above, and also pauses the webhook.
         if (outcome is DeliveryOutcome.Failed { IsOverload: true })
         {
             _backoff.OnOverload(Now);
@@ -70,11 +76,13 @@ internal sealed partial class Ledger
 
         foreach (var pending in Window.Changes.TakeWhile(one => one.Metadata!.Time < before))
         {
+            // The first event of its lane, which it waits behind, or the event itself.
             var head = Window.Lanes.HeadOf(pending);
+
             // An earlier call has queued its letter (IsExpired), or its last attempt has failed (due never).
             var isBecomingLetter =
                 pending.IsExpired || (pending.Due == PendingEvent.Never && !_definition.StopsOnFailure);
-            // Only unclaimed events in a lane whose first event has failed are affected.
+            // Leave an event alone if its lane is not failing, or if it or the head is being delivered right now.
             if (isBecomingLetter || !head.HasFailed || head.Claim != 0 || pending.Claim != 0)
             {
                 continue;
@@ -89,15 +97,15 @@ internal sealed partial class Ledger
             Version++;
             if (!_definition.StopsOnFailure)
             {
-                Window.Lanes.Set(pending, claim: 0, PendingEvent.Never);
+                Window.Lanes.Set(pending, claim: 0, due: PendingEvent.Never);
             }
         }
     }
 
     /// <summary>
     /// Delays an event after a rate limit, which is not the event's failure, so no attempt counts. But a receiver may
-    /// limit a single key. So an event that meets the limit again lets others go first, with growing delays while those
-    /// succeed.
+    /// limit a single key. So an event that meets the limit again lets others go first: it waits 1 s longer than the
+    /// webhook's pause, and then 2 s, 4 s and so on, as long as other events succeed in between.
     /// </summary>
     private void Defer(PendingEvent pending, string why, bool othersGotThrough)
     {
@@ -106,10 +114,11 @@ internal sealed partial class Ledger
         var pause = TimeSpan.FromMilliseconds(_backoff.Until - Now);
         if (pending.Deferrals > 0)
         {
-            pause += Backoff.Of(pending.Deferrals - 1, TimeSpan.FromSeconds(1), _maxDeferral);
+            pause += Backoff.Of(retries: pending.Deferrals - 1, first: TimeSpan.FromSeconds(1), max: _maxDeferral);
         }
 
-        // If nothing gets through, the receiver limits all keys, and this event's own delay does not grow.
+        // The first deferral always counts. After that, if nothing gets through, the receiver limits all keys, and this
+        // event's own delay does not grow.
         pending.Deferrals += pending.Deferrals == 0 || othersGotThrough ? 1 : 0;
         Delay(pending, pause);
     }
@@ -121,6 +130,7 @@ internal sealed partial class Ledger
     private void FailWithPause(PendingEvent pending, string why, TimeSpan pause, bool failedAlone)
     {
         RecordFailure(pending, why);
+        // No attempt counts here, so only sending it alone from now on lets it ever run out of time.
         pending.IsSentAlone = true;
         // Retries lists the pauses between attempts. Their sum is how long an event may keep failing.
         var scheduleMs = _definition.Retries.Sum(static retry => retry.TotalMilliseconds);
@@ -146,7 +156,8 @@ internal sealed partial class Ledger
             return;
         }
 #endif
-        // If its last attempt was in a batch, it gets one more, alone.
+        // Retries lists the pauses between attempts, so two pauses allow three attempts. If the last one was in a
+        // batch, the event gets one more, alone.
         var hasUsedAllAttempts = pending.Attempts > _definition.Retries.Length;
         pending.IsSentAlone = hasUsedAllAttempts && !failedAlone;
         if (hasUsedAllAttempts && failedAlone)
@@ -155,7 +166,7 @@ internal sealed partial class Ledger
             return;
         }
 
-        // Retries lists the pause after each attempt. An extra attempt beyond that list has no pause.
+        // That extra attempt is beyond the list, and has no pause.
         var scheduled = _definition.Retries.ElementAtOrDefault(pending.Attempts - 1);
         Delay(pending, after ?? WithJitter(scheduled));
     }
@@ -176,7 +187,7 @@ internal sealed partial class Ledger
     // The event now blocks its key: until its dead letter is written, or, with StopsOnFailure, until a resume.
     private void StopRetrying(PendingEvent pending)
     {
-        Window.Lanes.Set(pending, claim: 0, PendingEvent.Never);
+        Window.Lanes.Set(pending, claim: 0, due: PendingEvent.Never);
         if (!_definition.StopsOnFailure)
         {
             QueueDeadLetter(pending);

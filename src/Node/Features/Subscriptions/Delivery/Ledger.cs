@@ -21,8 +21,12 @@ internal sealed record WorkerVerdict(EventPosition Position, bool IsDone, TimeSp
 /// </summary>
 /// <remarks>
 /// An event's <c>Claim</c> is 0 while no claim holds it. Its <c>Due</c> is the time of its next attempt: 0 for at once,
-/// and <c>Never</c> after its last one. With <c>StopsOnFailure</c>, such an event keeps blocking the later ones of its
-/// key.
+/// and <c>Never</c> after its last one. <c>Lanes.Set</c> changes both.
+/// <para>
+/// An event without attempts left normally becomes a dead letter, and its key continues. With <c>StopsOnFailure</c>, it
+/// stays in the window instead, and blocks its key until a resume. A replay puts dead letters back into the window, as
+/// events with <c>IsLetter</c>.
+/// </para>
 /// </remarks>
 internal sealed partial class Ledger
 {
@@ -37,11 +41,14 @@ internal sealed partial class Ledger
     private readonly SubscriptionDefinition _definition;
     private readonly TimeProvider _time;
 
-    // These two are only passed on from the saved progress to the next save.
+    // The id of the cluster that saved the progress, and the revision of the initial rows. The ledger only passes them
+    // on to the next save.
     private readonly ulong _cluster;
     private readonly long _rowsAt;
 
     private readonly Dictionary<long, ActiveClaim> _claims = [];
+
+    // Pauses all requests of a webhook, until the time Until, while its receiver is overloaded.
     private readonly ReceiverBackoff _backoff = new();
     private long _lastPushClaim;
     private long? _lastWorkerRequestAt;
@@ -100,6 +107,7 @@ internal sealed partial class Ledger
     /// <summary>Since when every attempt has failed, in milliseconds since 1970 (UTC); 0 after a success.</summary>
     public long FailingSince { get; private set; }
 
+    /// <summary>Why the last attempt failed. This and the three counts below cover only this leader's time.</summary>
     public string? LastFailure { get; private set; }
 
     public long Delivered { get; private set; }
@@ -119,8 +127,8 @@ internal sealed partial class Ledger
     public HashSet<EventPosition> RedeliveredLetters { get; } = [];
 
     /// <summary>
-    /// Whether events can be handed out now. The window must be loaded, because a saved claim may hold a key that looks
-    /// free. A webhook also waits while it backs off from an overloaded receiver.
+    /// Whether events can be handed out now. The window must be loaded: until the saved events have been read again,
+    /// their keys are unknown, so a claimed key may look free. A webhook also waits while it backs off.
     /// </summary>
     public bool HasReady =>
         PauseReason is null && Window is { IsLoaded: true, Lanes.Ready: > 0 } && _backoff.Until <= Now;
@@ -137,12 +145,14 @@ internal sealed partial class Ledger
             {
                 // Count it as an attempt. Otherwise an event that crashes each worker would be delivered for ever.
                 var events = EventsOfClaim(claim);
-                events.ForEach(one => Fail(one, "the claim ran out", TimeSpan.Zero, failedAlone: events.Count == 1));
+                var failedAlone = events.Count == 1;
+                events.ForEach(one => Fail(one, "the claim ran out", after: TimeSpan.Zero, failedAlone));
                 _ = _claims.Remove(claim);
             }
         }
 
         Window.Lanes.Advance(Now);
+        // A window whose events are being consumed gets more of the node's memory.
         var hasWorkers = _lastWorkerRequestAt is { } at && _time.GetElapsedTime(at) < _workerTimeout;
         Window.HasConsumers = PauseReason is null && (_definition.Push is not null || hasWorkers);
     }
@@ -160,7 +170,7 @@ internal sealed partial class Ledger
     {
         if (!HasReady)
         {
-            return (0, []);
+            return (Claim: 0, Events: []);
         }
 
         var isPush = _definition.Push is not null;
@@ -178,6 +188,7 @@ internal sealed partial class Ledger
     {
         foreach (var pending in _claims.GetValueOrDefault(claim)?.Events.Skip(from) ?? [])
         {
+            // The claim's list also has the events that were settled meanwhile, and may belong to another claim now.
             if (pending.Claim == claim)
             {
                 Window.Lanes.Set(pending, claim: 0, due: 0);
@@ -215,6 +226,7 @@ internal sealed partial class Ledger
 
         foreach (var verdict in verdicts)
         {
+            // Skip a repeated verdict.
             if (Window.Find(verdict.Position) is not { } pending || pending.Claim != claim)
             {
                 continue;
@@ -226,6 +238,7 @@ internal sealed partial class Ledger
                 continue;
             }
 
+            // Remember the claim, so that MaySettle accepts this verdict again if the worker retries its request.
             pending.ReturnedByClaim = claim;
             if (verdict.IsReleased)
             {
@@ -251,8 +264,8 @@ internal sealed partial class Ledger
     /// <summary>Ends a pause, and makes every event that waits for a retry ready now.</summary>
     public void Resume()
     {
-        // An event that is about to become a dead letter is not retried, unless its key stops on failure: then a
-        // resume is what lets the key continue.
+        // Those are the unclaimed events with a due time, including Never. One that is about to become a dead letter is
+        // left out, except with StopsOnFailure: then a resume is what lets its key continue.
         var waiting = Window.Events.Where(static one => one is { Claim: 0, Due: > 0 });
         foreach (var pending in waiting.Where(one => _definition.StopsOnFailure || !_pendingDeadLetters.Contains(one)))
         {
@@ -267,9 +280,10 @@ internal sealed partial class Ledger
     /// <summary>Queues dead letters for another delivery. Each starts with no failed attempts.</summary>
     public void Replay(IEnumerable<(EventPosition Place, EventMetadata Facts)> letters)
     {
-        foreach (var (position, facts) in letters.Where(letter => !RedeliveredLetters.Contains(letter.Place)))
+        // Skip the letters that an earlier replay has delivered, and whose rows are not removed yet.
+        foreach (var (position, metadata) in letters.Where(letter => !RedeliveredLetters.Contains(letter.Place)))
         {
-            Window.AddLetter(position, facts);
+            Window.AddLetter(position, metadata);
         }
 
         Version++;
@@ -329,8 +343,8 @@ internal sealed partial class Ledger
             ? why
             : why[..(char.IsHighSurrogate(why[MaxReasonLength - 1]) ? MaxReasonLength - 1 : MaxReasonLength)];
 
-    // A verdict is valid for an event of this claim, and as a duplicate: for an event that this claim already gave
-    // back, or that is already finished. A finished event is one that the window has read and no longer has.
+    // A verdict is valid in three cases: the claim holds the event; the claim gave it back, and says so again; or the
+    // event is finished, that is, the window has read past it (HasPassed) and no longer has it.
     private bool MaySettle(long claim, WorkerVerdict verdict) =>
         Window.Find(verdict.Position) is { } pending
             ? pending.Claim == claim || (pending.ReturnedByClaim == claim && !verdict.IsDone)

@@ -26,8 +26,9 @@ internal sealed partial class Subscription
     private (int Count, long Bytes) _storedLetters;
 
     /// <summary>
-    /// Opens a reservation of memory for dead letters that are listed or written. It counts against a separate share of
-    /// the pool, so that webhook requests that hang block neither the listing nor the writing.
+    /// Opens a reservation of memory for dead letters that are listed or written. The pool gives each name a share.
+    /// This uses another name than the deliveries, so that webhook requests that hang block neither listing nor
+    /// writing.
     /// </summary>
     public Reservation ReserveForLetters() => _services.Budgets.SubscriptionEvents.Open($"{BudgetOwner}/letters");
 
@@ -38,6 +39,7 @@ internal sealed partial class Subscription
     /// </returns>
     public async ValueTask<bool?> ReplayLettersAsync(CancellationToken cancellation)
     {
+        // This stays null if the function below never runs. Its own result, true, is not used.
         bool? fits = null;
         _ = await UnderSaveLockAsync(
             () =>
@@ -63,7 +65,10 @@ internal sealed partial class Subscription
         return fits;
     }
 
-    /// <summary>Whether an event that the ledger no longer has became a dead letter. Call it under the lock.</summary>
+    /// <summary>
+    /// Whether an event has ended as a dead letter: it has left the window, no replay has delivered it, and its letter
+    /// is stored. Call it under the lock.
+    /// </summary>
     public bool IsDead(Ledger ledger, EventPosition position) =>
         ledger.Window.Find(position) is null
         && !ledger.RedeliveredLetters.Contains(position)
@@ -80,6 +85,7 @@ internal sealed partial class Subscription
             bytes += letter.Bytes;
             lock (_gate)
             {
+                // Saved progress has only the position of a replayed letter. For a known one, AddLetter adds the rest.
                 if (_ledger.Window.Find(letter.ToPosition()) is { IsLetter: true })
                 {
                     _ledger.Window.AddLetter(letter.ToPosition(), letter.ToMetadata());
@@ -135,6 +141,8 @@ internal sealed partial class Subscription
 
         using var rows = Store.Read();
         using var renderer = new EventRenderer(Name, Ids, rows, _services.Tables, memory);
+
+        // Whether a limit forbids further new letters: this subscription's own, or the quota of the token that owns it.
         var isAtLimit = false;
         // Stop when the batch is full, or when the renderer was denied the memory for an event.
         foreach (var pending in candidates.TakeWhile(_ => renderer is { Bytes: < BatchBytes, DeniedBytes: 0 }))
@@ -180,7 +188,10 @@ internal sealed partial class Subscription
             Why: pending.Why ?? "its attempts ran out"
         );
 
-    /// <summary>Counts a new letter, or pauses the subscription when its owner's quota is used up.</summary>
+    /// <summary>
+    /// Counts a new letter against the quota of the token that owns the subscription, which depends on the table's own
+    /// quota. If that is used up, it pauses the subscription and returns false.
+    /// </summary>
     private bool TryCountLetter(IRowReader rows, string table, int bytes)
     {
         var tableQuota = _services.Tables.FindWithQuota(rows, table, rows.Position.Revision)?.Definition.MaxBytes;
@@ -190,6 +201,7 @@ internal sealed partial class Subscription
             return false;
         }
 
+        // The letter is counted before it is written, and that write may fail.
         _mustRecount = true;
         return true;
     }

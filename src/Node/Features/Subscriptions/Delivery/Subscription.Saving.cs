@@ -24,16 +24,20 @@ internal sealed partial class Subscription
 
     private static readonly TimeSpan _proposalTimeout = TimeSpan.FromSeconds(5);
 
+    // Lets one save run at a time.
     private readonly SemaphoreSlim _saving = new(1, 1);
     private readonly Signal _ticked = new();
 
     // The last saved progress: the position that it had reached, the oldest revision that it still needed, and the
-    // ledger's version. Skipping an irrelevant change moves the position, but does not raise the version.
+    // ledger's version, which rises with each change that must be saved. Skipping a change that is no event of this
+    // subscription moves the position, but does not raise the version.
     private (EventPosition Reached, long Next) _savedPosition;
     private long _savedVersion;
 
     // Set by Tick, and consumed by the next periodic save.
     private bool _savesPosition;
+
+    // What was logged already, so that it is not logged at every tick.
     private string? _loggedReason;
     private bool _hasLoggedDiscard;
 
@@ -131,8 +135,9 @@ internal sealed partial class Subscription
         if (_services.HistoryRetention is { } retention)
         {
             // History stays for the node's retention or the subscription's hold, whichever is longer. Shortly before
-            // that ends, the events of failing keys become dead letters, which need no history. The margin, a tenth of
-            // that time and at most an hour, covers a running attempt and writing the letters.
+            // that ends, the events of failing keys become dead letters, which need no history. The margin covers a
+            // running attempt and writing the letters. It is a tenth of that time, and at most an hour: of 5 hours, an
+            // event may use 4.5, and of 24 hours, 23.
             var maxAge = retention > Definition.Hold ? retention : Definition.Hold;
             var margin = TimeSpan.FromTicks(Math.Min(maxAge.Ticks / 10, TimeSpan.TicksPerHour));
             var oldBefore = _services.Consensus.Clock.GetUtcNow() - maxAge + margin;
@@ -182,7 +187,10 @@ internal sealed partial class Subscription
         {
             RecountLettersIfUnsure();
             using var memory = ReserveForLetters();
+
+            // The next events that are to become dead letters, their letters, and the pieces of their changes.
             var (becomingLetters, letters, pieces) = PrepareLetters(memory);
+
             // The letters' changes may be too long for one entry, so some of their pieces are written ahead. A piece
             // has no effect until its letter's row exists, which comes last.
             while (pieces.Sum(static piece => (long)piece.Value.Length) > MaxPieceBytesPerTransaction)
@@ -193,6 +201,7 @@ internal sealed partial class Subscription
                 }
             }
 
+            // Redelivered letters are those that a replay has delivered, and whose rows must now be removed.
             var (version, progress, redelivered) = WithLedger(ledger =>
                 (
                     ledger.Version,
@@ -223,6 +232,7 @@ internal sealed partial class Subscription
             _savedPosition = (progress.Reached, progress.Next);
             if (rows.Count == 0)
             {
+                // No letters were written or removed, so none is left for another round.
                 return true;
             }
 
@@ -249,6 +259,7 @@ internal sealed partial class Subscription
         List<DeadLetter> removed
     )
     {
+        // _letters also counts the letters that are being written. _storedLetters, which the status shows, does not.
         _letters.Add(-removed.Count, -removed.Sum(static letter => (long)letter.Bytes));
         _mustRecount = false;
         Change(ledger =>
@@ -256,6 +267,8 @@ internal sealed partial class Subscription
             _storedLetters = (_letters.Count, _letters.Bytes);
             ledger.RedeliveredLetters.ExceptWith(redelivered);
             ledger.OnDeadLettersWritten(written);
+
+            // Pause the subscription if its letters have now reached their limit.
             if (written.Count > 0)
             {
                 _ = PauseUnlessLetterFits(ledger);

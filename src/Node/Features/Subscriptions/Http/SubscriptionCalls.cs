@@ -12,6 +12,11 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// <summary>
 /// The HTTP handlers under <c>/v1/subscriptions</c>. They parse the requests, and pass them to <c>Api</c>.
 /// </summary>
+/// <remarks>
+/// <c>Query.Take</c> consumes a parameter, and <c>RejectUnknown</c> returns an error for any that is left. So a handler
+/// takes its own parameters before it calls <c>WithName</c>. A <c>body</c> is passed on so that a follower can forward
+/// the request to the leader.
+/// </remarks>
 internal static class SubscriptionCalls
 {
     /// <summary>The default number of events in a claim, and of dead letters on a page.</summary>
@@ -50,6 +55,7 @@ internal static class SubscriptionCalls
                     : WritePath.RunAsync(call, new SubscriptionPut(name, input), body)
         );
 
+    /// <summary>Reports which events of a worker's claim are done, have failed, or were not started.</summary>
     public static ValueTask SettleAsync(Call call) =>
         WithJsonAsync(
             call,
@@ -77,16 +83,16 @@ internal static class SubscriptionCalls
             {
                 var reader = new ObjectReader(json);
                 var hasFrom = reader.Has("from");
-                var isDead = reader.Flag("dead");
+                var replaysLetters = reader.Flag("dead");
 
-                // "from" is a revision or the word "now". A member can be read only once, so after a word the integer
-                // is null, which means "from the next change".
+                // "from" is a revision, or the word "now". Reading a member consumes it, so after a word the integer is
+                // null, which means "from the next change".
                 var word = reader.Kind("from") == JsonValueKind.String ? reader.Text("from") : null;
                 const long MaxRevision = Operation.Compact.HighestRaise;
                 var from = reader.Integer("from", min: 0, MaxRevision);
                 reader.End();
                 // The body must have exactly one of "from" and "dead".
-                if (hasFrom == isDead || word is not (null or "now"))
+                if (hasFrom == replaysLetters || word is not (null or "now"))
                 {
                     reader.Fail("from", "is a revision, 0 for all rows, or \"now\"; or state \"dead\":true instead");
                 }
@@ -96,7 +102,7 @@ internal static class SubscriptionCalls
                     return call.RejectAsync(Rejections.OfInput(fault));
                 }
 
-                return isDead
+                return replaysLetters
                     ? SubscriptionRequests.ReplayLettersAsync(call, name, body)
                     : WritePath.RunAsync(call, new SubscriptionReplay(name, from), body);
             }
@@ -136,6 +142,7 @@ internal static class SubscriptionCalls
     public static ValueTask TakeAsync(Call call)
     {
         var options = call.Options;
+        // The worker's name is only validated. Claims are identified by their numbers.
         var worker = call.Query.Take("worker");
         var problem = ReadCount("most", call.Query.Take("most"), WorkerRequests.MaxEvents, out var max);
         if (worker?.Length > FieldLimits.MaximumOwnerLength)
@@ -186,10 +193,13 @@ internal static class SubscriptionCalls
         }
 
         var caller = authenticator.Find(HttpCredentials.Of(call.Request, call.Api.Options.Security));
+        // Use the token's current rights from now on. A revoked token stays as the caller, because null would mean that
+        // authentication is off.
         call.Caller = caller ?? call.Caller;
         return caller is null ? new Problem(ProblemCode.Unauthenticated, "the token was revoked meanwhile") : null;
     }
 
+    // Parses a count from 1 to max, which is DefaultCount if the parameter is missing. Returns the error, or null.
     private static Problem? ReadCount(string name, string? text, int max, out int count)
     {
         var read = text is not null ? Numbers.Read(text, 1, max) : DefaultCount;
@@ -200,6 +210,7 @@ internal static class SubscriptionCalls
     private static ValueTask WithName(Call call, Func<RequestContext, string, ValueTask> handler) =>
         ReadName(call, out var name) is { } problem ? call.RejectAsync(problem) : handler(call, name);
 
+    // Reads the name and the JSON body, and runs the handler. The JSON is valid only until the handler ends.
     private static async ValueTask WithJsonAsync(Call call, int maxLength, JsonHandler handler)
     {
         var (problem, request) = ReadName(call, out var name) is { } error
@@ -215,6 +226,7 @@ internal static class SubscriptionCalls
     // subscriptions.
     private static Problem? ReadName(Call call, out string name)
     {
+        // For /v1/subscriptions/mail/take, the rest is "mail/take", and the name is "mail".
         var rest = call.Target.Path.AsSpan(SubscriptionRoutes.Root.Length + 1);
         var text = rest.IndexOf('/') is >= 0 and var end ? rest[..end] : rest;
         name = PercentEncoding.Decode(text) is { } bytes ? Encoding.UTF8.GetString(bytes) : "";
@@ -229,6 +241,7 @@ internal static class SubscriptionCalls
         return call.Query.RejectUnknown()
             ?? call.Options switch
             {
+                // Condition is the name of the request's conditional header, such as If-Match.
                 { Condition: { } header } when call.IsWrite => Problem.Malformed(
                     header,
                     $"{header} is about a row; a subscription has no entity tag"

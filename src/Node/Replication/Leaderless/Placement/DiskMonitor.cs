@@ -8,7 +8,8 @@ internal sealed record Obstacle(string Node, string Why);
 
 /// <summary>
 /// Polls the members for the state of their disks, mostly on the leader, and remembers which respond. Partition
-/// placement is planned from this. Thread-safe.
+/// placement is planned from this. A member reports its disk's id, whether that is low on space, its zone, and its
+/// weight (its relative share of the partitions). Thread-safe.
 /// </summary>
 internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer server)
 {
@@ -44,13 +45,16 @@ internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer ser
 
             foreach (var node in all)
             {
-                // Stale data starts over, so that time in which this node did not poll does not count as silence.
+                // A member's silence counts from RespondedAt. If this node has not been polling it, that starts now, or
+                // a new leader would at once take every member for silent.
                 if (!_members.TryGetValue(node, out var member) || Age(member.PolledAt) > _staleAfter)
                 {
                     _members[node] = member = new PollState { RespondedAt = services.Time.GetTimestamp() };
                 }
 
-                var isDue = isUrgent || member.PolledAt == 0 || Age(member.PolledAt) >= _pollInterval;
+                var isFirstPoll = member.PolledAt == 0;
+                var isDue = isUrgent || isFirstPoll || Age(member.PolledAt) >= _pollInterval;
+                // A member gets one poll at a time, so that the requests to a silent one don't pile up.
                 if (member.Poll.IsCompleted && isDue)
                 {
                     member.PolledAt = services.Time.GetTimestamp();
@@ -85,7 +89,10 @@ internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer ser
         }
     }
 
-    /// <summary>The members that did not respond lately, or whose disks are low.</summary>
+    /// <summary>
+    /// The members that did not respond to their last poll, or whose disks are low. Those that were not polled recently
+    /// are left out, because nothing is known about them.
+    /// </summary>
     public List<Obstacle> Obstacles()
     {
         var found = new List<Obstacle>();
@@ -110,8 +117,8 @@ internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer ser
     }
 
     /// <summary>
-    /// Updates placement settings with the current members. The zone and weight that a member reports apply only until
-    /// the settings have their own.
+    /// Returns a copy of the placement settings with what the members have reported, and writes nothing. A reported
+    /// zone or weight is only the initial value, so it never replaces one that an operator has set since.
     /// </summary>
     public PlacementSettings Update(PlacementSettings settings)
     {
@@ -122,8 +129,7 @@ internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer ser
             settings = settings with { Members = settings.Members.RemoveRange(settings.Members.Keys.Except(all)) };
         }
 
-        // Older nodes don't know the flag for a full disk, so it is stored only once all are upgraded.
-        var storesIsFull = services.Layouts.Rows.StateVersion >= MemberPlacement.MinStateVersionForFull;
+        var storesIsFull = AllMembersKnowFullFlag();
         foreach (var node in all)
         {
             if (Of(node) is { } reported)
@@ -145,9 +151,14 @@ internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer ser
         return settings;
     }
 
+    /// <summary>Older releases don't know <c>IsFull</c>, so it is stored only once all members are upgraded.</summary>
+    private bool AllMembersKnowFullFlag() =>
+        services.Layouts.Rows.StateVersion >= MemberPlacement.MinStateVersionForFull;
+
     /// <summary>
-    /// Whether a member is marked as leaving, but now reports another disk. It was then removed and has joined again,
-    /// so its old settings, with the weight 0, no longer apply. A stored disk of 0 means that it has reported none yet.
+    /// Whether a member was removed and has joined again under the same name. Its removal set <c>IsLeaving</c> and the
+    /// weight 0, which must not apply to the new member. The sign is that it now reports another disk. A stored disk
+    /// of 0 is no such sign, because it only means that none was reported before.
     /// </summary>
     private static bool HasRejoined(MemberPlacement stored, DiskReply reported) =>
         stored.IsLeaving && stored.Disk != reported.Id && stored.Disk != 0;
@@ -164,9 +175,9 @@ internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer ser
         Of(disk.Node) is { IsLow: false } && IsResponding(disk) && !MoveLimits.IsFull(disk);
 
     /// <summary>
-    /// Whether absent members must stay in the settings: after a recovery they rejoin, and must keep their zones and
-    /// weights. That lasts while a table's layout is from an earlier epoch, and no operator has resumed the moves in
-    /// the current one.
+    /// Whether absent members must stay in the settings. A recovery starts a new epoch with only one member. The others
+    /// then rejoin, and must keep their zones and weights. That lasts while a table's layout is from an earlier epoch,
+    /// and no operator has resumed the moves in the current one (<c>ResumedIn</c>).
     /// </summary>
     private bool AwaitsMembersAfterRecovery(PlacementSettings settings) =>
         settings.ResumedIn < services.Options.Epoch
@@ -180,9 +191,9 @@ internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer ser
 
     private async Task PollAsync(string node, PollState member)
     {
-        // Send one request for each placed table, or one for the id 0 if there is none. Any of them returns the disk's
-        // state. Naming each table makes the member also return its layout if that is newer, as it can be after a
-        // recovery.
+        // Any one request returns the disk's state. But there is one for each placed table, because LayoutCache then
+        // also asks for that table's layout, and after a recovery a member may have a newer one than the log. Without
+        // any placed table, a single request names the table id 0.
         var requests = services
             .Tables.Placed.Select(table => StorageKeys.Partition(table.Created, number: 0))
             .DefaultIfEmpty()
@@ -194,6 +205,7 @@ internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer ser
                 .ConfigureAwait(false);
             lock (_gate)
             {
+                // The responses are null if the request has failed.
                 member.Reply = responses is null ? null : DiskReply.Of(responses[0]);
                 member.HasFailed = responses is null;
                 member.RespondedAt = responses is null ? member.RespondedAt : services.Time.GetTimestamp();

@@ -6,8 +6,9 @@ using RaftCluster.StateMachine.Storage.Replicas;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
-/// Delivers the hinted rows of one partition: probes its owners, sends them the rows, and removes those here. A set of
-/// owners is a bit mask over their indexes in the replica set. The layout names the disk that each owner must have.
+/// Delivers the hinted rows of one partition, which this node has without owning it: probes its owners, sends them the
+/// rows, and removes those here. The replica set lists the owners, with the disk that the layout names for each, and
+/// its <c>Version</c> rises when they change. A subset of the owners is a bit mask over their indexes.
 /// </content>
 internal sealed partial class HintedRowDelivery
 {
@@ -21,6 +22,8 @@ internal sealed partial class HintedRowDelivery
         CancellationToken stop
     )
     {
+        // Start all probes before awaiting any. The set has this node's name only if it names a disk that this node has
+        // lost, and that owner stays unreached.
         foreach (var node in replicaSet.Nodes.Where(node => node != services.Options.Node && !probes.ContainsKey(node)))
         {
             // The request asks only for the node's disk, so it names no table.
@@ -63,8 +66,8 @@ internal sealed partial class HintedRowDelivery
         var remaining = StorageKeyRange.Of(partition);
         while (!remaining.IsEmpty && services.ReplicasOf(partition).Version == replicaSet.Version)
         {
-            // The counter of tombstone sweeps, from before the page is read. By it, an owner rejects a delayed row
-            // whose tombstone it has removed meanwhile.
+            // Each write names the generation (the counter of tombstone sweeps) from before its row was read. An owner
+            // rejects one that is too old, because the row may have been deleted and its tombstone removed since.
             var generation = services.Gossip.State.Generation;
             var page = ReplicaPage.Read(replica, remaining);
             var delivered = await Task.WhenAll(
@@ -81,6 +84,7 @@ internal sealed partial class HintedRowDelivery
                 await RemoveAsync(replica, partition, replicaSet.Version, page.Rows).ConfigureAwait(false);
             }
 
+            // Deliveries share the rate limit of moves.
             remaining = remaining.After(page.Range);
             await services.MoveRateLimit.PaceAsync(page.Bytes, stop).ConfigureAwait(false);
         }
@@ -101,6 +105,7 @@ internal sealed partial class HintedRowDelivery
     )
     {
 #if CHAOS
+        // A deliberate bug, which the chaos tests must detect: rows count as delivered without being sent.
         if (StateMachine.Mutant.Is(StateMachine.PlacementMutants.DropUndelivered))
         {
             return true;
@@ -108,8 +113,9 @@ internal sealed partial class HintedRowDelivery
 #endif
         var lossesBefore = services.Gossip.State.Losses;
 
-        // First find out which records the owner already has: it responds to those with Same.
-        var reads = rows.Select(row => ReplicaRequest.Read(row.StorageKey, row.Record));
+        // First find out which records the owner already has. Each read carries the hash of the local record, and the
+        // owner responds with Same if its own matches. Its other records are not needed. Null means a failed request.
+        var reads = rows.Select(row => ReplicaRequest.Read(row.StorageKey, known: row.Record));
         var remote = await services
             .Peers.RequestAllAsync(replicaSet.Nodes[at], reads, stop, keepsRecords: false)
             .ConfigureAwait(false);
@@ -118,9 +124,9 @@ internal sealed partial class HintedRowDelivery
             return false;
         }
 
-        // These responses may be the first to report that a table has abandoned this disk (--accept-loss). Its rows
-        // must then stay out of the table. So stop if this disk is known to be abandoned, or if the list of abandoned
-        // disks (Losses) has changed at all.
+        // These responses may be the first to report that a table has abandoned this disk (--accept-loss), whose rows
+        // must then stay out of it. BlocksAny shows that only until AbandonedRows has set them aside, and this page was
+        // read before. So also stop if the list of abandoned disks (Losses) has changed.
         if (services.Abandoned.BlocksAny || !lossesBefore.Equals(services.Gossip.State.Losses))
         {
             return false;
@@ -133,7 +139,9 @@ internal sealed partial class HintedRowDelivery
         return stored is not null && Array.TrueForAll(stored, response => replicaSet.IsFromExpectedDisk(at, response));
     }
 
-    /// <summary>Removes delivered rows from this node.</summary>
+    /// <summary>
+    /// Removes rows from this node that all owners of the replica set with <paramref name="setVersion"/> now have.
+    /// </summary>
     private async Task RemoveAsync(
         LocalReplica replica,
         long partition,
@@ -143,22 +151,23 @@ internal sealed partial class HintedRowDelivery
     {
         var generation = services.Gossip.State.Generation;
 
-        // Without the stored layout, this node could act as an owner after a crash, of rows that it no longer has.
+        // This node may be a former owner, whose disk still has the old layout. Store the new one first, or after a
+        // crash it would serve the partition again, without the rows.
         await services.Layouts.PersistAsync(StorageKeys.TableOf(partition)).ConfigureAwait(false);
 
-        // Merging relies on a writer (an origin) still having all its earlier writes, and this node is about to remove
-        // some. So it gets a new origin in the partition. This also lets a tombstone sweep learn that this node had
-        // hinted rows in this generation.
+        // This stores two things. One is a new origin (writer id) for the partition, because a stamp claims that its
+        // origin has all its earlier writes of the row. The other is the generation: TombstoneSweep keeps a partition's
+        // tombstones if any member had hinted rows of it recently, because those could bring deleted rows back.
         await replica.RecordRemovalAsync(partition, generation).ConfigureAwait(false);
         await replica
             .ApplyAsync([.. rows.Select(row => new ReplicaWrite(row.StorageKey, stored => RemoveIfSame(row, stored)))])
             .ConfigureAwait(false);
 
-        // Runs on the replica's writer. An empty record removes the row.
+        // Runs on the replica's writer, and returns the row's new record. An empty one (default) removes the row.
         ReadOnlyMemory<byte> RemoveIfSame(StoredReplicaRow delivered, ReadOnlyMemory<byte> stored)
         {
-            // The row stays if it was written since, if there are other owners now, or if the recorded generation is no
-            // longer the current one. A later pass delivers it again.
+            // The row stays for a later pass if it was written since, or has other owners now. It also stays if the
+            // generation has risen, because the one stored above would then hide from the sweep that it was still here.
             var isSame =
                 stored.Span.SequenceEqual(delivered.Record)
                 && services.ReplicasOf(partition).Version == setVersion

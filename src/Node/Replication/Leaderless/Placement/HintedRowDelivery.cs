@@ -8,17 +8,21 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// a move, or from coordinating a write that an owner missed. Sets of owners are bit masks, with one bit for each index
 /// in the replica set. This file decides which partitions to deliver, and HintedRowDelivery.Sending.cs delivers one.
 /// </summary>
+/// <remarks>
+/// For example, A, B and C own a partition, and D has stood in for C. While C is down, D sends the rows to A and B and
+/// keeps them: a partial delivery. Once C responds, D sends them to all three, and removes them.
+/// </remarks>
 internal sealed partial class HintedRowDelivery(LeaderlessServices services)
 {
     /// <summary>
-    /// While an owner is unreachable, the others get new hinted rows at this interval. In-memory hints are usually
-    /// faster.
+    /// A partial delivery is repeated for new rows at most this often, because each scans the complete partition. It is
+    /// only a fallback: <see cref="HintedHandoff"/> usually sends a missed write sooner.
     /// </summary>
     private static readonly TimeSpan _retryDelay = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// For each partition that was found empty, its write counter at that time. It is not checked again until that
-    /// changes.
+    /// For each partition that was found empty, its write counter at that time. The replica raises that counter
+    /// whenever it changes a row of the partition, so an empty one is not checked again until then.
     /// </summary>
     private readonly Dictionary<long, long> _emptyAtWriteCount = [];
 
@@ -31,8 +35,8 @@ internal sealed partial class HintedRowDelivery(LeaderlessServices services)
 
     /// <summary>
     /// Serves <see cref="ReplicaRequestKind.HintedRows"/>: returns the last generation (the counter of tombstone
-    /// sweeps) in which this replica had rows of a partition. A tombstone sweep and a member's removal wait for such
-    /// rows.
+    /// sweeps) in which this replica had rows of a partition; see <see cref="GenerationOf"/>. A sweep keeps its
+    /// tombstones while such a row could bring a deleted one back. A member's removal waits so that none is lost.
     /// </summary>
     public static ReplicaResponse Respond(LocalReplica replica, long partition) =>
         ReplicaResponse.WithRecord(
@@ -51,10 +55,11 @@ internal sealed partial class HintedRowDelivery(LeaderlessServices services)
         var replica = services.Local.Open();
         var remaining = 0;
 
-        // The probes are shared by all partitions, so that a pass probes each node only once.
+        // A probe tests whether a node responds. All partitions share them, so that a pass probes each node only once.
         var probes = new Dictionary<string, Task<ReplicaResponse?>>(StringComparer.Ordinal);
         foreach (var partition in services.Tables.Placed.SelectMany(Partitions.Of))
         {
+            // The counter is read before the rows, so a write in between causes another check.
             var writeCount = replica.WriteCountOf(partition);
             var replicaSet = services.ReplicasOf(partition);
             if (!NeedsCheck(partition, replicaSet, writeCount))
@@ -70,26 +75,27 @@ internal sealed partial class HintedRowDelivery(LeaderlessServices services)
             }
 
             var reached = await ProbeOwnersAsync(replicaSet, probes, stop).ConfigureAwait(false);
+            var allOwners = ReplicaSet.MaskOfFirst(replicaSet.Nodes.Length);
+            var reachedAll = reached == allOwners;
 
             // This is only the plan. Its timestamp is set below, if it is carried out.
             var delivery = new Delivery(replicaSet.Version, reached, writeCount, At: 0);
-            var reachedAll = delivery.Reached == ReplicaSet.MaskOfFirst(replicaSet.Nodes.Length);
 
-            // Whether the reached owners now have all rows.
+            // Whether the reached owners now have all rows. If those are all owners, the rows are also removed here.
             var isDelivered = false;
             if (IsDue(partition, delivery))
             {
                 isDelivered = await DeliverAsync(replica, partition, replicaSet, reached, stop).ConfigureAwait(false);
             }
 
-            // The rows stay here until all owners have them. Remember the delivery, so that each pass does not repeat
-            // it.
+            // After a partial delivery the rows stay here. Remember it, so that each pass does not repeat it.
             if (isDelivered && !reachedAll)
             {
                 _partialDeliveries[partition] = delivery with { At = services.Time.GetTimestamp() };
             }
 
-            remaining += isDelivered && reachedAll ? 0 : 1;
+            var areRowsRemoved = isDelivered && reachedAll;
+            remaining += areRowsRemoved ? 0 : 1;
         }
 
         _remainingPartitions = remaining;
@@ -107,7 +113,8 @@ internal sealed partial class HintedRowDelivery(LeaderlessServices services)
             return false;
         }
 
-        // The rows of a disk that the table has abandoned (--accept-loss) must stay out of it.
+        // If the table has continued without this disk (--accept-loss), its rows may have been deleted meanwhile, and
+        // must not be sent.
         return !services.Abandoned.Blocks(StorageKeys.TableOf(partition));
     }
 
@@ -134,16 +141,14 @@ internal sealed partial class HintedRowDelivery(LeaderlessServices services)
             return false;
         }
 
-        if (
-            !_partialDeliveries.TryGetValue(partition, out var last)
-            || last.SetVersion != planned.SetVersion
-            || last.Reached != planned.Reached
-        )
+        if (!_partialDeliveries.TryGetValue(partition, out var last))
         {
             return true;
         }
 
-        return last.WriteCount != planned.WriteCount && services.Time.GetElapsedTime(last.At) >= _retryDelay;
+        var hasOtherTargets = last.SetVersion != planned.SetVersion || last.Reached != planned.Reached;
+        var hasNewRows = last.WriteCount != planned.WriteCount;
+        return hasOtherTargets || (hasNewRows && services.Time.GetElapsedTime(last.At) >= _retryDelay);
     }
 
     /// <summary>

@@ -4,12 +4,14 @@ using RaftCluster.StateMachine.Storage.Replicas;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// Caches the key ranges that range reads have found empty in each placed partition, until its next write. A page of
-/// large rows has few rows, so without this each page would read the next row of every partition again. Thread-safe.
+/// Caches the key ranges (gaps) that range reads have found empty in each placed partition, until its next write. A
+/// list of a placed table merges all partitions by key, so each page needs the next row of every partition. With large
+/// rows those reads are expensive, and most are repeated for the next page. Thread-safe.
 /// </summary>
 /// <remarks>
 /// For example, a list is at the key "b", and the next row of some partition is "x". The cache remembers that this
-/// partition has nothing from "b" to "x", so the following pages skip that range there.
+/// partition has nothing from "b" to "x", so the following pages skip that range there. All keys here are storage keys,
+/// which start with their partition's id. A range includes its <c>From</c>, and excludes its <c>To</c>.
 /// </remarks>
 /// <param name="writesIn">A count that rises with each write of a partition, before the write is acknowledged.</param>
 internal sealed class KeyGaps(Func<long, long> writesIn)
@@ -19,16 +21,23 @@ internal sealed class KeyGaps(Func<long, long> writesIn)
     /// it.
     /// </summary>
     private const int MaxPerPartition = 32;
+
+    /// <summary>Beyond this size the cache is emptied, which only costs later reads some time.</summary>
     private const long MaxBytes = 4 << 20;
+
+    /// <summary>The estimated bytes of memory that a gap needs besides its two keys.</summary>
     private const int OverheadPerGap = 80;
 
     private readonly Lock _gate = new();
+
+    /// <summary>For each partition its gaps, newest first, and the write count for which they are valid.</summary>
     private readonly Dictionary<long, (long Writes, List<(byte[] From, byte[] To)> Gaps)> _partitions = [];
     private long _bytes;
 
     /// <summary>
-    /// Returns a view of the cache for one read of some ranges. It must be called before the read takes its snapshot,
-    /// so that a gap is never cached under a later write count.
+    /// Returns a view of the cache for one read, with one range in each partition. The view notes the write counts,
+    /// so call this before the read takes its snapshot. Otherwise a write in between would be counted but not seen, and
+    /// its row would be hidden in a gap that looks valid.
     /// </summary>
     public IKeyGaps For((byte[] From, byte[] To)[] ranges) =>
         new ReadView(
@@ -48,6 +57,10 @@ internal sealed class KeyGaps(Func<long, long> writesIn)
 
     private static int Compare(byte[] one, byte[] other) => one.AsSpan().SequenceCompareTo(other);
 
+    /// <summary>Whether a key is in a gap, or is one of its two bounds.</summary>
+    private static bool Touches((byte[] From, byte[] To) gap, byte[] key) =>
+        Compare(gap.From, key) <= 0 && Compare(key, gap.To) <= 0;
+
     private static long SizeOf((byte[] From, byte[] To) gap) => gap.From.Length + gap.To.Length + OverheadPerGap;
 
     /// <summary>
@@ -63,15 +76,16 @@ internal sealed class KeyGaps(Func<long, long> writesIn)
                 return null;
             }
 
-            // A descending scan starts at "to", and an ascending one at "from".
+            // A descending scan starts at "to", and an ascending one at "from". With the gap from "b" to "x", an
+            // ascending scan of ["c", "z") becomes ["x", "z"), and a descending one of ["a", "m") becomes ["a", "b").
             foreach (var gap in known.Gaps)
             {
-                if (descending && Compare(gap.From, to) <= 0 && Compare(to, gap.To) <= 0)
+                if (descending && Touches(gap, to))
                 {
                     return (from, gap.From);
                 }
 
-                if (!descending && Compare(gap.From, from) <= 0 && Compare(from, gap.To) <= 0)
+                if (!descending && Touches(gap, from))
                 {
                     return (gap.To, to);
                 }
@@ -90,7 +104,9 @@ internal sealed class KeyGaps(Func<long, long> writesIn)
         var partition = StorageKeys.PartitionOf(from);
         lock (_gate)
         {
-            if (writes != writesIn(partition) || Compare(from, to) >= 0)
+            var wasWrittenSince = writes != writesIn(partition);
+            var isEmptyRange = Compare(from, to) >= 0;
+            if (wasWrittenSince || isEmptyRange)
             {
                 return;
             }
@@ -100,7 +116,7 @@ internal sealed class KeyGaps(Func<long, long> writesIn)
                 Clear();
             }
 
-            // The gaps from before the partition's last write are no longer valid.
+            // Start a new list if the partition has none (Gaps is null), or one from before its last write.
             if (!_partitions.TryGetValue(partition, out var known) || known.Writes != writes)
             {
                 _bytes -= known.Gaps?.Sum(SizeOf) ?? 0;
@@ -123,6 +139,7 @@ internal sealed class KeyGaps(Func<long, long> writesIn)
     /// <summary>The view of one read, with each partition's write count from before that read.</summary>
     private sealed class ReadView(KeyGaps gaps, Dictionary<long, long> writes) : IKeyGaps
     {
+        // The store calls Narrow before it scans a range, and Add for each range that it has found empty.
         public (byte[] From, byte[] To)? Narrow(byte[] first, byte[] beyond, bool descending) =>
             gaps.Narrow(first, beyond, descending);
 

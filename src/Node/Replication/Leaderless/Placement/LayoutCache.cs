@@ -10,8 +10,16 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// a newer layout. So a node whose log is behind learns of a move from the first replica that knows of it, and requests
 /// need no leader. Thread-safe.
 /// </summary>
+/// <remarks>A table is identified by the revision that created it.</remarks>
+/// <param name="node">This node's name.</param>
+/// <param name="rows">The layouts and settings in this node's Raft log.</param>
+/// <param name="local">Opens this node's replica, whose disk stores layouts too.</param>
 internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaManager local)
 {
+    /// <summary>The value of <see cref="_rowsVersion"/> that makes the next call read the log.</summary>
+    private const long NotRead = -1;
+
+    /// <summary>A replica set without any owner, so that no request reaches its quorum.</summary>
     private static readonly ReplicaSet _emptySet = new(Version: 0, Nodes: [], LocalIndex: -1, Current: 0)
     {
         Disks = [],
@@ -21,13 +29,16 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
     private readonly ConcurrentDictionary<long, CachedLayout> _layouts = new();
     private volatile PlacementSettings _settings = PlacementSettings.None;
 
-    /// <summary>The <see cref="PlacementRows.Version"/> that was last read; -1 for none.</summary>
-    private long _rowsVersion = -1;
+    /// <summary>
+    /// The <see cref="PlacementRows.Version"/> that was last read. That counter rises when the log changes a layout,
+    /// the settings or a table.
+    /// </summary>
+    private long _rowsVersion = NotRead;
 
     /// <summary>The placement rows in the state machine.</summary>
     public PlacementRows Rows => rows;
 
-    /// <summary>This node's disk.</summary>
+    /// <summary>This node's disk. Its id is the replica's origin, which changes if it may have lost rows.</summary>
     public Disk LocalDisk => new(node, local.Open().Origin);
 
     /// <summary>The placement settings (zones, weights and pauses), as far as this node has applied the log.</summary>
@@ -46,6 +57,7 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
     /// <summary>The replica set of a placed partition; empty when its table is dropped.</summary>
     public ReplicaSet ReplicasOf(long partition)
     {
+        // A partition's id combines its table's id and its number in that table.
         var cached = Find(StorageKeys.TableOf(partition));
         var at = StorageKeys.NumberOf(partition);
         if (cached is null || at >= cached.ReplicaSets.Length)
@@ -82,14 +94,14 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
                 _layouts[table] = new CachedLayout(TableLayout.Read(stored), stored) { IsPersisted = true };
             }
 
-            // Most calls bring the cached layout again, which needs no decoding.
+            // Most calls bring the cached layout again, which needs no decoding. Versions start above 0.
             var cached = _layouts.GetValueOrDefault(table);
             var differs = !encoded.IsEmpty && !encoded.SequenceEqual(cached?.Encoded);
             var received = differs ? TableLayout.Read(encoded) : null;
             if (received is not null && received.Version > (cached?.Layout.Version ?? 0))
             {
-                // The owners may have changed. An earlier attempt of a write may have read owners that its retry does
-                // not reach, so the log of attempts must report those from before this moment as unknown.
+                // A retried write asks the row's owners whether an earlier attempt has reached them (AttemptLog). If
+                // the owners have changed, "no" proves nothing. So for attempts before now, this node says "unknown".
                 local.Attempts.ResetHorizon();
                 _layouts[table] = new CachedLayout(received, encoded.ToArray());
             }
@@ -124,7 +136,7 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
         lock (_gate)
         {
             _layouts.Clear();
-            Volatile.Write(ref _rowsVersion, -1);
+            Volatile.Write(ref _rowsVersion, NotRead);
         }
     }
 
@@ -137,12 +149,15 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
         }
     }
 
-    /// <summary>Adds a layout request for each placed table that a frame's requests refer to.</summary>
+    /// <summary>
+    /// Appends a layout request to an outgoing frame, for each placed table that its requests refer to. The receiver
+    /// serves it with <see cref="Respond"/>, and this node reads the response with <see cref="ReceiveLayouts"/>.
+    /// </summary>
     public void AddLayoutRequests(List<ReplicaRequest> requests)
     {
         HashSet<long>? tables = null;
-        var count = requests.Count;
-        for (var at = 0; at < count; at++)
+        var originalCount = requests.Count;
+        for (var at = 0; at < originalCount; at++)
         {
             var partition = StorageKeys.PartitionOf(requests[at].StorageKey);
             if (!StorageKeys.IsPlaced(partition))
@@ -179,13 +194,15 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
 
     /// <summary>
     /// Processes the responses to the added layout requests, and tags the other responses with the disk that sent them.
+    /// A quorum counts a response only if that is the disk which the layout names.
     /// </summary>
     /// <param name="requests">All requests of the frame.</param>
     /// <param name="responses">Their responses.</param>
     /// <param name="first">The index of the first added request.</param>
     public void ReceiveLayouts(List<ReplicaRequest> requests, ReplicaResponse[] responses, int first)
     {
-        if (first == requests.Count)
+        var hasLayoutRequests = first != requests.Count;
+        if (!hasLayoutRequests)
         {
             return;
         }
@@ -215,8 +232,8 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
             return cached;
         }
 
-        // The state machine exposes a new table a moment before it raises its version, so read the log's rows anyway.
-        // Then try the layout on this node's disk.
+        // A new table becomes visible a moment before rows.Version rises, so the refresh above may have missed its
+        // layout. Read the log's rows regardless, and then try the layout on this node's disk.
         ReadLog();
         Learn(table, encoded: default);
         return _layouts.GetValueOrDefault(table);
@@ -235,6 +252,7 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
     {
         lock (_gate)
         {
+            // The version is read first, so that a change during the read causes another one.
             var version = rows.Version;
             _settings = rows.ReadSettings();
             // The table 0 marks the layout of a dropped table.

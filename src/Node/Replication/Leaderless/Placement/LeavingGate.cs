@@ -9,6 +9,11 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// (share of the partitions) 0, and must hand off all its rows. A dead one may go if half of each partition's owners
 /// remain.
 /// </summary>
+/// <remarks>
+/// The caller is <c>ReplicaGate</c>, in the consensus layer, which decides whether the member is alive or dead. Once a
+/// member is marked as leaving, it never counts as dead there by its silence alone, because it may just be restarting
+/// with rows that it has yet to hand off. Only an operator can then declare it dead.
+/// </remarks>
 internal sealed class LeavingGate(
     LeaderlessServices services,
     ReplicaServer server,
@@ -33,6 +38,8 @@ internal sealed class LeavingGate(
             return null;
         }
 
+        // The other members with their disks and weights. Update writes nothing: it returns the settings from the log
+        // together with what the members have reported since.
         var settings = disks.Update(services.Layouts.Settings);
         var others = services.Gossip.Members.Where(other => other != node).Select(settings.CandidateOf).ToList();
         if (!isAlive)
@@ -52,8 +59,8 @@ internal sealed class LeavingGate(
         var why = $"{node} does not respond";
         try
         {
-            // Check that it responds, by asking for its disk id, which needs no table. A member that has just died must
-            // not be marked as leaving, because then only an operator could abandon it.
+            // It may have died a moment ago. If it were marked as leaving then, its removal would need an operator (see
+            // the remarks above). So first check that it responds, by asking for its disk id, which needs no table.
             ReplicaRequest[] probe = [ReplicaRequest.ForTable(ReplicaRequestKind.Disk, table: 0)];
             var responses = await server
                 .RequestAsync(node, probe, cancellation, PeerChannel.CopyReads)
@@ -63,21 +70,22 @@ internal sealed class LeavingGate(
                 return new RemovalWait(why, IsFinal: false);
             }
 
-            // The weight 0 makes the leader move the member's partitions. Poll until it has no rows left.
+            // Commit the weight 0, and wake the loop that runs PartitionMover, which then moves the member's partitions
+            // away. Poll until it has no rows left.
             why = $"{node} is about to hand its partitions over, so retry";
             await services
-                .Layouts.Rows.ChangeSettingsAsync(now => MarkLeaving(now, node), cancellation)
+                .Layouts.Rows.ChangeSettingsAsync(latest => MarkLeaving(latest, node), cancellation)
                 .ConfigureAwait(false);
             wakeMaintenance();
             var started = services.Time.GetTimestamp();
             while (services.Time.GetElapsedTime(started) <= _timeLimit)
             {
-                if (await DescribeRemainingRowsAsync(node, cancellation).ConfigureAwait(false) is not { } found)
+                if (await DescribeRemainingRowsAsync(node, cancellation).ConfigureAwait(false) is not { } remaining)
                 {
                     return null;
                 }
 
-                why = found;
+                why = remaining;
                 await Task.Delay(_pollInterval, services.Time, cancellation).ConfigureAwait(false);
             }
         }
@@ -86,6 +94,7 @@ internal sealed class LeavingGate(
             // The caller has timed out. The last reason is the most useful one.
         }
 
+        // Add the members that hold up moves, because they are silent or low on space.
         return new RemovalWait(
             string.Join("; ", [why, .. disks.Obstacles().Select(obstacle => obstacle.Why)]),
             IsFinal: false
@@ -112,7 +121,8 @@ internal sealed class LeavingGate(
     /// </summary>
     private RemovalWait? RejectIfRowsWouldBeLost(Table table, string node, List<Candidate> others)
     {
-        // A table's id is the revision that created it.
+        // A table's id is the revision that created it. Next has the owners after a move, and is otherwise empty. The
+        // count is null if the table has just been dropped.
         var lost = services
             .Layouts.Of(table.Created)
             ?.Partitions.Count(layout => WouldKeepTooFew(layout.Owners) || WouldKeepTooFew(layout.Next));
@@ -125,7 +135,8 @@ internal sealed class LeavingGate(
                 IsFinal: true
             );
 
-        // Half of the owners overlap every majority, and so still have each write that a majority acknowledged.
+        // Half of the owners overlap every majority, and so still have each write that a majority acknowledged: 2 of 3,
+        // 2 of 4, or 3 of 5. Only the disks that another member still has count.
         bool WouldKeepTooFew(ImmutableArray<Disk> owners) =>
             owners.Any(disk => disk.Node == node)
             && 2 * PartitionMover.ExistingDisks(owners, others).Count < owners.Length;
@@ -135,6 +146,8 @@ internal sealed class LeavingGate(
     private async Task<string?> DescribeRemainingRowsAsync(string node, CancellationToken stop)
     {
         var settings = services.Layouts.Settings;
+
+        // The commit of the weight has failed, or MarkLeaving has declined it.
         if (settings.Of(node).Weight != 0)
         {
             return $"the weight of {node} is not 0 yet, so retry";
@@ -142,20 +155,22 @@ internal sealed class LeavingGate(
 
         foreach (var table in services.Tables.Placed)
         {
+            // All has a partition's present owners, and the next ones of its move.
             var layout = services.Layouts.Of(table.Created);
-            if (layout?.Partitions.Count(one => one.All.Any(disk => disk.Node == node)) is > 0 and var owned)
+            var owned = layout?.Partitions.Count(one => one.All.Any(disk => disk.Node == node)) ?? 0;
+            if (owned > 0)
             {
-                return $"{node} has weight 0 now, and still holds {owned} partitions of {table.Name}: "
-                    + (
-                        settings.IsPaused || settings.AwaitsResume(layout!, services.Options.Epoch)
-                            ? "moves are paused, so run 'raftctl placement resume'"
-                            : $"they move while all their owners respond, so retry; see 'raftctl table placement "
-                                + $"{table.Name}'"
-                    );
+                // Moves wait for an operator who has paused them, and also after a recovery or a restore.
+                var isPaused = settings.IsPaused || settings.AwaitsResume(layout!, services.Options.Epoch);
+                var advice = isPaused
+                    ? "moves are paused, so run 'raftctl placement resume'"
+                    : $"they move while all their owners respond, so retry; see 'raftctl table placement {table.Name}'";
+                return $"{node} has weight 0 now, and still holds {owned} partitions of {table.Name}: {advice}";
             }
 
-            // It owns no partition any more. Send it the newest layout, so that it knows that, and check that it has no
-            // hinted rows (rows that it has yet to deliver to their owners) either.
+            // It owns no partition any more, but may have hinted rows, which it has yet to deliver to their owners. Ask
+            // about each partition. A fence request goes first, which gives it the newest layout, and makes it finish
+            // its pending writes.
             var requests = Partitions
                 .Of(table)
                 .Select(partition => ReplicaRequest.ForTable(ReplicaRequestKind.HintedRows, partition))
@@ -163,7 +178,7 @@ internal sealed class LeavingGate(
             var responses = await server
                 .RequestAsync(node, requests, stop, PeerChannel.CopyReads)
                 .ConfigureAwait(false);
-            // The first response is that to the layout.
+            // Null means that a request has failed. The first response is that to the fence.
             if (responses is null || responses.Skip(1).Any(HasHintedRowsNow))
             {
                 return $"{node} has yet to bring its rows of {table.Name} to all of their owners, so retry; "
@@ -175,7 +190,8 @@ internal sealed class LeavingGate(
     }
 
     /// <summary>
-    /// The response names the last generation in which the member had such rows; the maximum means now.
+    /// Whether the member still has rows of a partition. Tombstone sweeps use the same request, so the response is the
+    /// last sweep generation in which it had any. <see cref="long.MaxValue"/> means that it has some now.
     /// </summary>
     private static bool HasHintedRowsNow(ReplicaResponse response) =>
         HintedRowDelivery.GenerationOf(response) == long.MaxValue;

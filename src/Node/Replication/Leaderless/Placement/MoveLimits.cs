@@ -2,8 +2,9 @@ namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
 /// Limits the concurrent partition moves to each disk, on the leader, to find out how much fits on a disk that is too
-/// small for its share. Moves that make a disk low are cancelled, and it then gets a quarter as many at a time. If a
-/// single move makes it low, it counts as full: it keeps what it has, and gets nothing for a while. Thread-safe.
+/// small for its share. Moves that make a disk low on space (an overflow) are cancelled, and it then gets a quarter as
+/// many at a time. If a single move makes it low, it counts as full: it keeps what it has, and gets nothing for a
+/// while. Thread-safe.
 /// </summary>
 /// <remarks>
 /// For example, 32 moves make a disk low. After a pause of 3 s it gets 8 at a time, after another overflow 2, and then
@@ -27,6 +28,12 @@ internal sealed class MoveLimits(TimeProvider time)
     private static readonly TimeSpan _firstBackoffWhenFull = TimeSpan.FromMinutes(10);
     private static readonly TimeSpan _maxBackoffWhenFull = TimeSpan.FromDays(1);
 
+    /// <summary>
+    /// A limit is forgotten if the disk does not overflow for this long after its backoff. It then gets
+    /// <see cref="Maximum"/> moves again.
+    /// </summary>
+    private static readonly TimeSpan _retentionAfterBackoff = _firstBackoffWhenFull;
+
     private readonly Lock _gate = new();
     private readonly Dictionary<Disk, Limit> _limits = [];
 
@@ -39,7 +46,9 @@ internal sealed class MoveLimits(TimeProvider time)
             { } limit => limit.Moves,
         };
 
-    /// <summary>Whether not even one more partition fitted on a disk recently.</summary>
+    /// <summary>
+    /// Whether not even one more partition fitted on a disk recently: it is in a long backoff, not in the short pause.
+    /// </summary>
     public bool IsFull(Disk disk) =>
         Find(disk) is { } limit && limit.Backoff >= _firstBackoffWhenFull && IsBackingOff(limit);
 
@@ -50,22 +59,16 @@ internal sealed class MoveLimits(TimeProvider time)
     {
         lock (_gate)
         {
-            // Each table reports the same overflow, and does so again until its layout is committed.
+            // One overflow is reported many times: by each table, and in each round until the cancellation is
+            // committed. Only the first report counts, and the others fall into the backoff that it has started.
             var before = Find(disk);
             if (before is not null && IsBackingOff(before))
             {
                 return;
             }
 
-            // If even a single move overflowed the disk, it is full, and the backoff doubles each time.
-            var backoff = _pause;
-            if (before is { Moves: 1 })
-            {
-                backoff = TimeSpan.FromTicks(
-                    Math.Clamp(2 * before.Backoff.Ticks, _firstBackoffWhenFull.Ticks, _maxBackoffWhenFull.Ticks)
-                );
-            }
-
+            // A disk that overflows although it was limited to one move is full.
+            var backoff = before is { Moves: 1 } ? NextBackoffWhenFull(before.Backoff) : _pause;
             _limits[disk] = new Limit(Math.Max(1, moves / ReductionFactor), time.GetTimestamp(), backoff);
         }
     }
@@ -79,19 +82,20 @@ internal sealed class MoveLimits(TimeProvider time)
         }
     }
 
+    /// <summary>Twice the last backoff, within the bounds: 3 s is followed by 10, 20 and 40 minutes.</summary>
+    private static TimeSpan NextBackoffWhenFull(TimeSpan last) =>
+        TimeSpan.FromTicks(Math.Clamp(2 * last.Ticks, _firstBackoffWhenFull.Ticks, _maxBackoffWhenFull.Ticks));
+
     private bool IsBackingOff(Limit limit) => time.GetElapsedTime(limit.Since) < limit.Backoff;
 
-    /// <summary>
-    /// Returns a disk's limit; null for none. A limit expires when the disk has not overflowed for a while after its
-    /// backoff.
-    /// </summary>
+    /// <summary>Returns a disk's limit; null if it has none, or that has expired.</summary>
     private Limit? Find(Disk disk)
     {
         lock (_gate)
         {
             if (
                 _limits.TryGetValue(disk, out var limit)
-                && time.GetElapsedTime(limit.Since) > limit.Backoff + _firstBackoffWhenFull
+                && time.GetElapsedTime(limit.Since) > limit.Backoff + _retentionAfterBackoff
             )
             {
                 _limits.Remove(disk);

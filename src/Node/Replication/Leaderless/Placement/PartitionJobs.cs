@@ -8,15 +8,26 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// which compares its replicas now. The other node polls by repeating its request, and gets the result once there is
 /// one.
 /// </summary>
+/// <remarks>
+/// For example, a partition moves from {A, B, C} to {A, B, D}. The leader sends D a fill request with the sources A, B
+/// and C. D starts the job, and responds at once without a result. It gives the same response to the leader's next
+/// requests, until it has compared the partition with all three sources, and so has their rows.
+/// </remarks>
 internal sealed class PartitionJobs(LeaderlessServices services) : IAsyncDisposable
 {
     private const int MaxConcurrentJobs = 4;
+
+    /// <summary>A failed job is started again at most this often, however fast the other node polls.</summary>
     private static readonly TimeSpan _retryDelay = TimeSpan.FromMilliseconds(500);
 
     private readonly CancellationTokenSource _stopping = new();
     private readonly SemaphoreSlim _permits = new(MaxConcurrentJobs);
     private readonly Lock _gate = new();
+
+    /// <summary>The latest job of each kind for each partition.</summary>
     private readonly Dictionary<(ReplicaRequestKind Kind, long Partition), Job> _jobs = [];
+
+    /// <summary>The jobs that a stop must wait for, including those that a later one has replaced.</summary>
     private readonly List<Task> _running = [];
 
     /// <summary>Builds the request for a job.</summary>
@@ -28,11 +39,12 @@ internal sealed class PartitionJobs(LeaderlessServices services) : IAsyncDisposa
     /// </param>
     /// <param name="sources">The owners to compare with, as a bit mask over their indexes in the replica set.</param>
     public static ReplicaRequest Request(ReplicaRequestKind kind, long partition, long ticket, ulong sources) =>
-        new(kind, StorageKeys.Of(partition, []), (ulong)ticket, BitConverter.GetBytes(sources));
+        new(kind, StorageKeys.Of(partition, []), Argument: (ulong)ticket, Record: BitConverter.GetBytes(sources));
 
     /// <summary>
     /// Reads a response: <c>rows:i64, fetched:i64, sent:i64, one way:u8</c>; null while the job is running. One way
-    /// means that another replica rejected the rows that it was sent, as it does on a low disk.
+    /// means that another replica rejected the rows that it was sent, as it does on a low disk. Only a finished job has
+    /// a result. The completeness is a constant, because a placed table tracks that by its layout instead.
     /// </summary>
     public static ComparisonResult? ResultOf(ReplicaResponse response)
     {
@@ -40,9 +52,9 @@ internal sealed class PartitionJobs(LeaderlessServices services) : IAsyncDisposa
         return bytes.IsEmpty
             ? null
             : new ComparisonResult(
-                BitConverter.ToInt64(bytes),
-                BitConverter.ToInt64(bytes[sizeof(long)..]),
-                BitConverter.ToInt64(bytes[(2 * sizeof(long))..]),
+                Rows: BitConverter.ToInt64(bytes),
+                Fetched: BitConverter.ToInt64(bytes[sizeof(long)..]),
+                Sent: BitConverter.ToInt64(bytes[(2 * sizeof(long))..]),
                 IsFinished: true,
                 Completeness.Complete
             )
@@ -66,10 +78,8 @@ internal sealed class PartitionJobs(LeaderlessServices services) : IAsyncDisposa
                 return ResponseOf(done);
             }
 
-            // Start a job for a new ticket. A completed job with this ticket has no result, so it has failed: retry it.
-            var isDue =
-                job?.Ticket != ticket
-                || (job.Work.IsCompleted && services.Time.GetElapsedTime(job.StartedAt) > _retryDelay);
+            // A new ticket starts a job. One with this ticket is still running, or has failed, since it has no result.
+            var isDue = job?.Ticket != ticket || IsRetryDue(job);
             if (isDue && !_stopping.IsCancellationRequested)
             {
                 Start(kind, partition, ticket, sources);
@@ -106,6 +116,9 @@ internal sealed class PartitionJobs(LeaderlessServices services) : IAsyncDisposa
                     result.IsOneWay ? (byte)1 : (byte)0,
                 ]
         );
+
+    private bool IsRetryDue(Job job) =>
+        job.Work.IsCompleted && services.Time.GetElapsedTime(job.StartedAt) > _retryDelay;
 
     /// <summary>Starts a job, which replaces the partition's last one of that kind. Called under the lock.</summary>
     private void Start(ReplicaRequestKind kind, long partition, long ticket, ulong sources)
@@ -144,19 +157,21 @@ internal sealed class PartitionJobs(LeaderlessServices services) : IAsyncDisposa
     }
 
     /// <summary>
-    /// Fetches a partition's rows for a move; null if that fails, or the move has ended. Before a source (a current
-    /// owner) is read, it is fenced: it stores the layout with the move, and finishes its pending writes. So no write
-    /// is missed. One that the source acknowledged before the fence is among the fetched rows. For a later one, the
-    /// source's response reports the move to the node that coordinates the write, which repeats the write with the new
-    /// owners.
+    /// Fetches a partition's rows for a move; null if that fails, or the move has ended.
     /// </summary>
+    /// <remarks>
+    /// Clients keep writing, so <see cref="CompareAsync"/> fences each source before it reads it: the source stores the
+    /// layout with the move, and finishes its pending writes. A write from before the fence is then among the fetched
+    /// rows. The response to a later one reports the move, so its coordinator repeats it with the new owners.
+    /// </remarks>
     private async Task<ComparisonResult?> FillAsync(long partition, long layoutVersion, ulong sources)
     {
         // This node stores the layout with the move too, before it fetches any row.
         await services.Layouts.PersistAsync(StorageKeys.TableOf(partition)).ConfigureAwait(false);
         var replicaSet = services.ReplicasOf(partition);
 
-        // The layout must still be the one that started the move, and name this node (whose index is otherwise -1).
+        // A replica set has the version of the last layout that changed its partition. That must still be the one which
+        // started the move, and it must name this node, whose index is otherwise -1.
         var isStillMovingHere = replicaSet.Version == layoutVersion && replicaSet.LocalIndex >= 0;
         var result = isStillMovingHere
             ? await CompareAsync(partition, replicaSet, sources, services.MoveRateLimit).ConfigureAwait(false)
@@ -172,24 +187,30 @@ internal sealed class PartitionJobs(LeaderlessServices services) : IAsyncDisposa
     {
         var replicaSet = services.ReplicasOf(partition);
         var first = await CompareAsync(partition, replicaSet, sources, rateLimit: null).ConfigureAwait(false);
+
+        // The comparison has failed (null), or found nothing that this node could pass on.
         if (first is not { Fetched: > 0 })
         {
             return first;
         }
 
-        // Rows fetched from one owner may have arrived after the comparison with another scanned past them, so repeat
-        // it.
-        return await CompareAsync(partition, replicaSet, sources, rateLimit: null).ConfigureAwait(false) is { } second
-            ? first.Value.Plus(second) with
-            {
-                Rows = second.Rows,
-            }
-            : null;
+        // The owners are compared one after the other. So the first may lack rows that were fetched from the last,
+        // and a second pass sends it those.
+        if (await CompareAsync(partition, replicaSet, sources, rateLimit: null).ConfigureAwait(false) is not { } second)
+        {
+            return null;
+        }
+
+        // Both passes cover the same rows, so only the fetched and the sent ones are added up.
+        return first.Value.Plus(second) with
+        {
+            Rows = second.Rows,
+        };
     }
 
     /// <summary>
-    /// Sends the layout to each owner in the mask <paramref name="sources"/>, and exchanges the rows that differ with
-    /// it; null if one does not respond with the disk that the layout names.
+    /// Fences each owner in the mask <paramref name="sources"/> with this node's layout, and exchanges the rows that
+    /// differ with it. Returns null if one does not respond with the disk that the layout names, or the owners change.
     /// </summary>
     private async Task<ComparisonResult?> CompareAsync(
         long partition,
@@ -215,6 +236,7 @@ internal sealed class PartitionJobs(LeaderlessServices services) : IAsyncDisposa
                 return null;
             }
 
+            // The comparison ends unfinished if that node gets another disk, or the partition gets other owners.
             var comparison = new ReplicaComparison(services, node, rateLimit)
             {
                 Disk = fenced.Disk,

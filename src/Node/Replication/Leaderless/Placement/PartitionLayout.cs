@@ -46,13 +46,14 @@ internal sealed record PartitionLayout(long Version, ImmutableArray<Disk> Owners
     }
 
     /// <summary>
-    /// The smallest number of owners that overlaps every majority, and so has every write that a majority acknowledged.
+    /// The smallest number of owners that overlaps every majority, and so has every write that a majority acknowledged:
+    /// 2 of 3, 2 of 4, or 3 of 5. With fewer owners left, a move could lose such a write.
     /// </summary>
     public int MinOverlap => (Owners.Length + 1) / 2;
 
     /// <summary>
-    /// Whether this layout may follow <paramref name="before"/> in the table's layout version
-    /// <paramref name="version"/>: it is unchanged, it keeps the owners, or it completes their move.
+    /// Whether this layout may follow <paramref name="before"/>, in a table's layout that gets the version
+    /// <paramref name="version"/>. The owners may change only by completing a move, or the new ones would lack rows.
     /// </summary>
     public bool MayReplace(PartitionLayout before, long version)
     {
@@ -63,24 +64,35 @@ internal sealed record PartitionLayout(long Version, ImmutableArray<Disk> Owners
         }
 
 #endif
-        return this == before || (Version == version && (Owners == before.Owners || Owners == before.Next));
+        if (this == before)
+        {
+            return true;
+        }
+
+        // These compare the arrays by reference. PartitionMover reuses the array of the layout before.
+        var startsOrCancelsMove = Owners == before.Owners;
+        var completesMove = Owners == before.Next;
+        return Version == version && (startsOrCancelsMove || completesMove);
     }
 
     /// <summary>
-    /// Converts the layout to a replica set, in which quorums are counted, for the node with the disk
-    /// <paramref name="localDisk"/>.
+    /// Converts the layout to the form in which the node with the disk <paramref name="localDisk"/> counts quorums: a
+    /// list of all disks, and a bit mask over it for each set of owners.
     /// </summary>
+    /// <remarks>
+    /// In a move from {A, B, C} to {A, B, D}, the list is [A, B, C, D]. With A as the lowest bit, the current owners
+    /// are 0b0111, and the next ones 0b1011. The local index is -1 if this node's disk is not in the list.
+    /// </remarks>
     public ReplicaSet ToReplicaSet(Disk localDisk)
     {
         ImmutableArray<Disk> all = [.. All];
-        // Both sets are bit masks over that array, in which the current owners come first.
-        var next = Next.Aggregate(0ul, (set, disk) => set | (1ul << all.IndexOf(disk)));
+        var nextMask = Next.Aggregate(0ul, (set, disk) => set | (1ul << all.IndexOf(disk)));
         return new ReplicaSet(
             Version,
-            [.. all.Select(disk => disk.Node)],
-            all.IndexOf(localDisk),
-            ReplicaSet.MaskOfFirst(Owners.Length),
-            next
+            Nodes: [.. all.Select(disk => disk.Node)],
+            LocalIndex: all.IndexOf(localDisk),
+            Current: ReplicaSet.MaskOfFirst(Owners.Length),
+            Next: nextMask
         )
         {
             Disks = [.. all.Select(disk => disk.Id)],

@@ -5,8 +5,10 @@ using RaftCluster.StateMachine.Replicas;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
-/// The second and third step of a move. Each new owner is asked to fill the partition, that is, to fetch its rows from
-/// the current owners (<see cref="PartitionJobs"/>). The move is then completed, or cancelled if it can't finish.
+/// Finishes the moves of partitions, on the leader. A moving partition's layout names the disks that own it now
+/// (<c>Owners</c>) and after the move (<c>Next</c>). Each new owner is asked to fill the partition, that is, to fetch
+/// its rows from the current owners (<see cref="PartitionJobs"/>). The move is then completed, or cancelled if it can't
+/// finish. <c>disks</c> is the <see cref="DiskMonitor"/>, which polls the members for their disk ids and free space.
 /// </content>
 internal sealed partial class PartitionMover
 {
@@ -14,10 +16,15 @@ internal sealed partial class PartitionMover
     private static readonly TimeSpan _silenceTimeout = TimeSpan.FromSeconds(8);
 
     /// <summary>
-    /// Completes the moves whose new owners have all rows, and cancels those that can't finish. It changes
-    /// <paramref name="layouts"/> in place, and returns how many moves have ended. <paramref name="version"/> is that
-    /// of the table's next layout.
+    /// Completes the moves whose new owners have all rows, and cancels those that can't finish. The caller commits the
+    /// result, and calls this again while moves remain.
     /// </summary>
+    /// <param name="table">The table.</param>
+    /// <param name="layouts">The layout of each partition, by its number. It is changed in place.</param>
+    /// <param name="members">The current members, with their disks.</param>
+    /// <param name="version">The version of the table's next layout.</param>
+    /// <param name="stop">Cancels the requests.</param>
+    /// <returns>How many moves have ended.</returns>
     private async Task<int> FinishMovesAsync(
         Table table,
         PartitionLayout[] layouts,
@@ -26,12 +33,13 @@ internal sealed partial class PartitionMover
         CancellationToken stop
     )
     {
+        // The lists below hold the numbers of partitions.
         var moving = Enumerable.Range(0, layouts.Length).Where(at => layouts[at].IsMoving).ToList();
         var cancelled = moving.FindAll(at => CannotFinish(layouts[at], members));
         LimitMovesToLowDisks(cancelled.Select(at => layouts[at]));
 
-        // Ask each disk that needs a partition's rows (usually a new owner) to fetch them, and learn which partitions
-        // it has finished.
+        // Fetchers are the disks that need a partition's rows, usually its new owners. Each gets one batch of requests
+        // for all its partitions. A partition is filled once none of its fetchers reports it as unfilled.
         var fills = moving
             .Except(cancelled)
             .SelectMany(at => layouts[at].Fetchers.Select(disk => (Disk: disk, At: at)));
@@ -55,7 +63,7 @@ internal sealed partial class PartitionMover
     /// </summary>
     private void LimitMovesToLowDisks(IEnumerable<PartitionLayout> cancelled)
     {
-        var overflowing = cancelled.SelectMany(move => move.Next.Except(move.Owners)).Where(IsLow);
+        var overflowing = cancelled.SelectMany(NewOwnersOf).Where(IsLow);
         foreach (var (disk, moves) in overflowing.CountBy(disk => disk))
         {
             disks.MoveLimits.ReportOverflow(disk, moves);
@@ -75,19 +83,22 @@ internal sealed partial class PartitionMover
     {
         if (!disks.IsResponding(disk))
         {
+            // Don't hold up the other moves by waiting for it. If it stays silent, CannotFinish cancels its moves.
             return numbers;
         }
 
-        var requests = numbers.Select(at =>
+        // The ticket identifies the move, so a repeated request polls the running fill instead of starting another.
+        var requests = numbers.Select(number =>
             PartitionJobs.Request(
                 ReplicaRequestKind.Fill,
-                StorageKeys.Partition(table.Created, at),
-                layouts[at].Version,
-                SourcesOf(layouts[at], members)
+                StorageKeys.Partition(table.Created, number),
+                ticket: layouts[number].Version,
+                SourcesOf(layouts[number], members)
             )
         );
-        // The fence request goes first. It gives the disk the layout with these moves. So the response for the
-        // partition numbers[at] is responses[at + 1].
+
+        // The disk may not know of these moves yet, so a fence request goes first, which makes it store the layout. So
+        // the response for numbers[at] is responses[at + 1]. If any request fails, responses is null.
         var responses = await server
             .RequestAsync(
                 disk.Node,
@@ -104,37 +115,42 @@ internal sealed partial class PartitionMover
             response is { } reply && reply.Disk == disk.Id && PartitionJobs.ResultOf(reply) is not null;
     }
 
+    private static IEnumerable<Disk> NewOwnersOf(PartitionLayout move) => move.Next.Except(move.Owners);
+
+    /// <summary>Whether the disk's member has recently reported that it is low on space.</summary>
     private bool IsLow(Disk disk) => disks.Of(disk.Node)?.IsLow == true;
 
     /// <summary>Whether a move must be cancelled, or not started.</summary>
     private bool CannotFinish(PartitionLayout move, List<Candidate> members)
     {
-        // MinOverlap owners overlap every majority. With fewer left, an acknowledged write may be on none of them. Only
-        // an operator may accept that.
+        // The sources are the current owners whose disks still exist. It takes MinOverlap of them to overlap every
+        // majority: 2 of 3, or 2 of 4. With fewer, an acknowledged write may be on none, which only an operator may
+        // accept.
         var sources = ExistingDisks(move.Owners, members);
         if (sources.Count < move.MinOverlap)
         {
             return true;
         }
 
-        // A next owner has left, has lost its disk, or is to own nothing any more.
+        // A next owner has left, has lost its disk, or is to own nothing: its weight (share of the partitions) is 0.
         if (move.Next.Any(disk => !members.Exists(member => member.Disk == disk && member.Weight > 0)))
         {
             return true;
         }
 
         // A new owner has no space for the rows.
-        if (move.Next.Except(move.Owners).Any(IsLow))
+        if (NewOwnersOf(move).Any(IsLow))
         {
             return true;
         }
 
+        // A fill needs its fetcher and every source, so one silent member stalls it.
         return sources.Concat(move.Fetchers).Any(disk => disks.SilenceOf(disk.Node) > _silenceTimeout);
     }
 
     /// <summary>
-    /// The bit mask of the owners that a new owner reads: all that remain, because a write with <c>w=1</c> may be on
-    /// only one.
+    /// The current owners that a new owner reads, as a bit mask over their indexes. These are all whose disks still
+    /// exist, because a write with <c>w=1</c> may be on only one.
     /// </summary>
     private static ulong SourcesOf(PartitionLayout layout, List<Candidate> members)
     {

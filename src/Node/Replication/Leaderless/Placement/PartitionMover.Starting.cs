@@ -3,12 +3,17 @@ using RaftCluster.Node.Core.Tables;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 
-/// <content>The first step of a move: choosing the partitions that get next owners beside their current ones.</content>
+/// <content>
+/// The first step of a move, on the leader: choosing the partitions that get next owners beside their current ones. For
+/// example, a partition is on the disks {A, B, C}, and the planner wants it on {A, B, D}. Its layout keeps those
+/// <c>Owners</c>, and gets {A, B, D} as <c>Next</c>. D is then its fetcher: a disk that must fetch its rows.
+/// <c>disks</c> is the <see cref="DiskMonitor"/>, which polls the members' disks.
+/// </content>
 internal sealed partial class PartitionMover
 {
     /// <summary>
-    /// For each table, the input of the last plan that had no move to start. It is not planned again until that
-    /// changes.
+    /// For each table (by its id, <c>Created</c>), the input of the last plan that had no move to start: the version of
+    /// its layout, the revision of its definition, and the members. It is not planned again until one of them changes.
     /// </summary>
     private readonly ConcurrentDictionary<long, (long Version, long Definition, List<Candidate> Members)> _idlePlans =
     [];
@@ -19,10 +24,16 @@ internal sealed partial class PartitionMover
         && (last.Version, last.Definition) == (current.Version, table.Revision)
         && last.Members.SequenceEqual(members);
 
-    /// <summary>
-    /// Starts moves toward the plan, first for partitions that lack a replica. It changes <paramref name="layouts"/> in
-    /// place, and returns how many moves it has started.
-    /// </summary>
+    /// <summary>Starts moves toward the plan, first for partitions that lack a replica.</summary>
+    /// <param name="table">The table.</param>
+    /// <param name="current">Its committed layout.</param>
+    /// <param name="layouts">
+    /// The layouts to commit next, by partition number. The caller has already ended the finished moves in them, and
+    /// this method adds the new ones.
+    /// </param>
+    /// <param name="members">The members, with their disks, zones and weights.</param>
+    /// <param name="version">The version that the table's layout gets with that commit.</param>
+    /// <returns>How many moves it has started.</returns>
     private int StartMoves(
         Table table,
         TableLayout current,
@@ -31,7 +42,7 @@ internal sealed partial class PartitionMover
         long version
     )
     {
-        var planner = new Planner(members, table.Definition.Leaderless!.N!.Value, table.Name);
+        var planner = new Planner(members, n: table.Definition.Leaderless!.N!.Value, table.Name);
 
         // The plan has the desired owners of each partition. It treats the running moves as if they had finished.
         var plan = planner.Plan(layouts.Select(layout => layout.IsMoving ? layout.Next : layout.Owners));
@@ -39,18 +50,16 @@ internal sealed partial class PartitionMover
         // For each disk, the number of partitions that it is fetching.
         var pendingMoves = layouts.SelectMany(layout => layout.Fetchers).CountBy(disk => disk).ToDictionary();
 
-        // A partition whose move has ended in this round must be committed like that before it moves again.
+        // The numbers of the partitions to move. Those with the fewest surviving disks come first.
         var misplaced = Enumerable
             .Range(0, layouts.Length)
-            .Where(at => !current.Partitions[at].IsMoving && !plan[at].ToHashSet().SetEquals(layouts[at].Owners))
+            .Where(at => !WasMoving(at) && !HasPlannedOwners(at))
             .OrderBy(at => ExistingDisks(layouts[at].Owners, members).Count)
             .ToList();
         var started = 0;
-        // A partition waits while the plan has found too few owners for it. Replicas is the number that each should
-        // get: the table's n, or less if too few members have a weight.
-        foreach (var at in misplaced.Where(at => plan[at].Length == planner.Replicas && planner.Replicas > 0))
+        foreach (var at in misplaced.Where(HasCompletePlan))
         {
-            var move = new PartitionLayout(version, layouts[at].Owners, plan[at]);
+            var move = new PartitionLayout(version, layouts[at].Owners, Next: plan[at]);
             if (!CanStart(move, members, pendingMoves))
             {
                 continue;
@@ -64,6 +73,7 @@ internal sealed partial class PartitionMover
             layouts[at] = move;
             started++;
 #if CHAOS
+            // A deliberate bug, which the chaos tests must detect: the owners switch at once, without a move.
             layouts[at] = StateMachine.Mutant.Is(StateMachine.PlacementMutants.SwitchWithoutJoint)
                 ? new(version, plan[at], [])
                 : move;
@@ -76,11 +86,21 @@ internal sealed partial class PartitionMover
         }
 
         return started;
+
+        // This uses the committed layout. If a move has only just ended, that must be committed before the next starts.
+        bool WasMoving(int at) => current.Partitions[at].IsMoving;
+
+        bool HasPlannedOwners(int at) => plan[at].ToHashSet().SetEquals(layouts[at].Owners);
+
+        // A partition waits while the planner has found too few owners for it. Replicas is the number that each should
+        // get: the table's n, or less if too few members are to own any partitions.
+        bool HasCompletePlan(int at) => plan[at].Length == planner.Replicas && planner.Replicas > 0;
     }
 
     /// <summary>
-    /// Whether a move can finish, all disks that it needs respond, and each disk that must fetch rows is below its
-    /// limit of moves.
+    /// Whether a move may start now. It must not be one that would be cancelled at once (<see cref="CannotFinish"/>).
+    /// Its surviving owners and its fetchers must all respond, because each fetcher reads from every such owner. And
+    /// each fetcher must be below its limit of moves.
     /// </summary>
     private bool CanStart(PartitionLayout move, List<Candidate> members, Dictionary<Disk, int> pendingMoves) =>
         !CannotFinish(move, members)
@@ -88,8 +108,9 @@ internal sealed partial class PartitionMover
         && move.Fetchers.All(disk => pendingMoves.GetValueOrDefault(disk) < MoveLimitOf(disk, move));
 
     /// <summary>
-    /// How many moves may be pending for a disk. The limit is lowered for a disk that earlier moves have made low. That
-    /// does not apply if it already owns the partition, because it then needs no more space.
+    /// How many moves may be pending for a fetcher. The limit is lowered for a disk that earlier moves have made low on
+    /// space. That does not apply if it already owns the partition, and so needs no more space. An owner fetches when n
+    /// is lowered, to get the writes that only the leaving owners have.
     /// </summary>
     private int MoveLimitOf(Disk disk, PartitionLayout move) =>
         move.Owners.Contains(disk) ? MoveLimits.Maximum : disks.MoveLimits.Of(disk);

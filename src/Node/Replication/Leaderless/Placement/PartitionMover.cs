@@ -14,8 +14,15 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <remarks>
 /// A layout says which disks own each partition of a table. This file has the loop that commits layouts.
 /// PartitionMover.Starting.cs chooses the moves to start, and PartitionMover.Finishing.cs drives, completes and cancels
-/// them.
+/// them. For example, a partition's layout goes from {A, B, C} to "{A, B, C}, next {A, B, D}", and then to {A, B, D}.
 /// </remarks>
+/// <param name="services">
+/// The shared services. <c>Layouts</c> caches the newest layouts, and <c>Layouts.Rows</c> reads and writes those in
+/// the Raft log.
+/// </param>
+/// <param name="server">Sends requests to any replica.</param>
+/// <param name="disks">Polls the members for their disk ids and free space.</param>
+/// <param name="logger">Where the moves are logged.</param>
 internal sealed partial class PartitionMover(
     LeaderlessServices services,
     ReplicaServer server,
@@ -27,6 +34,9 @@ internal sealed partial class PartitionMover(
     /// This many tables advance together: they share a commit's sync, and the wait for a slow member.
     /// </summary>
     private const int TablesAtOnce = 16;
+
+    /// <summary>The <see cref="LayoutRow.Table"/> of a layout that a dropped table has left behind.</summary>
+    private const long DroppedTable = 0;
 
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(50);
     private static readonly TimeSpan _betweenCommits = TimeSpan.FromSeconds(1);
@@ -61,9 +71,11 @@ internal sealed partial class PartitionMover(
                 .RefreshAsync()
                 .WaitAsync(_pause, services.Time, stop)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            // Update returns the settings with what the members have reported. ChangeSettingsAsync commits that.
             var proposal = await rows.ChangeSettingsAsync(disks.Update, stop).ConfigureAwait(false);
 
-            // A null proposal means that the log already has these disks.
+            // A null proposal means that the log already has these disks. The plans are made from the recorded ones, so
+            // after a failure nothing moves. ReplicaMaintenance starts this loop again soon.
             var isRecorded = proposal is null or Proposal.Done;
             if (!isRecorded)
             {
@@ -74,9 +86,9 @@ internal sealed partial class PartitionMover(
         var placed = new List<(Table Table, LayoutRow Row)>();
         foreach (var row in rows.ReadLayouts())
         {
-            if (row.Table == 0)
+            if (row.Table == DroppedTable)
             {
-                // The layout's table was dropped. The row no longer has that table's id, so clear the caches for all.
+                // Both caches have an entry for the dropped table. Its id is unknown now, so clear them for all tables.
                 _idlePlans.Clear();
                 _committedAt.Clear();
                 await rows.RemoveAsync(row, stop).ConfigureAwait(false);
@@ -101,7 +113,7 @@ internal sealed partial class PartitionMover(
     /// <returns>Whether to check again soon.</returns>
     private async Task<bool> AdvanceAsync(Table table, LayoutRow row, CancellationToken stop)
     {
-        // Update this node's cached layout from the log's row, unless the cached one is newer.
+        // "current" becomes the newer of the log's layout and this node's cached one; null if the table was dropped.
         services.Layouts.Learn(table.Created, row.Value);
         var settings = services.Layouts.Settings;
         if (services.Layouts.Of(table.Created) is not { } current)
@@ -115,7 +127,8 @@ internal sealed partial class PartitionMover(
             return await services.Layouts.Rows.WriteAsync(table, row, current, stop).ConfigureAwait(false);
         }
 
-        // After a recovery, moves wait for an operator, because the other disks may still join.
+        // A recovery starts the next epoch with only one member. Moves then wait until an operator resumes them,
+        // because the other members may still rejoin with their rows.
         if (settings.AwaitsResume(current, services.Options.Epoch))
         {
             return false;
@@ -131,11 +144,13 @@ internal sealed partial class PartitionMover(
             return true;
         }
 
-        // A table is idle if its last plan found nothing to move, and neither it nor the members have changed since.
+        // Planning is skipped for an idle table: its last plan found nothing to move, and neither the table nor the
+        // members have changed since. An operator's pause stops only new moves, so the running ones still end above.
         var mayStart = !settings.IsPaused && (ended > 0 || !IsIdle(table, current, members));
         var started = mayStart ? StartMoves(table, current, layouts, members, version) : 0;
         if (ended + started == 0)
         {
+            // There is nothing to commit. Keep polling while new owners are still fetching rows.
             return Array.Exists(layouts, layout => layout.IsMoving);
         }
 
@@ -143,7 +158,12 @@ internal sealed partial class PartitionMover(
             layouts.Zip(current.Partitions).All(pair => pair.First.MayReplace(pair.Second, version)),
             "a partition gets other holders only at the end of a move to them"
         );
-        var next = current with { Version = version, Partitions = [.. layouts] };
+        // The write fails if the layout's row or the table's definition has changed since they were read.
+        var next = current with
+        {
+            Version = version,
+            Partitions = [.. layouts],
+        };
         var isCommitted = await services.Layouts.Rows.WriteAsync(table, row, next, stop).ConfigureAwait(false);
         if (isCommitted)
         {
@@ -155,15 +175,16 @@ internal sealed partial class PartitionMover(
     }
 
     /// <summary>
-    /// While some moves are running, a table commits only once per interval, so that many moves share a commit. The
-    /// next round finds the ended moves again.
+    /// While some moves are running, a table commits only once a second, so that many moves share a commit. Discarding
+    /// this round's changes loses nothing, because the next round finds the same moves ended.
     /// </summary>
     private bool ShouldDelayCommit(Table table, PartitionLayout[] layouts) =>
         Array.Exists(layouts, layout => layout.IsMoving)
         && services.Time.GetElapsedTime(_committedAt.GetValueOrDefault(table.Created)) < _betweenCommits;
 
     /// <summary>
-    /// Those of the given disks that still belong to a member. The id 0 is that of a disk which was never reported.
+    /// Those of the given disks that still exist. A disk is gone if its member was removed, or now has one with another
+    /// id. The id 0 is a placeholder for a member that has never reported a disk, and does not count.
     /// </summary>
     public static List<Disk> ExistingDisks(ImmutableArray<Disk> disks, List<Candidate> members) =>
         [.. disks.Where(disk => disk.Id != 0 && members.Exists(member => member.Disk == disk))];

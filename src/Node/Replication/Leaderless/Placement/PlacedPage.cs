@@ -9,6 +9,10 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// quorum of owners for each partition, and sends each node one request for all of its partitions. The caller merges
 /// the nodes' <see cref="Pages"/>.
 /// </summary>
+/// <remarks>
+/// For example, with r=2, one partition is on {A, B, C} and another on {B, C, D}. Node A reads the first from itself
+/// and B, and the second from B and C. So B gets one request for both.
+/// </remarks>
 /// <param name="services">The shared services.</param>
 /// <param name="server">Sends requests to any replica.</param>
 /// <param name="table">The table.</param>
@@ -43,7 +47,8 @@ internal sealed class PlacedPage(
         foreach (var (replicaSet, responded) in _partitions.Select(one => (one.ReplicaSet, one.Responded)))
         {
             var quorum = requested.QuorumOf(replicaSet, isWrite: false);
-            // A sloppy read is content with one current owner. Current is the bit mask of the owners before any move.
+            // A sloppy read accepts a single response, but not from a new owner that may still be fetching the rows.
+            // Both are bit masks, and Current has only the owners from before any move.
             var isMetSloppily = quorum.IsSloppy && (responded & replicaSet.Current) != 0;
             if (!quorum.IsReachedBy(responded) && !isMetSloppily)
             {
@@ -55,6 +60,7 @@ internal sealed class PlacedPage(
     }
 
     /// <summary>Sends requests until each partition has its quorum, or no owner is left to try.</summary>
+    /// <remarks>The caller learns from <see cref="CheckQuorums"/> whether the read has succeeded.</remarks>
     /// <param name="reservation">The memory for the pages; null for no limit. If too small, the read stops.</param>
     /// <param name="cancellation">Cancels the wait.</param>
     public async Task ReadAsync(RecordReservation? reservation, CancellationToken cancellation)
@@ -91,7 +97,8 @@ internal sealed class PlacedPage(
 
     /// <summary>
     /// Whether the reservation covers the pages so far. It is sized for the pages of two replicas, but more nodes may
-    /// respond here. So it must cover the largest page, and half of the total.
+    /// respond here. So it must cover the largest page, and half of the total: four pages of 1 MiB count as two of
+    /// 2 MiB. <c>TryCover</c> enlarges the reservation if the budget allows that.
     /// </summary>
     private bool FitsMemory(RecordReservation? reservation)
     {
@@ -106,11 +113,13 @@ internal sealed class PlacedPage(
     /// <returns>Whether all partitions have their quorums.</returns>
     private bool RequestMissingResponses()
     {
+        // The owners to query, each by its index (At) in its partition's replica set.
         var targets = new List<(Progress Partition, int At)>();
         var haveAllQuorums = true;
         for (var number = 0; number < _partitions.Length; number++)
         {
             var replicaSet = services.ReplicasOf(StorageKeys.Partition(table.Created, number));
+            // Start at the first call, and again when the partition's layout has changed.
             if (_partitions[number]?.ReplicaSet.Version != replicaSet.Version)
             {
                 _partitions[number] = new Progress(number, replicaSet);
@@ -146,6 +155,7 @@ internal sealed class PlacedPage(
         List<(Progress Partition, int At)> targets
     )
     {
+        // The indexes of the other owners, those that are neither late nor down first.
         var others = services.Peers.OrderByPreference(replicaSet, PeerChannel.CopyReads);
         foreach (var at in others.Prepend(replicaSet.LocalIndex))
         {
@@ -186,8 +196,10 @@ internal sealed class PlacedPage(
         {
             partition.Expected &= ~(1ul << at);
             // A node that has lost its disk responds with another disk id than the layout names, and does not count.
-            partition.Responded |=
-                responses is [var response] && partition.ReplicaSet.IsFromExpectedDisk(at, response) ? 1ul << at : 0;
+            if (responses is [var response] && partition.ReplicaSet.IsFromExpectedDisk(at, response))
+            {
+                partition.Responded |= 1ul << at;
+            }
         }
 
         if (responses is [var reply])
@@ -196,6 +208,7 @@ internal sealed class PlacedPage(
         }
     }
 
+    /// <summary>Whether another node seems down, judging by this node's earlier reads from it.</summary>
     private bool IsDown(string node) =>
         node != services.Options.Node && services.Peers.QueueTo(node, PeerChannel.CopyReads).IsDown;
 

@@ -27,6 +27,8 @@ internal sealed class PlacedTableAdmin(LeaderlessServices services, ReplicaServe
     {
         var owned = new ReplicaStatistics(Rows: 0, Deleted: 0, Hash: 0, IsComplete: true);
         var hinted = owned;
+
+        // The keys that are still to be counted, one range for each partition. A response counts one page of a range.
         var remaining = new Queue<StorageKeyRange>(Partitions.Of(table).Select(StorageKeyRange.Of));
         while (remaining.Count > 0)
         {
@@ -50,6 +52,7 @@ internal sealed class PlacedTableAdmin(LeaderlessServices services, ReplicaServe
 
             foreach (var (range, response) in ranges.Zip(responses))
             {
+                // The rows count as owned only if the layout names the very disk that has responded.
                 var expectedDisks = DisksInLayout(node, StorageKeys.PartitionOf(range.From));
                 byte[] next;
                 if (expectedDisks.Contains(response.Disk))
@@ -61,13 +64,17 @@ internal sealed class PlacedTableAdmin(LeaderlessServices services, ReplicaServe
                     hinted = hinted.AddPage(response, out next);
                 }
 
-                // The node should have this partition, but on a disk that it no longer has.
+                // The layout still names a disk that the node has lost, so it may lack rows of this partition.
                 if (expectedDisks.Exists(id => id != response.Disk))
                 {
                     owned = owned with { IsComplete = false };
                 }
 
-                var rest = range with { From = next };
+                // AddPage has returned the key at which the next page starts.
+                var rest = range with
+                {
+                    From = next,
+                };
                 if (!rest.IsEmpty)
                 {
                     remaining.Enqueue(rest);
@@ -99,17 +106,20 @@ internal sealed class PlacedTableAdmin(LeaderlessServices services, ReplicaServe
         // A table's id is the revision that created it.
         var layout = services.Layouts.Of(table.Created);
 
-        // The ticket tells this command's jobs from those of earlier ones.
+        // An owner runs a comparison as a background job, and keeps its result. The random ticket makes it start a new
+        // job for this command, instead of returning the result of an earlier one.
         var ticket = services.Options.Environment.NextId();
         var layouts = layout?.Partitions ?? [];
-        var all = layouts.SelectMany(one => one.Owners).Distinct().ToList();
-        var responding = await FindRespondingAsync(table, all, stop).ConfigureAwait(false);
+        var owners = layouts.SelectMany(one => one.Owners).Distinct().ToList();
+        var responding = await FindRespondingAsync(table, owners, stop).ConfigureAwait(false);
+
+        // Each entry has a partition's number (Index) and its layout (Item).
         var partitionsByFirstResponder = layouts
             .Index()
             .ToLookup(one => one.Item.Owners.FirstOrDefault(responding.Contains));
-        var results = await Task.WhenAll(all.Select(CompareOnAsync)).ConfigureAwait(false);
+        var results = await Task.WhenAll(owners.Select(CompareOnAsync)).ConfigureAwait(false);
 
-        // A node may have several disks in the layout, so add up their results.
+        // The layout may name both a lost disk of a node and its new one, so add up the results by node.
         return
         [
             .. results
@@ -153,8 +163,8 @@ internal sealed class PlacedTableAdmin(LeaderlessServices services, ReplicaServe
     }
 
     /// <summary>
-    /// Sends this node's layout to the members of some disks, and returns the disks that respond. A member that
-    /// responds with another disk does not count.
+    /// Returns those of some disks that respond. A member that responds with another disk does not count. The probe is
+    /// a fence request, which also gives the member this node's layout, so that both agree on the owners.
     /// </summary>
     public async Task<HashSet<Disk>> FindRespondingAsync(Table table, IEnumerable<Disk> disks, CancellationToken stop)
     {
@@ -192,13 +202,15 @@ internal sealed class PlacedTableAdmin(LeaderlessServices services, ReplicaServe
                 return total with { IsFinished = false };
             }
 
-            // Without this check, a job whose other owner has stopped responding would be retried forever.
-            if (
-                polls % PollsPerOwnerCheck == 0
-                && (await FindRespondingAsync(table, responding, stop).ConfigureAwait(false)).Count < responding.Count
-            )
+            // A job that fails looks like one that is still running, and the next poll restarts it. If it fails because
+            // another owner has stopped responding, only this check ends the loop.
+            if (polls % PollsPerOwnerCheck == 0)
             {
-                return total with { IsFinished = false };
+                var stillResponding = await FindRespondingAsync(table, responding, stop).ConfigureAwait(false);
+                if (stillResponding.Count < responding.Count)
+                {
+                    return total with { IsFinished = false };
+                }
             }
 
             // A result is null while its job is still running. Only those requests are repeated.

@@ -5,7 +5,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
 /// Places a new table, and changes the settings from which <see cref="PartitionMover"/> plans moves: the members' zones
-/// and weights (their relative shares of the partitions), and the pause.
+/// and weights (their relative shares of the partitions), and the pause. <c>Settings</c> are those in the Raft log, and
+/// <c>disks</c> is the <see cref="DiskMonitor"/>, which polls the members and remembers what they have reported.
 /// </content>
 internal sealed partial class Placement
 {
@@ -13,7 +14,8 @@ internal sealed partial class Placement
     private static readonly TimeSpan _timeoutForAll = TimeSpan.FromSeconds(2);
 
     /// <summary>
-    /// Polls the members for their disks, before <see cref="FirstLayout"/>. It waits only briefly for a silent one.
+    /// Polls all members now, even those that were polled a moment ago, so that <see cref="FirstLayout"/> knows their
+    /// disks. It waits only briefly for a silent one, and then returns without an error.
     /// </summary>
     public async Task PollMembersAsync(TimeSpan timeout, CancellationToken stop) =>
         await disks
@@ -25,29 +27,31 @@ internal sealed partial class Placement
     /// Places a new table, with <paramref name="n"/> owners for each partition, on the members that respond and have
     /// free space. If those are too few, it uses the others too.
     /// </summary>
-    /// <returns>Null when some partition would have no majority of known disks.</returns>
+    /// <returns>Null when some partition could not reach a majority, because too few members have responded.</returns>
     public TableLayout? FirstLayout(int n, int partitions, string table)
     {
-        // The stored settings, brought up to date with the disks, zones and weights that the members have reported.
+        // Update writes nothing: it returns the settings with the disks, zones and weights that members have reported.
         var members = disks.Candidates(disks.Update(Settings));
-        // Every partition starts without owners.
-        var plan = new Planner(members, n, table).Plan(Enumerable.Repeat(ImmutableArray<Disk>.Empty, partitions));
+        var noOwners = Enumerable.Repeat(ImmutableArray<Disk>.Empty, partitions);
+        var plan = new Planner(members, n, table).Plan(noOwners);
         if (Array.Exists(plan, owners => owners.Length < n))
         {
-            plan = new Planner(members.Select(member => member with { AcceptsPartitions = true }), n, table).Plan(plan);
+            // Plan again from that result, and let the silent and the full members fill its gaps.
+            var allAccepting = members.Select(member => member with { AcceptsPartitions = true });
+            plan = new Planner(allAccepting, n, table).Plan(plan);
         }
 
-        // Each partition needs a majority of owners whose disks are known. A member that has never responded has the
-        // disk id 0.
-        return Array.TrueForAll(plan, owners => owners.Count(disk => disk.Id != 0) > n / 2)
-            ? TableLayout.First(services.Options.Epoch, plan)
-            : null;
+        return Array.TrueForAll(plan, HasMajorityOfKnownDisks) ? TableLayout.First(services.Options.Epoch, plan) : null;
+
+        // A member that has never responded has the disk id 0. Its responses will not match that id, so it counts for
+        // no quorum until a move has corrected the layout. With n = 3, two owners must be known.
+        bool HasMajorityOfKnownDisks(ImmutableArray<Disk> owners) => owners.Count(disk => disk.Id != 0) > n / 2;
     }
 
     /// <summary>Why a member can't be given this weight; null if it can.</summary>
     public string? RejectWeight(string node, int weight)
     {
-        // Only taking a member's weight away can leave a table with too few members.
+        // A placed table needs n members whose weight is above 0. Only lowering a weight to 0 can leave too few.
         if (weight > 0 || services.Tables.Placed.Count == 0 || Settings.CandidateOf(node).Weight == 0)
         {
             return null;
@@ -61,34 +65,37 @@ internal sealed partial class Placement
     }
 
     /// <summary>
-    /// Gives a member a zone or a weight; null keeps the current one. Setting a weight also cancels the member's
-    /// pending removal.
+    /// Gives a member a zone or a weight; null keeps the current one. A member that is being removed has
+    /// <c>IsLeaving</c> set, and the weight 0. Setting a weight cancels that removal.
     /// </summary>
-    /// <inheritdoc cref="PlacementRows.ChangeSettingsAsync"/>
-    public Task<Proposal?> SetAsync(string node, string? zone, int? weight, CancellationToken stop) =>
-        services.Layouts.Rows.ChangeSettingsAsync(
-            settings =>
-                settings.With(
-                    node,
-                    settings.Of(node) with
-                    {
-                        Zone = zone ?? settings.Of(node).Zone,
-                        Weight = weight ?? settings.Of(node).Weight,
-                        IsLeaving = weight is null && settings.Of(node).IsLeaving,
-                    }
-                ),
+    /// <returns>The outcome of the proposal; null when nothing had to change.</returns>
+    public Task<Proposal?> SetAsync(string node, string? zone, int? weight, CancellationToken stop)
+    {
+        return services.Layouts.Rows.ChangeSettingsAsync(
+            settings => settings.With(node, Changed(settings.Of(node))),
             stop
         );
 
-    /// <summary>
-    /// Pauses or resumes the start of new moves. After a recovery, moves wait until an operator resumes them in the new
-    /// epoch, which <c>ResumedIn</c> records. Resuming also retries the disks that were full.
-    /// </summary>
-    /// <inheritdoc cref="PlacementRows.ChangeSettingsAsync"/>
+        MemberPlacement Changed(MemberPlacement member) =>
+            member with
+            {
+                Zone = zone ?? member.Zone,
+                Weight = weight ?? member.Weight,
+                IsLeaving = weight is null && member.IsLeaving,
+            };
+    }
+
+    /// <summary>Pauses or resumes the start of new moves.</summary>
+    /// <remarks>
+    /// After a recovery, which starts a new epoch, moves also wait for an operator, so that the other disks have time
+    /// to join. Resuming ends that wait by storing the current epoch in <c>ResumedIn</c>.
+    /// </remarks>
+    /// <returns>The outcome of the proposal; null when nothing had to change.</returns>
     public Task<Proposal?> PauseAsync(bool isPaused, CancellationToken stop)
     {
         if (!isPaused)
         {
+            // The operator may have freed space, so the disks that were found full get moves again.
             disks.MoveLimits.Reset();
         }
 

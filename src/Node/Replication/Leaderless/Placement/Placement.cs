@@ -10,7 +10,9 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <remarks>
 /// This file reports and locates partitions. Placement.Planning.cs places a new table and sets zones and weights,
 /// Placement.Loss.cs accepts the loss of disks, and Placement.Backup.cs loads the rows of a backup.
-/// A table's id is <c>table.Created</c>, the revision that created it. A dropped table has no layout.
+/// A table's id is <c>table.Created</c>, the revision that created it. A dropped table has no layout. An owner is a
+/// disk: a member's name with the id of its replica, so a member that has lost its data is no longer that owner.
+/// <c>disks</c> polls the members for those ids, their free space, and their weights (shares of the partitions).
 /// </remarks>
 internal sealed partial class Placement(
     LeaderlessServices services,
@@ -26,10 +28,17 @@ internal sealed partial class Placement(
     /// How many members have a weight above 0, and so may own partitions. One that has not reported its weight counts
     /// with the default.
     /// </summary>
-    public int MembersWithWeight =>
-        disks.Candidates(disks.Update(services.Layouts.Settings)).Count(member => member.Weight > 0);
+    public int MembersWithWeight
+    {
+        get
+        {
+            // Update writes nothing. It returns the settings together with what the members have reported since.
+            var reported = disks.Update(services.Layouts.Settings);
+            return disks.Candidates(reported).Count(member => member.Weight > 0);
+        }
+    }
 
-    /// <summary>The settings in the log.</summary>
+    /// <summary>The settings in the log: each member's disk, zone and weight, and whether moves are paused.</summary>
     public PlacementSettings Settings => services.Layouts.Settings;
 
     /// <summary>Reports a table's placement; null when it is dropped.</summary>
@@ -38,7 +47,7 @@ internal sealed partial class Placement(
             ? PlacementReport.Of(
                 table,
                 layout,
-                Settings.WithDisksOf(layout.Partitions),
+                SettingsWithDisksOf(layout.Partitions),
                 services.Gossip.Members,
                 services.Options.Epoch
             )
@@ -51,7 +60,7 @@ internal sealed partial class Placement(
     public async Task<PlacementReport?> ReportAsync(Table table, CancellationToken stop)
     {
         var report = Report(table);
-        if (report is null || (report.IsSettled && !services.Gossip.Members.Any(node => Settings.Of(node).IsLeaving)))
+        if (report is null || !IsAnythingPending(report))
         {
             return report;
         }
@@ -75,23 +84,26 @@ internal sealed partial class Placement(
     }
 
     /// <summary>
-    /// Counts the partitions of all tables: those that this node owns, that are moving, and that have an owner whose
-    /// disk no member has.
+    /// Counts the partitions of all tables for the metrics: those that this node owns, that are moving, and that have
+    /// an owner whose disk no member has any more.
     /// </summary>
     public (int Owned, int Moving, int Degraded) Count()
     {
         var all = services
             .Tables.Placed.SelectMany(table => services.Layouts.Of(table.Created)?.Partitions ?? [])
             .ToList();
+        var settings = SettingsWithDisksOf(all);
 
-        // A new table's layout may name disks that the settings lack so far. They must not count as lost.
-        var settings = Settings.WithDisksOf(all);
+        // Each member with its present disk. A node without placed tables need not look them up.
         var members = all.Count == 0 ? [] : services.Gossip.Members.Select(settings.CandidateOf).ToList();
         return (
-            all.Count(layout => layout.Owners.Contains(services.Layouts.LocalDisk)),
-            all.Count(layout => layout.IsMoving),
-            all.Count(layout => PartitionMover.ExistingDisks(layout.Owners, members).Count < layout.Owners.Length)
+            Owned: all.Count(layout => layout.Owners.Contains(services.Layouts.LocalDisk)),
+            Moving: all.Count(layout => layout.IsMoving),
+            Degraded: all.Count(HasLostOwner)
         );
+
+        bool HasLostOwner(PartitionLayout layout) =>
+            PartitionMover.ExistingDisks(layout.Owners, members).Count < layout.Owners.Length;
     }
 
     /// <summary>
@@ -108,7 +120,7 @@ internal sealed partial class Placement(
         bool IsFormerLocalDisk(Disk disk) => disk.Node == localDisk.Node && disk.Id != localDisk.Id && disk.Id != 0;
     }
 
-    /// <summary>The greatest number of owners that a partition of a table has or is about to have.</summary>
+    /// <summary>The greatest number of owners that a partition has or is about to have; 0 after a drop.</summary>
     public int MaxReplicasOf(Table table) => services.Layouts.Of(table.Created)?.MaxReplicas ?? 0;
 
     /// <summary>
@@ -117,8 +129,10 @@ internal sealed partial class Placement(
     /// </summary>
     public (int Partition, PartitionLayout Layout, string[] StandIns)? Locate(Table table, ReadOnlySpan<byte> key)
     {
+        // A partition's id combines its table's id and its number within that table.
         var partition = Partitions.Of(table, key);
-        if (services.Layouts.Of(table.Created)?.Partitions[StorageKeys.NumberOf(partition)] is not { } layout)
+        var number = StorageKeys.NumberOf(partition);
+        if (services.Layouts.Of(table.Created)?.Partitions[number] is not { } layout)
         {
             return null;
         }
@@ -126,24 +140,27 @@ internal sealed partial class Placement(
         // One stand-in for each owner. Only the owners' names matter for that, so no local disk is passed.
         var replicaSet = layout.ToReplicaSet(localDisk: default);
         var standIns = new StandIns(services).Of(partition, replicaSet).Take(layout.Owners.Length);
-        return (StorageKeys.NumberOf(partition), layout, [.. standIns]);
+        return (number, layout, [.. standIns]);
     }
 
     /// <summary>
-    /// Finds a responding owner to which a write of a row can be forwarded. A new version names its writer by an id
-    /// (origin), and only a node that keeps the row can keep using the same id for it.
+    /// Finds a responding owner to which a write of a row can be forwarded. A node that is no owner could write the row
+    /// itself. But it needs a new origin (writer id) each time that it has delivered and removed such rows, and every
+    /// origin stays in the row's version vector. An owner keeps using one origin.
     /// </summary>
     /// <returns>Null when this node is an owner, or none responds.</returns>
     public async ValueTask<string?> FindWriterAsync(Table table, byte[] key, CancellationToken cancellation)
     {
         var partition = Partitions.Of(table, key);
-        // LocalIndex is negative if this node is no owner.
+
+        // Continue only if this node is no owner (LocalIndex is -1), and there are owners: a dropped table has none.
         if (services.ReplicasOf(partition) is not { LocalIndex: < 0, Nodes.IsEmpty: false } owners)
         {
             return null;
         }
 
-        // Send an empty read, and take the first owner that responds.
+        // Probe the owners with a read that names no row, and needs a single response. As a sloppy read, it does not
+        // wait for owners that seem down.
         var quorum = new Quorum(owners, Needed: 1, NeededNext: 0, IsSloppy: true);
         var round = new ReadRound(
             quorum,
@@ -162,6 +179,17 @@ internal sealed partial class Placement(
     }
 
     /// <summary>
+    /// The settings, with the disks that only the layouts name so far. The leader records the disks of a new table's
+    /// layout a little later, and until then they must not count as lost.
+    /// </summary>
+    private PlacementSettings SettingsWithDisksOf(IEnumerable<PartitionLayout> layouts) =>
+        Settings.WithDisksOf(layouts);
+
+    /// <summary>Whether partitions are moving or waiting to move, or a member's removal is in progress.</summary>
+    private bool IsAnythingPending(PlacementReport report) =>
+        !report.IsSettled || services.Gossip.Members.Any(node => Settings.Of(node).IsLeaving);
+
+    /// <summary>
     /// Commits a change of a table's layout, and retries after concurrent changes. <paramref name="change"/> gets the
     /// current layout and the next version. Returns false if this node is no longer the leader, or the table is
     /// dropped.
@@ -172,20 +200,20 @@ internal sealed partial class Placement(
         CancellationToken stop
     )
     {
+        // The layouts as the Raft log has them: one row for each table.
         var rows = services.Layouts.Rows;
         while (rows.IsLeader && rows.ReadLayouts().Find(row => row.Table == table.Created) is { } row)
         {
             // Bring the cached layout up to date with its row in the log, so that the change starts from that.
             services.Layouts.Learn(table.Created, row.Value);
 
-            // The write is conditional on the table's definition, so take the newest.
+            // The write fails if the layout's row or the table's definition has changed, so use the newest definition.
             table = services.Tables.Placed.FirstOrDefault(one => one.Created == table.Created) ?? table;
             var known = services.Layouts.Of(table.Created)!;
             var version = known.NextVersion(services.Options.Epoch);
-            if (
-                await rows.WriteAsync(table, row, change(known, version) with { Version = version }, stop)
-                    .ConfigureAwait(false)
-            )
+            var changed = change(known, version) with { Version = version };
+            var isCommitted = await rows.WriteAsync(table, row, changed, stop).ConfigureAwait(false);
+            if (isCommitted)
             {
                 return true;
             }

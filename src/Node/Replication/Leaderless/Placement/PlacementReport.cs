@@ -4,7 +4,7 @@ using RaftCluster.Node.Core.Tables;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>A member's share of a placed table.</summary>
-/// <param name="Member">Its disk, zone and weight.</param>
+/// <param name="Member">Its disk, its zone, and its weight: its relative share of the partitions.</param>
 /// <param name="Partitions">How many partitions it owns.</param>
 /// <param name="Incoming">How many it is fetching.</param>
 internal sealed record MemberShare(Candidate Member, int Partitions, int Incoming);
@@ -30,10 +30,10 @@ internal sealed record PlacementReport(
     /// <summary>How many partitions are moving.</summary>
     public int Moving => Layout.Partitions.Count(layout => layout.IsMoving);
 
-    /// <summary>How many partitions have an owner whose disk no member has.</summary>
+    /// <summary>How many partitions lack a replica, because an owner was removed or has no such disk.</summary>
     public int Degraded { get; init; }
 
-    /// <summary>The members that block moves or a removal.</summary>
+    /// <summary>The members that block moves or a removal, because they are silent or low on space.</summary>
     public IReadOnlyList<string> WaitsFor { get; init; } = [];
 
     /// <summary>Whether nothing is moving, and nothing is left to move.</summary>
@@ -47,11 +47,20 @@ internal sealed record PlacementReport(
     {
         return Layout.Partitions.Count(one => LacksMajority(one.Owners) || (one.IsMoving && LacksMajority(one.Next)));
 
+        // Half is no majority: 2 of 3 are enough, but 2 of 4 are not.
         bool LacksMajority(ImmutableArray<Disk> owners) =>
             2 * owners.Count(disk => reachable.Contains(disk.Node)) <= owners.Length;
     }
 
-    /// <summary>Builds a report from the log's state alone.</summary>
+    /// <summary>
+    /// Builds a report from the log's state alone, without polling any member. It plans the table as the leader would,
+    /// and compares that plan with the layout to find the moves that are still to come.
+    /// </summary>
+    /// <param name="table">A placed table.</param>
+    /// <param name="layout">Its layout.</param>
+    /// <param name="settings">The members' disks, zones and weights, and whether moves are paused.</param>
+    /// <param name="nodes">The names of all members.</param>
+    /// <param name="epoch">The cluster's epoch, which each recovery raises.</param>
     public static PlacementReport Of(
         Table table,
         TableLayout layout,
@@ -60,7 +69,9 @@ internal sealed record PlacementReport(
         int epoch
     )
     {
+        // n is the number of replicas of each row, which a placed table always specifies.
         var n = table.Definition.Leaderless!.N!.Value;
+        // A member whose disk the leader has found full keeps its partitions in the plan, but gets no more.
         var members = nodes
             .Select(node => settings.CandidateOf(node) with { AcceptsPartitions = !settings.Of(node).IsFull })
             .ToList();
@@ -73,10 +84,10 @@ internal sealed record PlacementReport(
             .OrderBy(member => member.Disk.Node, StringComparer.Ordinal)
             .Select(member => new MemberShare(
                 member,
-                all.Count(one => one.Owners.Contains(member.Disk)),
-                all.Count(one => one.Fetchers.Contains(member.Disk))
+                Partitions: all.Count(one => one.Owners.Contains(member.Disk)),
+                Incoming: all.Count(one => one.Fetchers.Contains(member.Disk))
             ));
-        // After a recovery, moves wait until an operator resumes them.
+        // After a recovery, moves wait until an operator resumes them, so that the other members can rejoin first.
         var awaitsResume = settings.AwaitsResume(layout, epoch);
         List<string> warnings =
         [
@@ -87,13 +98,14 @@ internal sealed record PlacementReport(
         ];
         return new PlacementReport(table, layout, [.. shares], waiting, settings.IsPaused || awaitsResume, warnings)
         {
+            // ExistingDisks leaves out the owners whose disks no member has now.
             Degraded = all.Count(one => PartitionMover.ExistingDisks(one.Owners, members).Count < one.Owners.Length),
         };
     }
 
     /// <summary>
-    /// A partition waits for a move if the plan has other owners for it, or one of its owners has never reported a
-    /// disk, and so has the id 0.
+    /// A partition waits for a move if the plan has other owners for it. It also waits if an owner has the placeholder
+    /// id 0, because that member had never reported a disk. Only a move can give it its real id.
     /// </summary>
     private static bool WaitsForMove(PartitionLayout layout, ImmutableArray<Disk> planned) =>
         !layout.IsMoving && (!planned.ToHashSet().SetEquals(layout.Owners) || layout.Owners.Any(disk => disk.Id == 0));

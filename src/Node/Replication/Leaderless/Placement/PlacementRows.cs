@@ -15,15 +15,23 @@ namespace RaftCluster.Node.Replication.Leaderless;
 internal sealed class PlacementRows(IStateMachine store, IPlacementLog? log)
 {
     private const string Binary = "application/octet-stream";
+
+    /// <summary>The <see cref="LayoutRow.Table"/> of a layout whose table was dropped.</summary>
+    private const long DroppedTable = 0;
+
+    /// <summary>The key of the settings' row. Every other key is the name of a placed table.</summary>
     private static readonly byte[] _settingsKey = "$members"u8.ToArray();
 
     /// <summary>Whether this node is the leader.</summary>
     public bool IsLeader => log?.IsLeader == true;
 
-    /// <summary>The cluster's state version.</summary>
+    /// <summary>The cluster's state version; 0 on a node that never leads.</summary>
     public int StateVersion => log?.StateVersion ?? 0;
 
-    /// <summary>Rises when any of these rows is written.</summary>
+    /// <summary>
+    /// Rises when any of these rows is written, or a table without a leader is defined or dropped. A cache of the rows
+    /// is valid while it stays the same.
+    /// </summary>
     public long Version => store.DefinitionsVersion;
 
     /// <summary>The operation that writes a table's layout.</summary>
@@ -49,7 +57,10 @@ internal sealed class PlacementRows(IStateMachine store, IPlacementLog? log)
             : PlacementSettings.None;
     }
 
-    /// <summary>Reads the rows of layouts.</summary>
+    /// <summary>
+    /// Reads the rows of all layouts. Dropping a table leaves its layout behind, until the leader finds it here and
+    /// removes it.
+    /// </summary>
     public List<LayoutRow> ReadLayouts()
     {
         using var rows = store.Read();
@@ -59,9 +70,9 @@ internal sealed class PlacementRows(IStateMachine store, IPlacementLog? log)
         {
             if (!row.Key.Span.SequenceEqual(_settingsKey))
             {
-                // The id 0 marks the layout of a dropped table: no table has its name, or only a newer one.
-                var created = rows.Get(SystemTables.Tables, row.Key.Span, now)?.Created ?? 0;
-                var tableId = created <= row.Revision ? created : 0;
+                // The layout's table was dropped if no table has its name, or only one that was created after it.
+                var created = rows.Get(SystemTables.Tables, row.Key.Span, now)?.Created ?? DroppedTable;
+                var tableId = created <= row.Revision ? created : DroppedTable;
                 found.Add(new LayoutRow(row.Key.ToArray(), row.Revision, tableId, row.Value.ToArray()));
             }
         }
@@ -73,17 +84,12 @@ internal sealed class PlacementRows(IStateMachine store, IPlacementLog? log)
     /// Replaces a table's layout, unless that or the table's definition has changed since it was read.
     /// </summary>
     /// <returns>Whether that is committed.</returns>
-    public async Task<bool> WriteAsync(Table table, LayoutRow before, TableLayout layout, CancellationToken stop) =>
-        IsDone(
-            await ProposeAsync(
-                    before.Key,
-                    before.Revision,
-                    Put(table.Name, layout),
-                    stop,
-                    new TableRequirement(table.Name, table.Revision)
-                )
-                .ConfigureAwait(false)
-        );
+    public async Task<bool> WriteAsync(Table table, LayoutRow before, TableLayout layout, CancellationToken stop)
+    {
+        var put = Put(table.Name, layout);
+        var sameDefinition = new TableRequirement(table.Name, table.Revision);
+        return IsDone(await ProposeAsync(before.Key, before.Revision, put, stop, sameDefinition).ConfigureAwait(false));
+    }
 
     /// <summary>Removes the layout of a table that was dropped.</summary>
     public Task RemoveAsync(LayoutRow row, CancellationToken stop) =>
@@ -107,6 +113,8 @@ internal sealed class PlacementRows(IStateMachine store, IPlacementLog? log)
 
             var put = new Operation.Put(SystemTables.Placement, _settingsKey, after, SystemTables.ContentType);
             var proposal = await ProposeAsync(_settingsKey, before.Revision, put, stop).ConfigureAwait(false);
+
+            // The entry was committed, but its condition on the row's revision failed.
             var wasChangedMeanwhile = proposal is Proposal.Done { Outcome: Outcome.Transacted { Succeeded: false } };
             if (!wasChangedMeanwhile)
             {
@@ -121,7 +129,7 @@ internal sealed class PlacementRows(IStateMachine store, IPlacementLog? log)
 
     /// <summary>
     /// Proposes a change that applies only if the row still has <paramref name="revision"/>, where 0 means that it is
-    /// absent.
+    /// absent, and if the tables in <paramref name="required"/> still have their definitions.
     /// </summary>
     private async Task<Proposal> ProposeAsync(
         byte[] key,
@@ -131,6 +139,7 @@ internal sealed class PlacementRows(IStateMachine store, IPlacementLog? log)
         params TableRequirement[] required
     )
     {
+        // Condition.From returns null only for a precondition that accepts every row, and neither of these does.
         var when = revision == 0 ? Precondition.Absent : Precondition.RevisionIn(revision);
         var transaction = new Transaction(
             Requires: [.. required],
@@ -138,13 +147,14 @@ internal sealed class PlacementRows(IStateMachine store, IPlacementLog? log)
             Then: [change],
             Else: []
         );
-        return log is null
-            ? new Proposal.NotLeader()
-            : await log.ProposeAsync(
-                    EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfPlacement, transaction),
-                    stop
-                )
-                .ConfigureAwait(false);
+        if (log is null)
+        {
+            return new Proposal.NotLeader();
+        }
+
+        // The entry gets the format that introduced placed tables, so that no node which lacks them can apply it.
+        var entry = EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfPlacement, transaction);
+        return await log.ProposeAsync(entry, stop).ConfigureAwait(false);
     }
 }
 

@@ -3,11 +3,14 @@ using RaftCluster.Node.Core.Tables;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 
-/// <summary>Finds the warnings of a <see cref="PlacementReport"/>.</summary>
+/// <summary>
+/// Finds what an operator should know about the placement of a table, for a <see cref="PlacementReport"/>. A member's
+/// weight is its relative share of the partitions, and one with the weight 0 gets none.
+/// </summary>
 internal static class PlacementWarnings
 {
     // A member may own 20% more than its fair share, plus two partitions, so that rounding in a small table does not
-    // warn.
+    // warn. With a fair share of 40, the warning starts at 51.
     private const double ToleratedFactor = 1.2;
     private const int ToleratedPartitions = 2;
 
@@ -30,7 +33,8 @@ internal static class PlacementWarnings
                 + "and then run 'raftctl placement resume'";
         }
 
-        // With fewer than MinOverlap owners left, a write that a majority acknowledged may be on none of them.
+        // ExistingDisks are the owners whose disks a member still has. MinOverlap is half of the owners, rounded up: 2
+        // of 3. With fewer left, a write that a majority acknowledged may be on none of them.
         var lost = layout.Partitions.Count(one =>
             PartitionMover.ExistingDisks(one.Owners, members).Count < one.MinOverlap
         );
@@ -47,14 +51,15 @@ internal static class PlacementWarnings
     /// </summary>
     public static IEnumerable<string> OfMembers(int n, Planner planner, List<Candidate> members, int waiting)
     {
-        // The planner gives a row fewer than n replicas if fewer members have a weight.
+        // planner.Replicas is n, or the number of members with a weight above 0 if that is less.
         if (planner.Replicas < n)
         {
             yield return $"n is {n}, and only {planner.Replicas} members have a weight, "
                 + "so a row has that many replicas";
         }
 
-        // The disk id 0 means that the member has never responded. If there is no such member, the name is null.
+        // The disk id 0 means that the member has never responded. If there is no such member, Find returns a default
+        // struct, whose name is null.
         var silentNode = members.Find(member => member is { Disk.Id: 0, Weight: > 0 }).Disk.Node;
         if (waiting > 0 && silentNode is not null)
         {
@@ -69,12 +74,15 @@ internal static class PlacementWarnings
 
     /// <summary>
     /// Warns if one zone (members that may fail together) has half of a row's replicas or more, or if spreading over
-    /// zones gives a member much more than its share.
+    /// zones gives a member much more than its share. <paramref name="plan"/> has the planned owners of each partition.
     /// </summary>
     public static IEnumerable<string> OfZones(Planner planner, ImmutableArray<Disk>[] plan, List<Candidate> members)
     {
         var zones = members.Where(member => member.Weight > 0).DistinctBy(member => member.Zone).Count();
-        if (planner.MaxInZone > 1 && 2 * planner.MaxInZone >= planner.Replicas)
+        // MaxInZone is the most replicas of one row that the plan puts into one zone. With 2 of 3, or 2 of 4, the rest
+        // is no majority. With 1, the replicas are already spread as far as possible, so there is nothing to advise.
+        var hasHalfInOneZone = 2 * planner.MaxInZone >= planner.Replicas;
+        if (planner.MaxInZone > 1 && hasHalfInOneZone)
         {
             var among = zones == 1 ? "one zone" : $"{zones} zones";
             yield return $"one zone has {planner.MaxInZone} of a row's {planner.Replicas} replicas, since the members "
@@ -87,11 +95,14 @@ internal static class PlacementWarnings
             yield break;
         }
 
-        var weights = members.Sum(member => member.Weight);
+        // Spreading over zones takes priority over weights. For example, take 60 partitions with 3 replicas, and five
+        // equal members in zones of 2, 2 and 1. The fair share is 180 / 5 = 36, but the lone member owns all 60.
+        var totalReplicas = (double)plan.Length * planner.Replicas;
+        var totalWeight = members.Sum(member => member.Weight);
         foreach (var member in members.Where(member => member.Weight > 0))
         {
             var owned = plan.Count(owners => owners.Contains(member.Disk));
-            var fairShare = (double)plan.Length * planner.Replicas * member.Weight / weights;
+            var fairShare = totalReplicas * member.Weight / totalWeight;
             if (owned > (ToleratedFactor * fairShare) + ToleratedPartitions)
             {
                 yield return $"the zones can't be balanced: {member.Disk.Node} holds {owned} partitions where "

@@ -24,6 +24,9 @@ internal readonly record struct Candidate(Disk Disk, string Zone, int Weight, bo
 /// </remarks>
 internal sealed class Planner
 {
+    /// <summary>Stands for no member, or no partition.</summary>
+    private const int None = -1;
+
     // Members are identified by their index in this array, and partitions by their number.
     private readonly Candidate[] _members;
     private readonly SortedSet<int>[] _partitionsOfMember;
@@ -46,18 +49,24 @@ internal sealed class Planner
     public Planner(IEnumerable<Candidate> members, int n, string table)
     {
         _seed = unchecked((long)Rank(partition: 0, table));
+
+        // Sorted by name, so that the plan does not depend on the order in which the members are given.
         _members = [.. members.Where(one => one.Weight > 0).OrderBy(one => one.Disk.Node, StringComparer.Ordinal)];
         _partitionsOfMember = Array.ConvertAll(_members, _ => new SortedSet<int>());
         Replicas = Math.Min(n, _members.Length);
-        var zones = _members.CountBy(member => member.Zone).Select(zone => zone.Value).ToList();
-        // Raise the limit per zone until the zones together can hold all replicas of a row.
-        while (zones.Sum(size => Math.Min(MaxInZone, size)) < Replicas)
+
+        // Raise the limit per zone until the zones can hold all replicas of a row. For example, with 5 replicas and
+        // zones of 3, 3 and 1 members, a limit of 1 holds 1 + 1 + 1, and a limit of 2 holds 2 + 2 + 1.
+        var zoneSizes = _members.CountBy(member => member.Zone).Select(zone => zone.Value).ToList();
+        while (CapacityWith(MaxInZone) < Replicas)
         {
             MaxInZone++;
         }
 
-        // The replicas that are left when every zone has up to one less than the maximum.
-        _zonesAtMax = Replicas - zones.Sum(size => Math.Min(MaxInZone - 1, size));
+        // Each replica that a lower limit can't hold brings one zone to the maximum: 5 - 3 = 2 in the example.
+        _zonesAtMax = Replicas - CapacityWith(MaxInZone - 1);
+
+        int CapacityWith(int limitPerZone) => zoneSizes.Sum(size => Math.Min(limitPerZone, size));
     }
 
     /// <summary>How many replicas a row gets: fewer than requested when too few members have a weight.</summary>
@@ -67,7 +76,8 @@ internal sealed class Planner
     public int MaxInZone { get; } = 1;
 
     /// <summary>
-    /// Whether the table has fewer replicas in total than there are members, so that some members get none.
+    /// Whether the table has fewer replicas in total than there are members, so that some members get none. An example
+    /// is one partition with n = 3 on five members.
     /// </summary>
     private bool IsSparse => _ownersOfPartition.Count * Replicas < _members.Length;
 
@@ -108,9 +118,10 @@ internal sealed class Planner
         {
             _ownersOfPartition.Add([]);
 
-            var known = disks.Select(disk => indexes.GetValueOrDefault(disk.Node, -1)).Where(member => member >= 0);
+            // Owners are matched by name, so a member that has lost its disk gets the partition on its new one.
+            var known = disks.Select(disk => indexes.GetValueOrDefault(disk.Node, None)).Where(one => one != None);
 
-            // When there are too many owners, the least loaded stay.
+            // When there are too many owners, as after n was lowered, the least loaded stay.
             var inOrder = disks.Length > Replicas ? known.OrderBy(LoadWithOneMore).ToList() : known.ToList();
             foreach (var member in inOrder)
             {
@@ -127,22 +138,26 @@ internal sealed class Planner
     {
         for (var partition = 0; partition < _ownersOfPartition.Count; partition++)
         {
-            while (
-                _ownersOfPartition[partition].Count < Replicas && LeastLoadedFitting(partition) is >= 0 and var member
-            )
+            while (_ownersOfPartition[partition].Count < Replicas)
             {
+                var member = LeastLoadedFitting(partition);
+                if (member == None)
+                {
+                    break;
+                }
+
                 Assign(partition, member);
             }
         }
     }
 
-    /// <summary>The member that fits a partition and would have the lowest load with it; -1 if none fits.</summary>
+    /// <summary>The member that fits a partition and would have the lowest load with it, if any fits.</summary>
     private int LeastLoadedFitting(int partition) =>
         Enumerable
             .Range(0, _members.Length)
             .Where(member => _members[member].AcceptsPartitions && Fits(member, partition))
             .OrderBy(member => (LoadWithOneMore(member), RankOf(member, partition)))
-            .FirstOrDefault(-1);
+            .FirstOrDefault(None);
 
     /// <summary>
     /// Moves one replica from a more loaded member to a less loaded one; false if no move improves the balance.
@@ -158,11 +173,12 @@ internal sealed class Planner
         {
             foreach (var receiver in receivers.Where(receiver => ImprovesBalance(receiver, giver)))
             {
+                // Of the giver's partitions that the zones allow, take the one that prefers the receiver most.
                 var partition = _partitionsOfMember[giver]
                     .Where(one => Fits(receiver, one, without: giver))
                     .OrderBy(one => RankOf(receiver, one))
-                    .FirstOrDefault(-1);
-                if (partition >= 0)
+                    .FirstOrDefault(None);
+                if (partition != None)
                 {
                     _ownersOfPartition[partition][_ownersOfPartition[partition].IndexOf(giver)] = receiver;
                     _partitionsOfMember[giver].Remove(partition);
@@ -176,8 +192,8 @@ internal sealed class Planner
     }
 
     /// <summary>
-    /// Whether moving a replica improves the balance. In a table with fewer replicas than members, rank breaks ties, so
-    /// that a new member gets its share of such tables.
+    /// Whether moving a replica improves the balance. With equal weights, it does if the giver has 5 partitions and the
+    /// receiver 3, but not if the receiver has 4: that would only swap their loads.
     /// </summary>
     private bool ImprovesBalance(int receiver, int giver)
     {
@@ -186,13 +202,16 @@ internal sealed class Planner
             return true;
         }
 
+        // In a sparse table every move is such a swap, of the loads 1 and 0, so a new member would never get a share
+        // of those tables. There the rank decides, which is the same for all partitions.
         var isTieWithEmptyReceiver =
             _partitionsOfMember[receiver].Count == 0 && LoadWithOneMore(receiver) <= Load(giver);
         return IsSparse && isTieWithEmptyReceiver && RankOf(receiver, partition: 0) < RankOf(giver, partition: 0);
     }
 
     /// <summary>
-    /// A member's rank for a partition; the lowest is preferred. A sparse table ranks members alike for all partitions.
+    /// A member's rank for a partition; the lowest is preferred. A sparse table has one ranking for all its partitions,
+    /// so that a replica which moves on a tie never moves back.
     /// </summary>
     private ulong RankOf(int member, int partition) =>
         Rank(unchecked(_seed + (IsSparse ? 0 : partition)), _members[member].Disk.Node);
@@ -208,10 +227,11 @@ internal sealed class Planner
     }
 
     /// <summary>
-    /// Whether a member may own a partition, once the owner <paramref name="without"/> has left it: the zones' numbers
-    /// of replicas differ by at most one, unless a zone has too few members.
+    /// Whether a member may become an owner of a partition, in place of the owner <paramref name="without"/> if one is
+    /// given. It must not be one yet, and must obey the zone rule: no zone has more than <see cref="MaxInZone"/> of the
+    /// replicas, and at most <see cref="_zonesAtMax"/> zones have that many.
     /// </summary>
-    private bool Fits(int member, int partition, int without = -1)
+    private bool Fits(int member, int partition, int without = None)
     {
         if (_ownersOfPartition[partition].Contains(member))
         {
@@ -221,14 +241,17 @@ internal sealed class Planner
         var zones = _ownersOfPartition[partition]
             .Where(other => other != without)
             .Select(other => _members[other].Zone);
-        var inZone = 1 + zones.Count(zone => zone == _members[member].Zone);
-        // Below the maximum the member always fits, and above it never. A maximum of 1 is open to every zone.
-        if (inZone != MaxInZone || MaxInZone == 1)
+        var inZoneWithMember = 1 + zones.Count(zone => zone == _members[member].Zone);
+
+        // Below the maximum the member always fits, and above it never. With a maximum of 1, each replica has a zone of
+        // its own, so the zones need no counting.
+        if (inZoneWithMember != MaxInZone || MaxInZone == 1)
         {
-            return inZone <= MaxInZone;
+            return inZoneWithMember <= MaxInZone;
         }
 
-        // The member would bring its zone to the maximum, which only so many zones may have.
+        // The member would bring its zone to the maximum. With 4 replicas in 3 zones, only one zone may reach 2: the
+        // spread 2, 2 and 0 would leave a zone unused.
         return zones.CountBy(zone => zone).Count(zone => zone.Value == MaxInZone) < _zonesAtMax;
     }
 

@@ -13,8 +13,9 @@ internal sealed class StandIns(LeaderlessServices services)
     private static readonly TimeSpan _lateAfter = TimeSpan.FromMilliseconds(150);
 
     /// <summary>
-    /// A partition's stand-ins, in order of preference: the members that may own partitions (have a weight), but do not
-    /// own this one. The order is a hash, so every node tries the same ones, and a read finds what a write has left.
+    /// A partition's stand-ins, in order of preference: the members that do not own it. Those with the weight 0, which
+    /// are to store no partitions, are left out. The order comes from a hash of the partition and the member's name, so
+    /// every node tries the same ones, and a read finds what a write has left.
     /// </summary>
     public IEnumerable<string> Of(long partition, ReplicaSet replicaSet)
     {
@@ -41,25 +42,22 @@ internal sealed class StandIns(LeaderlessServices services)
         CancellationToken cancellation
     )
     {
-        // Query as many other stand-ins as the row has owners. The local replica is read below.
+        // A write needs at most one stand-in for each owner, so that many are queried. The local replica is read below.
         var pending = Of(StorageKeys.PartitionOf(storageKey), replicaSet)
             .Where(node => node != services.Options.Node && !IsDown(node))
             .Take(replicaSet.Replicas)
-            .Select(node =>
-                services.Peers.RequestAsync(
-                    node,
-                    ReplicaRequest.Read(storageKey, known: default),
-                    PeerChannel.CopyReads
-                )
-            )
+            .Select(node => ReadFromAsync(node, storageKey))
             .ToList();
         Task all = Task.WhenAll(pending);
+
         // Wait in short intervals, so that a first record ends the wait for slow stand-ins.
         while (true)
         {
             await all.WaitAsync(_lateAfter, services.Time, cancellation)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             var isFinished = all.IsCompleted || cancellation.IsCancellationRequested;
+
+            // Collect the records that have arrived, and the local one. An empty record means that the row is missing.
             var found = pending
                 .Where(response => response is { IsCompletedSuccessfully: true, Result.IsAccepted: true })
                 .Select(response => response.Result!.Value.Record)
@@ -77,7 +75,10 @@ internal sealed class StandIns(LeaderlessServices services)
     /// <param name="write">The row.</param>
     /// <param name="replicaSet">Its replica set.</param>
     /// <param name="targetCount">How many stand-ins get it: one for each unreachable owner.</param>
-    /// <param name="requiredCount">How many of them the request waits for.</param>
+    /// <param name="requiredCount">
+    /// How many the request waits for: as many as its quorum lacks. For example, with w=2 and two of three owners down,
+    /// two stand-ins get the row, and the request waits for one.
+    /// </param>
     /// <param name="cancellation">Cancels the wait, but not the writes.</param>
     /// <returns>How many have it on their disks.</returns>
     public async Task<int> WriteAsync(
@@ -92,9 +93,11 @@ internal sealed class StandIns(LeaderlessServices services)
         var others = Of(StorageKeys.PartitionOf(write.StorageKey), replicaSet)
             .Where(node => !IsDown(node))
             .Take(2 * replicaSet.Replicas);
-        // This node is the last candidate, unless it is an owner (LocalIndex is not negative): then its disk already
-        // counts as one, and can't stand in too.
-        var candidates = new Queue<string>(replicaSet.LocalIndex < 0 ? others.Union([services.Options.Node]) : others);
+
+        // This node comes last, unless it is on that list already. As an owner it can't stand in, because its disk
+        // would count twice.
+        var isOwner = replicaSet.LocalIndex >= 0;
+        var candidates = new Queue<string>(isOwner ? others : others.Union([services.Options.Node]));
         var pending = new List<Task<bool>>();
         var acknowledged = 0;
         SendToNext(Math.Max(targetCount, requiredCount));
@@ -107,8 +110,10 @@ internal sealed class StandIns(LeaderlessServices services)
             var stored = (await Task.WhenAll(ended).ConfigureAwait(false)).Count(isStored => isStored);
             pending.RemoveAll(ended.Contains);
             acknowledged += stored;
+
             // Replace each stand-in that has failed. If none has responded in time, try one more.
-            SendToNext(ended.Count == 0 ? 1 : ended.Count - stored);
+            var failed = ended.Count - stored;
+            SendToNext(ended.Count == 0 ? 1 : failed);
         }
 
         return acknowledged;
@@ -130,6 +135,13 @@ internal sealed class StandIns(LeaderlessServices services)
             || services.Peers.QueueTo(node, PeerChannel.CopyReads).IsDown
         );
 
+    /// <summary>
+    /// Requests a row from another node; null if no response comes. It names no known record, so the node always sends
+    /// the one that it has.
+    /// </summary>
+    private Task<ReplicaResponse?> ReadFromAsync(string node, byte[] storageKey) =>
+        services.Peers.RequestAsync(node, ReplicaRequest.Read(storageKey, known: default), PeerChannel.CopyReads);
+
     /// <summary>Writes a row to one stand-in, which may be this node, and returns whether it is on that disk.</summary>
     private async Task<bool> WriteToAsync(string node, ReplicaRequest write)
     {
@@ -139,8 +151,8 @@ internal sealed class StandIns(LeaderlessServices services)
                 is { IsAccepted: true };
         }
 
-        // Merge the record into the local replica, as for another node's request. The merge may reject it, and sets its
-        // response before the callback runs.
+        // Queue the merge into the local replica, whose writer then calls back. It counts only if the writer has
+        // finished it (isWritten), and the merge has not rejected the record as outdated or for a low disk.
         var merge = services.PrepareMerge(write);
         var stored = new TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously);
         services

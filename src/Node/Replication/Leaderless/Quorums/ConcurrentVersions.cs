@@ -8,36 +8,46 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// next to a new one. Besides those that the writer has read, it drops those that have expired or have the same value.
 /// Clients never see these, and so never replace them. They would pile up when a client rewrites a row periodically.
 /// </summary>
+/// <remarks>
+/// For example, a row has the versions "a", "b" and "c", and a client that has read only "a" puts "c". The new version
+/// replaces "a", which was read, and the old "c", which is equal. "b" stays next to it as a conflict.
+/// </remarks>
 internal static class ConcurrentVersions
 {
     /// <summary>Adds the version of a write to a row, or rejects the write if the row would exceed a limit.</summary>
+    /// <param name="write">The client's write.</param>
+    /// <param name="row">The row before it. <c>Seen</c> is its version vector, which covers all its versions.</param>
+    /// <param name="version">The new version, which this node has stamped.</param>
     public static StampedWrite Add(in VersionedWrite write, RowVersions row, RowVersion version)
     {
-        // A write replaces the versions that its context covers. Without a context, a put replaces none, and a delete
-        // every version that its read phase found.
+        // A write replaces the versions that its client has read (ReplacedVersions, from its context). Without a
+        // context, a put replaces none, and a delete every version that its read phase found.
         var replaced = write.ReplacedVersions ?? (version.IsDelete ? row.Seen : VersionVector.Empty);
         var now = write.Clock.Now;
         var remaining = new List<RowVersion>();
         foreach (var other in row.Versions.Where(other => !other.IsDelete && !replaced.Has(other.Stamp)))
         {
+            // The request has no value if it is a delete.
             if (write.Request.Value is { } value && RowView.Of(other).Value.Span.SequenceEqual(value.Span))
             {
                 // The new version replaces this one, whose value must still last as long as its TTL promised.
                 version = WithLaterExpiry(version, other);
             }
-            else if (!IsCertainlyExpired(write, other, version.Stamp.Origin))
+            else if (!IsCertainlyExpired(write, other, localOrigin: version.Stamp.Origin))
             {
                 remaining.Add(other);
             }
         }
 
-        // If the row exceeds a limit, try again without the versions that have expired by this node's clock.
+        // "remaining" may have versions that have expired by this node's clock, but not certainly. If the row exceeds a
+        // limit, drop those too, rather than reject the write because of versions that reads here don't show.
         var stamped = Encode(row, remaining, replaced, version, now);
         return stamped.Rejection is null
             ? stamped
             : Encode(row, remaining.FindAll(other => Tombstones.IsLive(other, now)), replaced, version, now);
     }
 
+    /// <summary>When a version expires, in microseconds since 1970; the maximum for never.</summary>
     private static long ExpiryOf(RowVersion version) => RowView.Of(version).Expires ?? long.MaxValue;
 
     /// <summary>Returns <paramref name="version"/>, with the other's expiry if that is later.</summary>
@@ -48,6 +58,7 @@ internal static class ConcurrentVersions
             return version;
         }
 
+        // The content stores the expiry as a TTL that counts from the version's own stamp, so it is converted.
         var content = ReplicaValue.Read(version.Content).WithExpiry(RowView.Of(other).Expires, version.Stamp.Time);
         return version with { Content = content.Encode() };
     }
@@ -59,6 +70,8 @@ internal static class ConcurrentVersions
     private static bool IsCertainlyExpired(in VersionedWrite write, RowVersion version, ulong localOrigin)
     {
         // If this node wrote the version, the same clock has set its expiry, so it does not matter whether it is fast.
+        // Any other version must have expired by more than the allowed clock skew. Even that is trusted only if the
+        // read phase reached a majority, because only such a node follows the cluster's clock.
         var stampedHereAt = version.Stamp.Origin == localOrigin ? version.Stamp.Time : ReplicaClock.NotStampedHere;
         return write.Clock.IsCertainlyExpired(ExpiryOf(version), stampedHereAt, write.HasMajority);
     }
@@ -74,9 +87,12 @@ internal static class ConcurrentVersions
         long now
     )
     {
+        // The dropped versions are left out, but row.Seen still covers them, so other replicas drop them when they
+        // merge this record. For the same reason a delete needs no version of its own.
         var written = RowVersions.Of(row.Seen, remaining).Write(replaced, version.IsDelete ? null : version);
 
-        // Merges can take a row beyond the limit. It may then still be written, if it does not grow.
+        // Merges between replicas can take a row beyond the limit. It may then still be written, if it does not grow:
+        // with a limit of 32, a row that has 40 versions may keep 40, but not get 41.
         if (written.Versions.Length > Math.Max(LeaderlessRows.MaxVersions, row.Versions.Length))
         {
             return new StampedWrite(new RowOutcome.TooManyVersions(LeaderlessRows.MaxVersions));
@@ -88,7 +104,8 @@ internal static class ConcurrentVersions
             return new StampedWrite(new RowOutcome.TooLarge());
         }
 
-        // The client gets a context only if no other version is live, or its next write would replace one unseen.
+        // The new version vector serves as the context for the client's next write. It covers every version of the row,
+        // so it is returned only if no other one is live. That write would otherwise replace a value that was not read.
         var context = others == 0 ? written.Seen : null;
         return new StampedWrite(Rejection: null, version, record, context) { OtherVersions = others };
     }

@@ -5,12 +5,20 @@ using RaftCluster.StateMachine.Versions.Merging;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 
-/// <content>The reasons to reject a request. Each check returns the rejection, or null to continue.</content>
+/// <content>
+/// The reasons to reject a request. Each check returns the rejection, or null to continue. <c>records</c> has the
+/// responses of the read phase, and <c>row</c> is their merge, with its version vector in <c>Seen</c>.
+/// <para>
+/// Several checks keep a retry from undoing a later write. For example, a client puts x=1, and the response is lost.
+/// Another client puts x=2. Applying a retry of the first put, or its delayed first attempt, would bring x=1 back.
+/// </para>
+/// </content>
 internal sealed partial class LeaderlessRows
 {
     /// <summary>Checks what needs no other replica: the context, the table's state and the quorum sizes.</summary>
     private RowOutcome? CheckBeforeRead(Table table, in VersionedWrite write, RowOptions options)
     {
+        // ReplacedVersions is the decoded context: the versions that the client has read, and wants to replace.
         var hasUndecodableContext = write.Request.Context is not null && write.ReplacedVersions is null;
         return hasUndecodableContext ? new RowOutcome.WrongContext() : services.CheckRequest(table, options);
     }
@@ -45,11 +53,11 @@ internal sealed partial class LeaderlessRows
             : null;
 
     /// <summary>
-    /// Rejects a retry that could undo a later write, and reports whether such a write is known to have replaced the
-    /// row.
+    /// Rejects a retry that could undo a later write. If that write is certain, and the newest write wins in the table,
+    /// the client is told that its own was overtaken: it would be replaced by now, even if it was applied.
     /// </summary>
     private RowOutcome.RetryRejected RejectRetry(TableDefinition table, RetryInfo retry, RowVersions row) =>
-        new(table.Conflicts == ConflictRule.Newest && retry.IsCertainlyOvertaken(row, services.Clock.Now));
+        new(IsOvertaken: table.Conflicts == ConflictRule.Newest && retry.IsCertainlyOvertaken(row, services.Clock.Now));
 
     /// <summary>A low disk accepts only deletes, which free space.</summary>
     private RowOutcome.DiskLow? RejectIfDiskLow(RequestedWrite requested) =>
@@ -78,22 +86,14 @@ internal sealed partial class LeaderlessRows
     {
         if (write.ReplacedVersions is not { } seen)
         {
-            // Without a context, the write does not say which of several versions it replaces. A put may still add one
-            // more version, unless the table's rule is "prompt".
-            var needsContext =
-                liveVersions > 1 && (write.Request.IsDelete || write.Table.Conflicts == ConflictRule.Prompt);
-
-            // If this may be a retry, one of the versions may be its own earlier attempt. ConflictOpen would tell the
-            // client that nothing was done, so the write continues instead, and is rejected later as a retry.
-            return needsContext && !write.MayRepeatEarlierAttempt(exists: true, hasChanged: false)
-                ? new RowOutcome.ConflictOpen(liveVersions)
-                : null;
+            return RejectIfContextIsNeeded(write, liveVersions);
         }
 
-        // A context from the far future would replace writes that have not happened yet. Latest is the time of the
-        // newest write in a version vector. A time that the row itself has is accepted.
-        var latest = Tombstones.Latest(seen);
-        if (latest > Tombstones.Latest(row.Seen) && services.Clock.IsFarAhead(latest))
+        // A context from the far future would replace writes that have not happened yet. But if the row itself has such
+        // a time, as from a wrong clock, the client has really read it.
+        var newestTimeInContext = Tombstones.Latest(seen);
+        var isLaterThanRow = newestTimeInContext > Tombstones.Latest(row.Seen);
+        if (isLaterThanRow && services.Clock.IsFarAhead(newestTimeInContext))
         {
             return new RowOutcome.WrongContext();
         }
@@ -102,10 +102,29 @@ internal sealed partial class LeaderlessRows
     }
 
     /// <summary>
-    /// Whether the client's context names writes that the replicas did not return now. This applies only to rows with
-    /// merged columns. The timestamp floor is the latest time of a tombstone that was removed. Writes up to that time
-    /// may belong to a deleted row, so their absence is no sign of a lagging replica.
+    /// Rejects a write without a context if the row has several versions, because it does not say which of them it
+    /// replaces. A put may still add one more version, unless the table's conflict rule is "prompt".
     /// </summary>
+    private static RowOutcome.ConflictOpen? RejectIfContextIsNeeded(in VersionedWrite write, int liveVersions)
+    {
+        var needsContext = liveVersions > 1 && (write.Request.IsDelete || write.Table.Conflicts == ConflictRule.Prompt);
+
+        // If a put may be a retry, one of the versions may be its own earlier attempt. ConflictOpen would tell the
+        // client that nothing was done. So it passes here, and VersionedWrite.Add rejects it as a retry. The arguments
+        // say that the row exists, and that no change is known, because there is no context to compare it with.
+        return needsContext && !write.MayRepeatEarlierAttempt(exists: true, hasChanged: false)
+            ? new RowOutcome.ConflictOpen(liveVersions)
+            : null;
+    }
+
+    /// <summary>
+    /// Whether the replicas that responded lag behind the client: its context (<paramref name="read"/>) names writes
+    /// that the row lacks. Only a row with merged columns has this kind of context; for others it is null.
+    /// </summary>
+    /// <remarks>
+    /// The timestamp floor is the latest time of a tombstone that was removed. A context that is no later than that may
+    /// be of a row which was deleted and forgotten since, so its writes are rightly missing.
+    /// </remarks>
     private bool IsBehindContext(RowVersions row, ReadContext? read) =>
         read is not null
         && !row.Seen.Covers(read.Seen)
@@ -118,11 +137,15 @@ internal sealed partial class LeaderlessRows
     private bool MayUndo(RequestedWrite requested, RowVersions row, ReadOnlySpan<byte> record)
     {
         // A first attempt is safe, and so is a retry if no other write can have changed the row since that attempt.
-        if (requested.Retry?.MayBeOvertaken(row, record, services.Clock, services.Gossip.State.TimestampFloor) != true)
+        // Retry is null if the client reports nothing about earlier attempts.
+        var mayBeOvertaken =
+            requested.Retry?.MayBeOvertaken(row, record, services.Clock, services.Gossip.State.TimestampFloor) == true;
+        if (!mayBeOvertaken)
         {
             return false;
         }
 
+        // Only a put has a value.
         var live = RowView.Live(row, services.Clock.Now);
         if (requested.Value is { } value)
         {
@@ -130,11 +153,15 @@ internal sealed partial class LeaderlessRows
             return !hasValueAlready;
         }
 
+        // What remains is a delete, or changes of single columns. The latter always count as unsafe.
         var isDeletedAlready = requested.IsDelete && live.Count == 0;
         return !isDeletedAlready;
     }
 
-    /// <summary>The error if too few replicas responded to a read; otherwise null.</summary>
+    /// <summary>
+    /// The error if too few replicas responded to a read; otherwise null. <c>MayContinue</c> means that it has its
+    /// quorum, or the one response that a sloppy request needs.
+    /// </summary>
     private static RowOutcome.TooFewReplicas? TooFewToRead(QuorumRecords records) =>
         records.MayContinue ? null : TooFew(records.Responded, records.Quorum);
 

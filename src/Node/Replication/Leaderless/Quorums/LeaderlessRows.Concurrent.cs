@@ -14,10 +14,17 @@ internal sealed partial class LeaderlessRows
     /// then sends it to the others.
     /// </summary>
     /// <remarks>
-    /// The local replica comes first, even on a learner, because a version vector with one write of an origin (a
-    /// writer's id) covers all its earlier writes too. Suppose that this node wrote v1 only to other replicas, and then
-    /// built v2 without finding v1. The record of v2 would claim to have replaced v1, although no client has read it.
+    /// The local replica comes first, even on a learner. A new version claims to have seen all earlier writes of its
+    /// origin (writer id), so this node must be sure to find them. Suppose that it wrote v1 only to other replicas, and
+    /// then built v2 without finding v1. Then v2 would replace v1, although no client has read it.
     /// </remarks>
+    /// <param name="replica">This node's replica.</param>
+    /// <param name="storageKey">The row's storage key.</param>
+    /// <param name="records">What the read phase's quorum returned.</param>
+    /// <param name="readRow">The decoded row: the merge of those records, and of any that were read later.</param>
+    /// <param name="write">The client's write.</param>
+    /// <param name="options">Its quorum options.</param>
+    /// <returns>The new version and record, or the reason why the write is rejected.</returns>
     private async ValueTask<StampedWrite> AddVersionAsync(
         LocalReplica replica,
         byte[] storageKey,
@@ -27,13 +34,13 @@ internal sealed partial class LeaderlessRows
         RowOptions options
     )
     {
-        // The result is the error "too few replicas", unless StampAndStore replaces it.
+        // Unless StampAndStore replaces it, the result is the error "too few replicas": nothing was written.
         var stamped = new StampedWrite(
             TooFew(responded: 0, options.QuorumOf(records.Quorum.ReplicaSet, isWrite: true))
         );
 
-        // If the client sent a context (ClientRead) for a row with merged columns, the read phase may have continued
-        // beyond its quorum, to all replicas. Then readRow has more than the quorum's records, so it is encoded again.
+        // In a row with merged columns, the client's context (ClientRead) may name writes that the quorum lacked. The
+        // caller has then read all replicas, so only readRow has everything that was found.
         var mayHaveReadAllReplicas = write.ClientRead is not null && readRow.Merged is not null;
         var readRecord = mayHaveReadAllReplicas ? ReplicaRecord.Encode(readRow) : records.MergedRecord;
         await replica.WriteAsync([new ReplicaWrite(storageKey, StampAndStore)]).ConfigureAwait(false);
@@ -57,11 +64,13 @@ internal sealed partial class LeaderlessRows
                 return stored;
             }
 
-            // Another write may have changed the local record since the read phase. Then the new version is added to
-            // the merge of both.
+            // The stored record may have versions that the read phase missed, such as a write that this node has made
+            // since. So the new version is added to the merge of both. A damaged record counts as an empty row.
             var row = stored.Span.SequenceEqual(records.MergedRecord.Span)
                 ? readRow
                 : ReplicaRecord.TryRead(ReplicaRecord.Merge(stored, readRecord)) ?? RowVersions.None;
+
+            // The new version is stamped later than the floor: the time of the latest tombstone that was removed.
             stamped = write.Add(row, OriginOf(replica, storageKey), services.Gossip.State.TimestampFloor);
             return stamped.Rejection is null ? stamped.Record : stored;
         }
@@ -69,13 +78,13 @@ internal sealed partial class LeaderlessRows
 
     /// <summary>
     /// Returns the origin for a new stamp: normally the replica's, but a temporary one while its folder may have been
-    /// rolled back unnoticed. That lasts from the node's start until all its witnesses (the members that remember how
-    /// far it had written) have responded.
+    /// rolled back unnoticed. That lasts from the node's start until the members that remember how far it had written
+    /// (<see cref="Witnesses"/>) have all responded.
     /// </summary>
     /// <remarks>
     /// After a rollback, a stamp with the usual origin would claim to have seen that origin's lost writes. Reading a
-    /// majority does not rule that out, because this replica is part of the majority. Temporary origins are not used
-    /// more often, because each stays in the row's version vector.
+    /// majority need not find them: a write that was on A and B is missed by a read of C and the rolled-back A. The
+    /// usual origin is preferred because each temporary one stays in the row's version vector.
     /// </remarks>
     private ulong OriginOf(LocalReplica replica, byte[] storageKey)
     {

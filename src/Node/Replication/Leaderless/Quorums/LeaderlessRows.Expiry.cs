@@ -1,5 +1,6 @@
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine.Replicas;
+using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 
@@ -16,7 +17,7 @@ internal sealed partial class LeaderlessRows
     /// <param name="options">The quorum options.</param>
     /// <param name="retry">What the client reports about earlier attempts; null if it reports nothing.</param>
     /// <param name="cancellation">Cancels the wait.</param>
-    /// <returns>The outcome, which <c>Counted</c> has added to the metrics.</returns>
+    /// <remarks>Every outcome passes through <c>Counted</c>, which adds it to the metrics and returns it.</remarks>
     public async ValueTask<RowOutcome> MoveExpiryAsync(
         Table table,
         byte[] key,
@@ -29,20 +30,25 @@ internal sealed partial class LeaderlessRows
         var arrivedAt = services.Time.GetTimestamp();
         var storageKey = Partitions.StorageKeyOf(table, key);
         var replica = await services.OpenAsync(table, cancellation).ConfigureAwait(false);
-        var invalid =
-            services.CheckRequest(table, options) ?? (services.Options.IsDiskLow() ? new RowOutcome.DiskLow() : null);
-        if (invalid is not null)
+        if (services.CheckRequest(table, options) is { } invalid)
         {
             return Counted(invalid);
         }
 
+        if (services.Options.IsDiskLow())
+        {
+            return Counted(new RowOutcome.DiskLow());
+        }
+
         options = options.WithDefaultsOf(table);
-        // If this is a retry, make the replicas reject its earlier attempts, and learn what those have done.
+
+        // If this is a retry, make the replicas reject its earlier attempts, and learn what those have read. The time
+        // since arrivedAt is added to the retry's age.
         retry = await _retries
             .AnnounceIfRetryAsync(table.Name, storageKey, retry, options, arrivedAt, cancellation)
             .ConfigureAwait(false);
 
-        // Phase 1: read the row from a quorum.
+        // Phase 1: read the row from a quorum, with memory for records as long as the local one.
         using var reservation = new RecordReservation(
             services.Memory,
             table.Definition.Conflicts,
@@ -59,6 +65,9 @@ internal sealed partial class LeaderlessRows
         // The row is null if its record can't be decoded.
         var row = services.Metrics.DecodeOrCountUnreadable(records.MergedRecord);
         var now = services.Clock.Now;
+
+        // The read may have shown that the table was dropped, or that the client has retried this request meanwhile.
+        // Or too few replicas have responded. Each check returns its error, or null.
         var rejection = services.RejectIfDropped(table) ?? RejectSuperseded(records, options);
         rejection ??= TooFewToWrite(records, options);
         if (rejection is not null)
@@ -66,26 +75,18 @@ internal sealed partial class LeaderlessRows
             return Counted(rejection);
         }
 
+        // Live returns the versions that are neither deleted nor expired, the newest first.
         if (row is null || RowView.Live(row, now).Count == 0)
         {
-            // There is no row to change. Finish like a read, so that no later read can find an older version.
-            // The repair returns an error if too few replicas have stored the record, and otherwise null.
+            // There is no row to change. Finish like a read, by repairing the replicas. Otherwise a delete that only
+            // one replica has could be reported now, and a later read of the others could still find the row.
             var missing = row is null ? (RowOutcome)new RowOutcome.Unreadable() : new RowOutcome.Absent();
-            return Counted(
-                await ReadRepairAsync(replica, storageKey, records, cancellation).ConfigureAwait(false) ?? missing
-            );
+            var tooFew = await ReadRepairAsync(replica, storageKey, records, cancellation).ConfigureAwait(false);
+            return Counted(tooFew ?? missing);
         }
 
-        // A retry must not undo a write that followed its first attempt.
-        if (
-            retry is not null
-            && retry.MayBeOvertaken(
-                row,
-                records.MergedRecord.Span,
-                services.Clock,
-                services.Gossip.State.TimestampFloor
-            )
-        )
+        // A retry must not undo a write that followed its first attempt, such as a put with another TTL.
+        if (retry is not null && MayBeWrittenSinceFirstAttempt(retry, row, records))
         {
             return Counted(RejectRetry(table.Definition, retry, row));
         }
@@ -95,14 +96,22 @@ internal sealed partial class LeaderlessRows
         var written = await WriteQuorumAsync(table, storageKey, record, records, options, cancellation)
             .ConfigureAwait(false);
 
-        // The response shows the newest live version. Unconfirmed is the error if too few replicas have stored it.
-        var changed = RowView.Live(ReplicaRecord.Read(record), now)[0];
+        var newestLive = RowView.Live(ReplicaRecord.Read(record), now)[0];
+        if (written.Unconfirmed is not null)
+        {
+            // Too few replicas have acknowledged the record, so the outcome is unknown.
+            return Counted(written.Unconfirmed);
+        }
+
         return Counted(
-            written.Unconfirmed
-                ?? new RowOutcome.Written(changed, written.Replicas, written.HadFullQuorums, Context: null)
-                {
-                    IsExpiryChange = true,
-                }
+            new RowOutcome.Written(newestLive, written.Replicas, written.HadFullQuorums, Context: null)
+            {
+                IsExpiryChange = true,
+            }
         );
     }
+
+    /// <summary>Whether the row may have been written or deleted since a request's first attempt.</summary>
+    private bool MayBeWrittenSinceFirstAttempt(RetryInfo retry, RowVersions row, QuorumRecords records) =>
+        retry.MayBeOvertaken(row, records.MergedRecord.Span, services.Clock, services.Gossip.State.TimestampFloor);
 }

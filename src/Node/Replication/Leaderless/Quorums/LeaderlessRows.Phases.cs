@@ -4,7 +4,10 @@ using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 
-/// <content>The steps that contact other replicas: the read phase, the write phase and read repair.</content>
+/// <content>
+/// The steps that contact other replicas: the read phase, the write phase and read repair. <see cref="Quorums"/> sends
+/// their requests, and counts the responses.
+/// </content>
 internal sealed partial class LeaderlessRows
 {
     /// <summary>
@@ -19,13 +22,16 @@ internal sealed partial class LeaderlessRows
         CancellationToken cancellation
     )
     {
-        // If a replica's record is larger than the reservation, wait for more memory and read again.
+        // The reservation remembers the longest record that did not fit, so the next AcquireAsync waits for more.
         while (await reservation.AcquireAsync(cancellation).ConfigureAwait(false))
         {
             var records = await quorums
                 .ReadAsync(replica, storageKey, options, isWrite, reservation, cancellation)
                 .ConfigureAwait(false);
-            if (!reservation.IsTooSmall && reservation.TryCover(records.MergedRecord.Length))
+
+            // Each replica's record must have fitted, and so must their merge, which can be longer than any of them.
+            var hasEachRecordFitted = !reservation.IsTooSmall;
+            if (hasEachRecordFitted && reservation.TryCover(records.MergedRecord.Length))
             {
                 var length = records.MergedRecord.Length;
                 options.Meter?.ChargeRows(options.RewritesRecord ? 0 : length, options.RewritesRecord ? length : 0);
@@ -61,23 +67,25 @@ internal sealed partial class LeaderlessRows
         return ReplicaRecord.TryRead(ReplicaRecord.Merge(records.MergedRecord, all.MergedRecord));
     }
 
-    /// <summary>The write phase: sends a row's new record to the replicas, and waits for a quorum.</summary>
+    /// <summary>
+    /// The write phase: sends a row's new record to the replicas, and waits for a quorum. <paramref name="readPhase"/>
+    /// is the result of the read on which that record is based.
+    /// </summary>
     private async ValueTask<WritePhaseResult> WriteQuorumAsync(
         Table table,
         byte[] storageKey,
         ReadOnlyMemory<byte> record,
-        QuorumRecords records,
+        QuorumRecords readPhase,
         RowOptions options,
         CancellationToken cancellation
     )
     {
+        var replica = services.Local.Open();
+
         // The write names the generation of its read phase, so that replicas can reject a record which is older than
         // the tombstones that they have removed since.
-        var replica = services.Local.Open();
-        var request = ReplicaRequest.Write(storageKey, record, records.Generation);
-        var result = await quorums
-            .WriteAsync(replica, request, options, read: null, cancellation)
-            .ConfigureAwait(false);
+        var request = ReplicaRequest.Write(storageKey, record, readPhase.Generation);
+        var result = await WriteNewRecordAsync(replica, request, options, cancellation).ConfigureAwait(false);
         var quorum = result.Quorum;
         if (MayBeOnlyOnDepartingVoter(result))
         {
@@ -92,22 +100,34 @@ internal sealed partial class LeaderlessRows
             result = new QuorumWriteResult(quorum, Acknowledged: 0, IsReached: false);
         }
 
-        return Summarize(records, result);
+        return Summarize(readPhase, result);
+    }
+
+    /// <summary>Sends a record to all replicas. It repairs no read, so no replica is known to have it.</summary>
+    private ValueTask<QuorumWriteResult> WriteNewRecordAsync(
+        LocalReplica replica,
+        ReplicaRequest request,
+        RowOptions options,
+        CancellationToken cancellation
+    ) => quorums.WriteAsync(replica, request, options, read: null, cancellation);
+
+    /// <summary>
+    /// Whether only one disk has a write, and that may be this node's, which is about to stop being a replica.
+    /// </summary>
+    /// <remarks>
+    /// A table that is not placed is stored by the voters, so a node that loses its vote is no longer read. Before the
+    /// leader removes the vote, it has the node deliver its rows to the others (<see cref="VoteTransition"/>, here
+    /// <c>transition</c>). That delivery may already have passed this row.
+    /// </remarks>
+    private bool MayBeOnlyOnDepartingVoter(in QuorumWriteResult result)
+    {
+        var isReplicaAsVoter = result.Quorum.ReplicaSet is { LocalIndex: >= 0, IsPlaced: false };
+        return result.Acknowledged == 1 && isReplicaAsVoter && transition.IsPending(services.Gossip.Membership);
     }
 
     /// <summary>
-    /// Whether only one disk has a write, and that may be the disk of this node, whose vote the leader is about to
-    /// remove. This concerns only tables that all voters store. <c>LocalIndex</c> is negative if this node is not among
-    /// the table's replicas.
-    /// </summary>
-    private bool MayBeOnlyOnDepartingVoter(in QuorumWriteResult result) =>
-        result.Acknowledged == 1
-        && result.Quorum.ReplicaSet is { LocalIndex: >= 0, IsPlaced: false }
-        && transition.IsPending(services.Gossip.Membership);
-
-    /// <summary>
-    /// Sends a write to a second replica, and returns how many have it. This node is about to lose its vote, so the
-    /// write must not stay only on its disk.
+    /// Repeats a write of a departing voter until a second replica has it, if one is reachable. Returns how many have
+    /// it.
     /// </summary>
     private async ValueTask<int> WriteToSecondReplicaAsync(
         LocalReplica replica,
@@ -115,17 +135,16 @@ internal sealed partial class LeaderlessRows
         CancellationToken cancellation
     )
     {
-        var (_, acknowledged, _, _) = await quorums
-            .WriteAsync(replica, request, new RowOptions(W: 2, Sloppy: true), read: null, cancellation)
-            .ConfigureAwait(false);
-        if (acknowledged < 2)
+        var twoIfReachable = new RowOptions(W: 2, Sloppy: true);
+        var result = await WriteNewRecordAsync(replica, request, twoIfReachable, cancellation).ConfigureAwait(false);
+        if (result.Acknowledged < 2)
         {
-            // The node must deliver its rows once more before it may lose its vote.
+            // Make the delivery start over, so that it includes this row. Until it ends, the node keeps its vote.
             transition.Reset();
         }
 
         // One replica has stored the first write, even if none has acknowledged this one.
-        return Math.Max(acknowledged, 1);
+        return Math.Max(result.Acknowledged, 1);
     }
 
     /// <summary>Computes what the client is told about the replicas, from the results of both phases.</summary>
@@ -172,17 +191,21 @@ internal sealed partial class LeaderlessRows
         }
 
 #endif
-        // A read of less than a majority makes no such promise. Nor does one with a record from a stand-in, because
-        // stand-ins are read only when too few owners respond.
+        // A read of less than a majority does not wait: it never promised that later reads are as new. Nor does one
+        // with a record from a stand-in, because stand-ins are read only when too few owners respond.
         var mustWait = records.Quorum.Needed >= records.Quorum.ReplicaSet.Majority && !records.HasStandInRecord;
         var write = ReplicaRequest.Write(storageKey, records.MergedRecord, records.Generation);
+
+        // Without a w, the repair needs a majority.
         var options = new RowOptions(Sloppy: records.Quorum.IsSloppy);
-        // A cancelled token ends only the wait, so the repair then continues in the background.
+
+        // A cancelled token ends only the wait, so the repair then continues in the background. With "read: records",
+        // a replica that has returned the merged record counts as acknowledged, and is sent nothing.
         var endOfWait = mustWait ? cancellation : new CancellationToken(canceled: true);
         var result = await quorums.WriteAsync(replica, write, options, read: records, endOfWait).ConfigureAwait(false);
         if (mustWait && !result.MayAcknowledge && !cancellation.IsCancellationRequested)
         {
-            // A replica with a low disk rejects repairs, unless it is told that a read waits for them.
+            // Replicas with a low disk may have rejected it. They accept a repair that is flagged as awaited by a read.
             result = await quorums
                 .WriteAsync(replica, write.AwaitedByRead(), options, read: records, cancellation)
                 .ConfigureAwait(false);

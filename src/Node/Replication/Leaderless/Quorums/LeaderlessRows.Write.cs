@@ -11,7 +11,10 @@ internal sealed partial class LeaderlessRows
     /// Writes a row: checks the request, reads the row from a quorum, builds the new version from what it found, and
     /// writes that to a quorum.
     /// </summary>
-    /// <remarks>Every outcome passes through <c>Counted</c>, which records it in the metrics.</remarks>
+    /// <remarks>
+    /// Every outcome passes through <c>Counted</c>, which records it in the metrics. The checks and
+    /// <c>ReadRepairAsync</c> return an error, or null to continue.
+    /// </remarks>
     public async ValueTask<RowOutcome> WriteAsync(
         Table table,
         byte[] key,
@@ -20,6 +23,7 @@ internal sealed partial class LeaderlessRows
         CancellationToken cancellation
     )
     {
+        // The write may have queued on this node before this call. That wait adds to the age of a retry.
         var arrivedAt = requested.ArrivedAt ?? services.Time.GetTimestamp();
         var storageKey = Partitions.StorageKeyOf(table, key);
         var replica = await services.OpenAsync(table, cancellation).ConfigureAwait(false);
@@ -58,7 +62,8 @@ internal sealed partial class LeaderlessRows
         var isReadable = decoded is not null;
         var row = decoded ?? RowVersions.None;
 
-        // MayContinue means that the read has its quorum, or enough responses for a sloppy request.
+        // ClientRead is the decoded context of a row with merged columns, and otherwise null. MayContinue means that
+        // the read has its quorum, or enough responses for a sloppy request.
         if (IsBehindContext(row, write.ClientRead) && records.MayContinue)
         {
             // The client has seen writes that this quorum lacks. Another replica may have them.
@@ -67,7 +72,7 @@ internal sealed partial class LeaderlessRows
             row = fromAll ?? row;
         }
 
-        // Decide whether the write may and must be applied to that row.
+        // Reject the write if too few replicas responded, it is an unsafe retry, or its context does not fit the row.
         var liveVersions = RowView.Live(row, services.Clock.Now).Count;
         if (CheckAfterRead(table, write, records, options, row, liveVersions) is { } rejection)
         {
@@ -76,8 +81,8 @@ internal sealed partial class LeaderlessRows
 
         if (!isReadable && requested.Steps is not null)
         {
-            // Steps need the stored row. Starting from defaults instead would silently reset its sums. So this ends
-            // like a read, whose repair returns an error if it reaches too few replicas.
+            // Steps need the stored row: treating it as empty would silently reset its sums. So nothing new is written,
+            // and this ends as a read of the damaged row would.
             var tooFew = await ReadRepairAsync(replica, storageKey, records, cancellation).ConfigureAwait(false);
             return Counted(tooFew ?? new RowOutcome.Unreadable());
         }
@@ -106,6 +111,8 @@ internal sealed partial class LeaderlessRows
         // Phase 2: write the new record to a quorum.
         var written = await WriteQuorumAsync(table, storageKey, stamped.Record, records, options, cancellation)
             .ConfigureAwait(false);
+
+        // The client's retry may have been announced after the checks above, too late to stop this attempt.
         _retries.WarnIfSuperseded(table.Name, options.Attempt);
 
         // Too few replicas have acknowledged the write, so its outcome is unknown.
@@ -114,6 +121,7 @@ internal sealed partial class LeaderlessRows
             return Counted(written.Unconfirmed);
         }
 
+        // A delete that found no row reports that, although it has written a tombstone as a precaution.
         return Counted(
             deletesAbsentRow ? new RowOutcome.Absent() : OutcomeOfWrite(requested, storageKey, stamped, written)
         );
@@ -121,7 +129,7 @@ internal sealed partial class LeaderlessRows
 
     /// <summary>
     /// Decodes the client's context (the token for the versions that it has read). An invalid one leaves
-    /// <see cref="VersionedWrite.ReplacedVersions"/> null.
+    /// <see cref="VersionedWrite.ReplacedVersions"/> null, for which <c>CheckBeforeRead</c> rejects the write.
     /// </summary>
     private VersionedWrite PrepareWrite(TableDefinition table, RequestedWrite requested, byte[] storageKey)
     {
@@ -150,18 +158,25 @@ internal sealed partial class LeaderlessRows
     )
     {
         var rule = table.Definition.Conflicts;
+
+        // A row with merged columns stores a stamp with each element, so it grows by more than the request's length.
         var addedLength = rule == ConflictRule.Merge ? requested.EstimatedMergedLength : 0;
         return new RecordReservation(services.Memory, rule, replica.LengthOf(storageKey) + addedLength);
     }
 
-    /// <summary>Adds to a write whether its read phase had a majority, and whether this node owns the row.</summary>
-    private static VersionedWrite WithQuorumOfRead(in VersionedWrite write, QuorumRecords records) =>
-        write with
+    /// <summary>Adds to a write whether its read phase had a majority, and whether this node is a stand-in.</summary>
+    private static VersionedWrite WithQuorumOfRead(in VersionedWrite write, QuorumRecords records)
+    {
+        // The quorum must also have required a majority. For a smaller one, Quorums counts the local replica even if it
+        // has lost writes.
+        var majority = records.Quorum.ReplicaSet.Majority;
+        return write with
         {
-            HasMajority = Math.Min(records.Responded, records.Quorum.Needed) >= records.Quorum.ReplicaSet.Majority,
+            HasMajority = records.Responded >= majority && records.Quorum.Needed >= majority,
             // A negative index means that this node is not among the row's replicas.
             IsStandIn = records.Quorum.ReplicaSet is { IsPlaced: true, LocalIndex: < 0 },
         };
+    }
 
     /// <summary>Whether a delete must write a tombstone although the read phase found no live version.</summary>
     private bool NeedsTombstone(in VersionedWrite delete, RowVersions row, RowOptions options)
@@ -185,7 +200,8 @@ internal sealed partial class LeaderlessRows
             return true;
         }
 
-        // A disk that the cluster has abandoned may return with the row. Only a new tombstone would be newer than that.
+        // After a recovery or --accept-loss, a missing disk may return with a version that no replica knows. Where the
+        // newest version wins, a new tombstone defeats it. Under other rules it would be concurrent, and survive.
         return delete.Table.Conflicts == ConflictRule.Newest && services.Gossip.State.MayRowsReturn;
     }
 

@@ -8,9 +8,14 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <summary>
 /// Computes the new record for a write to a row of a table with <c>"conflicts":"merge"</c>, whose columns merge as
 /// CRDTs (sums, sets and maps). It applies a put, a delete or a list of steps (changes of single columns), and checks
-/// the row's limits. Such a row has a head with its creation time, write count and expiry. In the newer record format,
-/// each concurrent write keeps its own branch of the row, with its own head.
+/// the row's limits. A put has a <c>Value</c> in its request, and the context, if the client sent one, is decoded in
+/// <c>write.ClientRead</c>: what the client has read of the row.
 /// </summary>
+/// <remarks>
+/// A row's head is its creation time, write count and expiry. There are two record formats. The older has one head for
+/// the row. In the newer, each concurrent write keeps its own branch of the row, with its own head. The request's
+/// <c>MayUseBranches</c> allows the newer format once all members can read it.
+/// </remarks>
 /// <param name="write">The write.</param>
 /// <param name="known">The row, merged from this node's replica and those that responded.</param>
 /// <param name="stamp">The write's stamp: its time and its writer's id.</param>
@@ -19,6 +24,7 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
     /// <summary>Builds the row's new record, or a rejection.</summary>
     public StampedWrite Build()
     {
+        // What has expired counts as deleted. Merged is null if no replica has the row.
         var unexpired = MergedRowExpiry.At(known.Merged ?? MergedRow.None, write.Clock.Now);
         if (MayRepeatEarlierAttempt(unexpired))
         {
@@ -40,16 +46,23 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
     private bool AssignsSums => IsPossiblyRetriedPut || IsPlainOverwrite;
 
     /// <summary>
-    /// Whether this is a put that may be sent twice, and so must not add differences. For example, two attempts to put
-    /// 12 over 10 may reach replicas that don't know of each other. Each would add 2, and the merged sum would be 14.
+    /// Whether this is a put whose client can't tell if it is a retry (<c>Maybe</c>), as a browser can't. It must not
+    /// add differences. For example, two attempts to put 12 over 10 may reach replicas that don't know of each other.
+    /// Each would add 2, and the merged sum would be 14.
     /// </summary>
     private bool IsPossiblyRetriedPut => write.Request is { Retry.Kind: RetryKind.Maybe, Value: not null };
 
     /// <summary>
-    /// Whether the write has no context (<c>ClientRead</c>, what its client has read), and a majority has responded in
-    /// its read phase. Such a put replaces the row: two clients that both put 9 leave 9.
+    /// Whether the write has no context, and its read phase has reached a majority, and so found the current row. Such
+    /// a put replaces the row: two clients that both put 9 over 5 leave 9, where adding differences would give 13.
     /// </summary>
     private bool IsPlainOverwrite => write.HasMajority && write.ClientRead is null;
+
+    /// <summary>
+    /// A head with an unknown creation time, one write, and no expiry. Only the older format needs it: there a delete
+    /// replaces the row's single head, so a concurrent update that survives the delete is shown with this one.
+    /// </summary>
+    private static ReplicaValue NeutralHead => new(Created: 0, Writes: 1, TtlMs: 0, Value: default);
 
     /// <summary>
     /// Removes the writes that the context names, or all of them if there is no context. A write that the client has
@@ -57,10 +70,10 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
     /// </summary>
     private StampedWrite Delete(MergedRow row)
     {
-        // The older format has one head for the complete row, which a delete replaces. If a concurrent update survives
-        // the delete, it is shown with this head: unknown creation time, one write, no expiry.
-        var headOfSurvivor = new ReplicaValue(Created: 0, Writes: 1, TtlMs: 0, Value: default).Encode();
+        var headOfSurvivor = NeutralHead.Encode();
         var remaining = row.Remove(stamp, write.ClientRead?.Seen, headOfSurvivor, write.Request.MayUseBranches);
+
+        // A merged row counts as one version. OtherVersions tells the client that it has survived the delete.
         return Encode(remaining, new RowVersion(stamp, IsDelete: true, Content: default)) with
         {
             OtherVersions = remaining.Exists ? 1 : 0,
@@ -71,6 +84,8 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
     private StampedWrite Update(MergedRow row)
     {
         var requested = write.Request;
+
+        // Forms has the merge rule of each column.
         var edit = new MergedEdit(row, stamp, write.Table.Forms) { AssignsSums = AssignsSums };
         if (requested.Value is { } value)
         {
@@ -82,12 +97,14 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
             edit.CreateFromDefaults(requested.Defaults!.Value);
         }
 
+        // The client gets the sums that its steps have produced. One with too many digits is an overflow.
         var sums = requested.Steps?.Select(step => ApplyStep(edit, step)).ToList();
         if (edit.HasOverflowed)
         {
             return new StampedWrite(new RowOutcome.SumTooLong());
         }
 
+        // VersionOf combines a row's branches into the one version that clients see.
         var before = row.Exists ? MergedRowExpiry.VersionOf(row) : null;
         var written = edit.End(BuildHead(row, before).Encode(), requested.MayUseBranches);
         if (written.ItemCount > MaxItemsOf(row))
@@ -113,8 +130,8 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
     {
         var head = write.BuildHead(before, stamp);
 
-        // Steps without a TTL only inherit the expiry. They keep the time at which it was set, so that a concurrent
-        // change of the expiry still wins.
+        // Steps without a TTL only inherit the expiry. So their branch records when it was really set. With the time of
+        // the steps instead, the inherited expiry would look newer than a concurrent change of it, and win.
         var inheritsExpiry = before is not null && write.Request is { Steps: not null, TtlMs: null };
         return inheritsExpiry && write.Request.MayUseBranches
             ? head with
@@ -147,6 +164,7 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
                 edit.RemoveElement(step.Column, step.Json);
                 break;
             default:
+                // The only other kind is a patch.
                 edit.Patch(step.Json);
                 break;
         }
@@ -155,15 +173,23 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
     }
 
     /// <summary>
-    /// Whether an earlier attempt of this write may have been applied, because the row has changed since the client's
-    /// read. An existing row has changed if it has writes that the context lacks. A missing row has changed if the
-    /// context names any write, because the context of a missing row is empty.
+    /// Whether this may be a retry that the client can't recognize as one, and the row has changed since the client's
+    /// read. The change may be its own earlier attempt, so applying it again could undo what others did since.
     /// </summary>
     private bool MayRepeatEarlierAttempt(MergedRow row) =>
-        write.MayRepeatEarlierAttempt(
-            row.Exists,
-            hasChanged: row.Exists ? write.ClientRead?.HasSeen(row) == false : write.ClientRead?.Seen.Origins.Length > 0
-        );
+        write.MayRepeatEarlierAttempt(row.Exists, hasChanged: HasChangedSinceClientRead(row));
+
+    /// <summary>Whether the row differs from what the context shows; false without a context.</summary>
+    private bool HasChangedSinceClientRead(MergedRow row)
+    {
+        if (write.ClientRead is not { } read)
+        {
+            return false;
+        }
+
+        // The context of a missing row names no write. So if it names any and the row is missing, that was deleted.
+        return row.Exists ? !read.HasSeen(row) : read.Seen.Origins.Length > 0;
+    }
 
     /// <summary>Returns the reason why a put or steps must not be applied to the row; null if they may.</summary>
     private RowOutcome? Check(MergedRow row)
@@ -171,7 +197,8 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
         var requested = write.Request;
         var hasSums = write.Table.Forms.Values.Any(static form => form.Rule == ColumnRule.Sum);
 
-        // A retry that adds to a sum could count twice.
+        // A retry that adds to a sum could count twice. A write may add by a step, or by the differences that it finds
+        // if it does not assign the sums.
         var addsToSums = !AssignsSums || requested.Steps?.Any(static step => step.Kind == StepKind.Add) == true;
         if (requested.Retry is { MayBeRetry: true } && hasSums && addsToSums)
         {
@@ -184,14 +211,15 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
             return new RowOutcome.Absent();
         }
 
-        // Reject before building the row, which would already use the memory. The input may repeat elements, hence the
-        // factor of two.
+        // Update checks the exact limit, but only after it has built the row in memory. So reject a far too large input
+        // now. Up to twice the limit passes, because the input may repeat elements, which the row stores once.
         if (HasMoreItemsThan(2 * MaxItemsOf(row)))
         {
             return new RowOutcome.TooManyItems(write.MaxItems);
         }
 
-        // A put finds its changes by comparing with its context, which may no longer suffice for that.
+        // A put finds its changes by comparing its value with the context. That fails if the table's columns have
+        // changed since, or if the row has changed and was too large for the context to list its values.
         return write.ClientRead?.IsUsableFor(row, write.Table.Forms) == false ? new RowOutcome.StaleContext() : null;
     }
 
@@ -211,7 +239,10 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
         return items > max;
     }
 
-    /// <summary>Encodes the new row as a record, or rejects it as too large.</summary>
+    /// <summary>
+    /// Encodes the new row as a record, or rejects it as too large. The limits depend on how far it has grown from
+    /// <c>known</c>. <paramref name="version"/> is what the response to the client reports.
+    /// </summary>
     private StampedWrite Encode(MergedRow row, RowVersion version) =>
         ReplicaRecord.EncodeWithinLimits(RowVersions.Of(row), known, version.IsDelete) is { } record
             ? new StampedWrite(Rejection: null, version, record)

@@ -4,7 +4,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
 /// How many of a partition's replicas one request must reach. While the partition moves, it needs a quorum among both
-/// the current and the next owners. Sets of replicas are bit masks, as in <see cref="ReplicaSet"/>.
+/// the current and the next owners. Sets of replicas are bit masks, with one bit for each node of the replica set.
+/// <c>ReplicaSet.Current</c> is the mask of the current owners, and <c>ReplicaSet.Next</c> that of the next ones.
 /// </summary>
 /// <param name="ReplicaSet">The partition's replica set.</param>
 /// <param name="Needed">How many of the current owners must respond.</param>
@@ -12,17 +13,21 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <param name="IsSloppy">Whether one is enough when the others seem down.</param>
 internal readonly record struct Quorum(ReplicaSet ReplicaSet, int Needed, int NeededNext, bool IsSloppy)
 {
-    /// <summary>This quorum, lowered to no more than a majority of each set.</summary>
+    /// <summary>
+    /// This quorum, lowered to no more than a majority of each set. That is enough for the read phase of a write.
+    /// </summary>
     public Quorum AtMostMajority =>
         this with
         {
             Needed = Math.Min(Needed, ReplicaSet.Majority),
-            NeededNext = Math.Min(NeededNext, (BitOperations.PopCount(ReplicaSet.Next) / 2) + 1),
+            NeededNext = Math.Min(NeededNext, MajorityOfNextOwners),
         };
+
+    private int MajorityOfNextOwners => (BitOperations.PopCount(ReplicaSet.Next) / 2) + 1;
 
     /// <summary>
     /// How many of the given replicas count. The result stays below <see cref="Needed"/> while the next owners lack
-    /// their quorum.
+    /// their quorum, so that callers can check both quorums by comparing one number with <see cref="Needed"/>.
     /// </summary>
     /// <remarks>
     /// For example, a partition moves from {A, B, C} to {A, B, D}, and each set needs two. A and C count as only 1,
@@ -30,9 +35,15 @@ internal readonly record struct Quorum(ReplicaSet ReplicaSet, int Needed, int Ne
     /// </remarks>
     public int Count(ulong mask)
     {
-        var current = BitOperations.PopCount(mask & ReplicaSet.Current);
-        var lacking = NeededNext - BitOperations.PopCount(mask & ReplicaSet.Next);
-        return lacking > 0 ? Math.Max(0, Math.Min(current, Needed - lacking)) : current;
+        var currentOwners = BitOperations.PopCount(mask & ReplicaSet.Current);
+        var missingNextOwners = NeededNext - BitOperations.PopCount(mask & ReplicaSet.Next);
+        if (missingNextOwners <= 0)
+        {
+            return currentOwners;
+        }
+
+        // Stay below Needed by as many responses as the next owners lack.
+        return Math.Max(0, Math.Min(currentOwners, Needed - missingNextOwners));
     }
 
     /// <summary>Whether the given replicas form the quorum.</summary>
@@ -45,6 +56,10 @@ internal readonly record struct Quorum(ReplicaSet ReplicaSet, int Needed, int Ne
     /// Whether a replica's response counts for a read. One that may have lost writes never does. A newcomer, which got
     /// its vote recently, may lack a write that all earlier voters have, so it counts only in a majority.
     /// </summary>
+    /// <remarks>
+    /// For example, two of A, B and C have stored a write, and then D gets a vote. A read of only D would miss the
+    /// write. A majority is three of the four, so it includes one of those two.
+    /// </remarks>
     public bool Trusts(Completeness completeness) =>
         completeness == Completeness.Complete
         || (completeness == Completeness.Newcomer && Needed >= ReplicaSet.Majority);

@@ -3,7 +3,8 @@ using RaftCluster.StateMachine.Replicas;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// The result of the read phase for one row: the record of each replica that responded, and their merge.
+/// The result of the read phase for one row: the record of each replica that responded, and their merge. A read
+/// returns the merge, and repairs the replicas that lack it. A write builds its new record on it.
 /// </summary>
 internal sealed class QuorumRecords
 {
@@ -15,7 +16,9 @@ internal sealed class QuorumRecords
     /// <summary>Merges the records.</summary>
     /// <param name="quorum">The quorum that was required.</param>
     /// <param name="generation">See <see cref="Generation"/>.</param>
-    /// <param name="records">The records by replica index; null for a replica that has not responded.</param>
+    /// <param name="records">
+    /// The records by replica index: empty for a replica that lacks the row, and null for one that has not responded.
+    /// </param>
     public QuorumRecords(Quorum quorum, long generation, ReadOnlyMemory<byte>?[] records)
     {
         Quorum = quorum;
@@ -25,6 +28,7 @@ internal sealed class QuorumRecords
         for (var replicaIndex = 0; replicaIndex < records.Length; replicaIndex++)
         {
             responded |= records[replicaIndex] is null ? 0 : 1ul << replicaIndex;
+            // Merging an empty record changes nothing.
             MergedRecord = ReplicaRecord.Merge(MergedRecord, records[replicaIndex] ?? default);
         }
 
@@ -41,17 +45,23 @@ internal sealed class QuorumRecords
     /// </summary>
     public long Generation { get; }
 
-    /// <summary>How many of the responding replicas count toward the quorum.</summary>
+    /// <summary>
+    /// How many of the responding replicas count toward the quorum. A moving partition needs a quorum among both its
+    /// current and its next owners, and this stays below <c>Quorum.Needed</c> until it has both.
+    /// </summary>
     public int Responded { get; }
 
     /// <summary>The merge of all records; empty when no replica has the row.</summary>
     public ReadOnlyMemory<byte> MergedRecord { get; private set; }
 
-    /// <summary>Whether a stand-in, which stores rows for unreachable owners, has the row.</summary>
+    /// <summary>
+    /// Whether a stand-in, which stores rows for unreachable owners, has the row. Only sloppy requests read stand-ins.
+    /// </summary>
     public bool HasStandInRecord { get; private set; }
 
     /// <summary>
     /// Whether these records were read for a write that its client has since retried, so that this attempt must stop.
+    /// It could otherwise overwrite a write that followed the retry.
     /// </summary>
     public bool IsSuperseded { get; init; }
 
@@ -61,10 +71,13 @@ internal sealed class QuorumRecords
     /// </summary>
     public bool MayContinue => Responded >= Quorum.Needed || HasStandInRecord || (Quorum.IsSloppy && HasOwnerResponded);
 
-    /// <summary>Whether a current owner has responded. <c>Current</c> is the bit mask of those owners.</summary>
+    /// <summary>
+    /// Whether a replica has responded that owns the row now (the bit mask <c>Current</c>). One that owns it only after
+    /// a move is not enough, because it may not have fetched the row yet.
+    /// </summary>
     private bool HasOwnerResponded => (_respondedMask & Quorum.ReplicaSet.Current) != 0;
 
-    /// <summary>Whether all responding replicas have <see cref="MergedRecord"/>.</summary>
+    /// <summary>Whether all responding replicas have <see cref="MergedRecord"/>, so none needs a repair.</summary>
     public bool AreAllUpToDate
     {
         get

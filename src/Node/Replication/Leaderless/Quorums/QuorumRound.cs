@@ -22,7 +22,8 @@ internal abstract class QuorumRound(Quorum quorum, int requiredReplica = QuorumR
     /// <summary>The index that names no replica.</summary>
     public const int NoReplica = -1;
 
-    // One bit for each replica: a cluster has at most 64 members.
+    // Each mask has one bit for each replica, by its index: a cluster has at most 64 members. A replica has finished
+    // once it has succeeded or failed. One that seems down has not finished yet, and only a sloppy request records it.
     private ulong _finished;
     private ulong _down;
     private ulong _succeeded;
@@ -59,7 +60,10 @@ internal abstract class QuorumRound(Quorum quorum, int requiredReplica = QuorumR
             : cancellation.UnsafeRegister(static round => ((QuorumRound)round!).TrySetResult(), this);
 
     /// <summary>Counts a replica's response. Each replica must be counted only once.</summary>
-    /// <returns>How many have succeeded, including this one; 0 if this one has failed.</returns>
+    /// <returns>
+    /// How many have succeeded, including this one; 0 if this one has failed. Each positive number is returned only
+    /// once, so a caller can act exactly once when it reaches a threshold.
+    /// </returns>
     protected int Count(int replicaIndex, bool isSuccess)
     {
         var succeeded = 0;
@@ -69,6 +73,7 @@ internal abstract class QuorumRound(Quorum quorum, int requiredReplica = QuorumR
             succeeded = BitOperations.PopCount(succeededBefore) + 1;
         }
 
+        // The success is recorded first, so that no other thread sees this replica as finished but failed.
         var finishedBefore = Interlocked.Or(ref _finished, 1ul << replicaIndex);
         Invariant.Holds((finishedBefore & (1ul << replicaIndex)) == 0, "a replica counts once in a quorum");
         CompleteIfFinished();
@@ -84,7 +89,7 @@ internal abstract class QuorumRound(Quorum quorum, int requiredReplica = QuorumR
         var finished = Volatile.Read(ref _finished);
         var succeeded = Succeeded;
         var isComplete = quorum.IsReachedBy(succeeded)
-            ? requiredReplica < 0 || (finished & (1ul << requiredReplica)) != 0
+            ? !IsWaitingForRequiredReplica(finished)
             : IsNoneLeftToWaitFor(finished, succeeded);
         if (isComplete)
         {
@@ -92,11 +97,14 @@ internal abstract class QuorumRound(Quorum quorum, int requiredReplica = QuorumR
         }
     }
 
+    private bool IsWaitingForRequiredReplica(ulong finished) =>
+        requiredReplica != NoReplica && (finished & (1ul << requiredReplica)) == 0;
+
     /// <summary>Whether each replica has finished, or seems down to a sloppy request that can do without it.</summary>
     private bool IsNoneLeftToWaitFor(ulong finished, ulong succeeded)
     {
-        // A sloppy request needs one success, or stand-ins, which only a placed table has. With neither, a replica that
-        // seems down is its last chance.
+        // A sloppy request can do without the replicas that seem down if another one has succeeded. In a placed table
+        // it can also turn to stand-ins. Otherwise those replicas are its last chance, so it waits for them.
         var maySkipDownReplicas = succeeded != 0 || quorum.ReplicaSet.IsPlaced;
         var finishedOrSkipped = maySkipDownReplicas ? finished | Volatile.Read(ref _down) : finished;
         return BitOperations.PopCount(finishedOrSkipped) == quorum.ReplicaSet.Nodes.Length;

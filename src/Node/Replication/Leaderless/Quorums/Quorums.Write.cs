@@ -4,14 +4,20 @@ using RaftCluster.StateMachine.Replicas;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 
-/// <content>The write phase.</content>
+/// <content>
+/// The write phase. A replica set lists the nodes that own a row's partition, now or after a pending move. Each has an
+/// index in that list, and a subset of them is a bit mask. <c>LocalIndex</c> is this node's; -1 if it is no owner.
+/// </content>
 internal sealed partial class Quorums
 {
     /// <summary>Sends a record to all replicas, and waits until enough have stored it.</summary>
     /// <param name="replica">This node's replica.</param>
     /// <param name="write">The record to merge.</param>
     /// <param name="options">How many must have it on their disks.</param>
-    /// <param name="read">The read that is being repaired; null for a new version.</param>
+    /// <param name="read">
+    /// Null for a client's write. For a read repair, it is what the read has found. The replicas that already have the
+    /// record then count without being sent it, and no stand-ins are used.
+    /// </param>
     /// <param name="cancellation">Cancels the wait, but not the writes.</param>
     public async ValueTask<QuorumWriteResult> WriteAsync(
         LocalReplica replica,
@@ -24,8 +30,8 @@ internal sealed partial class Quorums
         var partition = StorageKeys.PartitionOf(write.StorageKey);
         if (replica.IsBacklogged)
         {
-            // Backpressure: the other replicas may be enough for a response, and then nothing else limits the queue of
-            // a slow local disk.
+            // Wait until the local disk has written its queue. The other replicas alone may form the quorum, so without
+            // this wait, clients would keep writing, and the queue of a slow local disk would grow without limit.
             var drained = replica.DrainAsync().WaitAsync(cancellation);
             await drained.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (drained.IsCanceled)
@@ -39,12 +45,16 @@ internal sealed partial class Quorums
         while (true)
         {
             var quorum = options.QuorumOf(services.ReplicasOf(partition), isWrite: true);
+
+            // The round counts the responses. Its task completes at the quorum, or when no more are expected.
             var round = new WriteRound(quorum, write, services, handOff, isNewWrite: read is null);
 
-            // The read's records are by replica index, so they apply only while the owners are the same.
+            // A set's version rises when its owners change. The read's records are by index, so they apply only to the
+            // same version.
             var sameOwnersRead = read?.Quorum.ReplicaSet.Version == quorum.ReplicaSet.Version ? read : null;
 
-            // Write locally first: a hint, or a node that is refilling its disk, must find the record here.
+            // Write locally first. A replica that misses the write gets a hint, which is only the key, so the record
+            // must be here when the hint is delivered. A node that is refilling its disk also reads it here.
             WriteLocally(round, quorum.ReplicaSet.LocalIndex, replica, write, sameOwnersRead);
             SendToOthers(round, quorum, write, sameOwnersRead);
             using (round.CompleteOnCancellation(cancellation))
@@ -52,7 +62,7 @@ internal sealed partial class Quorums
                 await round.Task.ConfigureAwait(false);
             }
 
-            // These are bit masks by replica index. Current has the present owners, without those of a pending move.
+            // Current is the mask of the present owners, without the new ones of a pending move.
             var succeeded = round.Succeeded;
             var unreachableOwners = BitOperations.PopCount(round.Unreachable & quorum.ReplicaSet.Current);
 
@@ -66,6 +76,7 @@ internal sealed partial class Quorums
             var result = ResultOf(quorum, succeeded);
             var acknowledged = result.Acknowledged;
 #if CHAOS
+            // A deliberate bug, which the chaos tests must detect: stand-ins count for a write that is not sloppy.
             if (
                 quorum.ReplicaSet.IsPlaced
                 && !result.IsReached
@@ -79,16 +90,19 @@ internal sealed partial class Quorums
             }
 #endif
 
-            // Stand-ins replace unreachable owners, but only for a new sloppy write to a placed table.
+            // Stand-ins replace unreachable owners, but only for a client's sloppy write to a placed table.
             var mayUseStandIns = quorum.IsSloppy && quorum.ReplicaSet.IsPlaced && read is null;
-            if (!mayUseStandIns || (unreachableOwners == 0 && result.IsReached))
+            var needsStandIns = unreachableOwners > 0 || !result.IsReached;
+            if (!mayUseStandIns || !needsStandIns)
             {
                 return result;
             }
 
-            // Each unreachable owner gets a stand-in, but the request waits only for as many as the quorum lacks.
+            // Each unreachable owner gets a stand-in, but the request waits only for as many as the quorum lacks. With
+            // w=2 and two of three owners down, two stand-ins get the record, and the request waits for one.
+            var missing = quorum.Needed - acknowledged;
             var standIns = await _standIns
-                .WriteAsync(write, quorum.ReplicaSet, unreachableOwners, quorum.Needed - acknowledged, cancellation)
+                .WriteAsync(write, quorum.ReplicaSet, unreachableOwners, requiredCount: missing, cancellation)
                 .ConfigureAwait(false);
             services.Metrics.StandInWrites.Add(standIns);
             return result with { StandIns = standIns };
@@ -98,9 +112,10 @@ internal sealed partial class Quorums
     /// <summary>Summarizes a round in which the replicas in the mask <paramref name="succeeded"/> stored it.</summary>
     private static QuorumWriteResult ResultOf(Quorum quorum, ulong succeeded)
     {
-        // During a move, Count can return 0 although one disk has the write, because the other set of owners lacks its
-        // quorum. A sloppy write needs only one disk, so it counts at least 1.
-        var acknowledged = Math.Max(quorum.Count(succeeded), quorum.IsSloppy && succeeded != 0 ? 1 : 0);
+        // During a move, a write needs a quorum of both the present and the next owners, and Count reports the worse of
+        // the two. So it can be 0 although one disk has the write. For a sloppy write that one disk must count.
+        var minimum = quorum.IsSloppy && succeeded != 0 ? 1 : 0;
+        var acknowledged = Math.Max(quorum.Count(succeeded), minimum);
         return new QuorumWriteResult(quorum, acknowledged, quorum.IsReachedBy(succeeded));
     }
 
@@ -127,11 +142,13 @@ internal sealed partial class Quorums
             return;
         }
 
+        // The replica's writer calls back once the merge is on disk. The merge itself may have rejected the record, as
+        // outdated or for a low disk.
         var merge = services.PrepareMerge(write);
         replica.Write(
             merge.Write,
             isWritten => round.OnResult(localIndex, isWritten && merge.Response.IsAccepted),
-            write.Length
+            bytes: write.Length
         );
     }
 
@@ -141,8 +158,9 @@ internal sealed partial class Quorums
     /// </summary>
     private void SendToOthers(WriteRound round, Quorum quorum, ReplicaRequest write, QuorumRecords? read)
     {
-        // Only as many writes as the quorum needs are sent at once; all of them while the partition moves. The others
-        // may wait briefly, to share a frame.
+        // Every replica gets the write, but only an urgent one is sent at once. The others may wait briefly, to share a
+        // frame. With w=2 on one of three owners, one is urgent: the first in the order, which has healthy nodes first.
+        // During a move all are urgent, because there are two quorums to reach.
         var replicaSet = quorum.ReplicaSet;
         var neededFromOthers = quorum.Needed - (replicaSet.LocalIndex < 0 ? 0 : 1);
         var urgentLeft = replicaSet.IsMoving ? replicaSet.Nodes.Length : neededFromOthers;
@@ -158,8 +176,8 @@ internal sealed partial class Quorums
             var queue = services.Peers.QueueTo(node, PeerChannel.CopyWrites);
             queue.Submit(write, round, replicaIndex, isUrgent: urgentLeft-- > 0);
 
-            // A sloppy write does not wait for a node that reads have found to be down. Its read phase may already have
-            // waited for that node once.
+            // A sloppy write stops waiting for a node that reads have found to be down, because its read phase may
+            // already have waited for that node once. OnDelay tells the round so, and does nothing for false.
             var isDown = quorum.IsSloppy && services.Peers.QueueTo(node, PeerChannel.CopyReads).IsDown;
             round.OnDelay(replicaIndex, isDown);
         }

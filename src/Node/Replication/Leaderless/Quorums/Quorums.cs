@@ -8,6 +8,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// owners, the members that store it, changed while it ran. A sloppy request to a placed table turns to
 /// <see cref="StandIns"/> when owners are unreachable.
 /// </summary>
+/// <param name="services">The shared services.</param>
+/// <param name="handOff">Remembers the writes that a replica has missed, and sends them later.</param>
 internal sealed partial class Quorums(LeaderlessServices services, HintedHandoff handOff)
 {
     private readonly StandIns _standIns = new(services);
@@ -16,8 +18,11 @@ internal sealed partial class Quorums(LeaderlessServices services, HintedHandoff
     /// <param name="replica">This node's replica.</param>
     /// <param name="storageKey">The row's storage key.</param>
     /// <param name="options">How many replicas must respond.</param>
-    /// <param name="isWrite">Whether this is the first phase of a write, for which a majority is always enough.</param>
-    /// <param name="reservation">The memory for the records. The wait ends when that is too small.</param>
+    /// <param name="isWrite">Whether this is the read phase of a write.</param>
+    /// <param name="reservation">
+    /// The memory for the records. If a record does not fit, the read ends early with <c>IsTooSmall</c> set, and the
+    /// caller must reserve more and read again.
+    /// </param>
     /// <param name="cancellation">Cancels the wait.</param>
     /// <returns>The records of those that responded: fewer than needed if the others are unreachable.</returns>
     public async ValueTask<QuorumRecords> ReadAsync(
@@ -35,28 +40,27 @@ internal sealed partial class Quorums(LeaderlessServices services, HintedHandoff
             // The generation is noted before the read, so that a tombstone sweep during it can be detected below.
             var generation = services.Gossip.State.Generation;
             var replicaSet = services.ReplicasOf(partition);
-            var quorum = isWrite
-                ? options.QuorumOf(replicaSet, isWrite).AtMostMajority
-                : options.QuorumOf(replicaSet, isWrite);
+            var quorum = ReadQuorumOf(replicaSet, options, isWrite);
             var localCounts = CountsLocalReplica(replica, partition, quorum, isWrite);
             var localRecord = replica.Find(storageKey);
 
-            // Record that this attempt of a write has read the row. That fails if its client has already retried the
-            // write.
+            // A write's attempt is logged wherever it reads, so that a retry can learn that it may have written. If the
+            // retry was here first, this attempt is superseded, and the caller rejects it.
             var isSuperseded =
                 options.Attempt is { } attempt && !services.Local.Attempts.TryRecordRead(attempt, localRecord.Span);
+
+            // One element for each replica; null for one that gave no response.
             ReadOnlyMemory<byte>?[] records;
             if (localCounts && quorum.IsReachedBy(mask: 1ul << replicaSet.LocalIndex))
             {
-                // The local replica alone is the quorum. The array has one element for each replica, and null for one
-                // that gave no response.
+                // The local replica alone is the quorum, as with r=1, so no request is sent.
                 records = new ReadOnlyMemory<byte>?[replicaSet.Nodes.Length];
                 records[replicaSet.LocalIndex] = localRecord;
             }
             else
             {
-                // A read has no record to send, so that field carries the write's attempt, which the other replicas
-                // then record too.
+                // The request has the hash of the local record, so that a replica with the same one need not send it.
+                // Its payload field (Record) carries the write's attempt, for the other replicas' logs.
                 var read = ReplicaRequest.Read(storageKey, localRecord) with
                 {
                     Record = options.Attempt?.Encode(),
@@ -73,9 +77,11 @@ internal sealed partial class Quorums(LeaderlessServices services, HintedHandoff
             }
 
             var collected = new QuorumRecords(quorum, generation, records) { IsSuperseded = isSuperseded };
-            // Start over if the owners changed meanwhile, or if a sweep has removed tombstones since the read started.
-            // A record from before such a delete could bring the row back.
-            if (services.ReplicasOf(partition).Version != replicaSet.Version || services.Gossip.IsOutdated(generation))
+
+            // Start over if the responses are no longer a quorum of the present owners. Also start over if a sweep has
+            // removed tombstones meanwhile: a record from before such a delete could bring the row back.
+            var haveOwnersChanged = services.ReplicasOf(partition).Version != replicaSet.Version;
+            if (haveOwnersChanged || services.Gossip.IsOutdated(generation))
             {
                 continue;
             }
@@ -92,7 +98,20 @@ internal sealed partial class Quorums(LeaderlessServices services, HintedHandoff
         }
     }
 
-    /// <summary>Whether the local replica is complete enough to count toward a quorum.</summary>
+    /// <summary>
+    /// How many replicas must be read: r for a read, and w for a write, but no more than a majority. Any two majorities
+    /// overlap, so even with w=all that finds every write which a majority has acknowledged.
+    /// </summary>
+    private static Quorum ReadQuorumOf(ReplicaSet replicaSet, RowOptions options, bool isWrite)
+    {
+        var requested = options.QuorumOf(replicaSet, isWrite);
+        return isWrite ? requested.AtMostMajority : requested;
+    }
+
+    /// <summary>
+    /// Whether the local replica counts toward a quorum. Normally the quorum does not trust one that may lack writes,
+    /// as after the loss of its disk.
+    /// </summary>
     private static bool CountsLocalReplica(LocalReplica replica, long partition, Quorum quorum, bool isWrite)
     {
         // This node is not one of the row's replicas.
@@ -117,8 +136,8 @@ internal sealed partial class Quorums(LeaderlessServices services, HintedHandoff
         CancellationToken cancellation
     )
     {
-        // A write can do without a record, and a sloppy read can do with one owner's (MayContinue). Neither then waits
-        // for slow stand-ins.
+        // The stand-ins are always read, but slow ones are waited for only if the request has nothing else. A write
+        // can do without a record, and a sloppy read with one owner's response, which makes MayContinue true.
         var canContinue = isWrite || collected.MayContinue;
         var found = await _standIns
             .FindAsync(storageKey, collected.Quorum.ReplicaSet, canContinue, cancellation)

@@ -4,7 +4,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
 /// Collects the responses to one quorum read. It first queries only as many replicas as are needed, and all the others
-/// once one of those fails or is late.
+/// once one of those fails or is late. The base class counts the responses (<c>Count</c>), and completes <c>Task</c>
+/// when the quorum is reached or no response is left to wait for. The caller then calls <see cref="TakeRecords"/>.
 /// </summary>
 /// <param name="quorum">The quorum that is required.</param>
 /// <param name="peers">The connections to the replicas.</param>
@@ -21,7 +22,10 @@ internal sealed class ReadRound(
     RecordReservation? reservation = null
 ) : QuorumRound(quorum)
 {
-    /// <summary>The other replicas' indexes, in the order in which they are queried. Also the lock.</summary>
+    /// <summary>
+    /// The other replicas' indexes, in the order in which they are queried: healthy ones first. The array also serves
+    /// as the lock for the records.
+    /// </summary>
     private readonly int[] _order = peers.OrderByPreference(quorum.ReplicaSet, PeerChannel.CopyReads);
 
     /// <summary>The records by replica index; null after <see cref="TakeRecords"/>.</summary>
@@ -36,7 +40,8 @@ internal sealed class ReadRound(
     public bool IsSuperseded => _isSuperseded;
 
     /// <summary>
-    /// Returns the records and releases them here, because a silent replica keeps the round alive for seconds.
+    /// Returns the records, and drops this round's references to them. A request to a silent replica keeps the round
+    /// in memory for seconds, and would otherwise keep the records too.
     /// </summary>
     /// <returns>The records by replica index; null for a replica that has not responded.</returns>
     public ReadOnlyMemory<byte>?[] TakeRecords()
@@ -52,6 +57,7 @@ internal sealed class ReadRound(
 
     /// <summary>
     /// Sends the first requests. <paramref name="localCounts"/> says whether the local record counts toward the quorum.
+    /// It does not if the local replica may have lost writes, and is then treated as a failed response.
     /// </summary>
     public void Start(bool localCounts)
     {
@@ -59,12 +65,13 @@ internal sealed class ReadRound(
         if (Quorum.ReplicaSet.LocalIndex >= 0)
         {
             _records![Quorum.ReplicaSet.LocalIndex] = localCounts ? _localRecord : default(ReadOnlyMemory<byte>?);
-            Count(Quorum.ReplicaSet.LocalIndex, localCounts);
+            Count(Quorum.ReplicaSet.LocalIndex, isSuccess: localCounts);
         }
 
         // Query as many replicas as the quorum still lacks. A moving partition needs a quorum among both the current
         // and the next owners, so all are queried.
-        RequestMore(Quorum.ReplicaSet.IsMoving ? _order.Length : Quorum.Needed - Quorum.Count(Succeeded));
+        var missingResponses = Quorum.Needed - Quorum.Count(Succeeded);
+        RequestMore(Quorum.ReplicaSet.IsMoving ? _order.Length : missingResponses);
     }
 
     /// <summary>
@@ -94,16 +101,19 @@ internal sealed class ReadRound(
         RequestMore(_order.Length);
     }
 
-    /// <summary>False for a replica that may lack writes, or has another disk than the one that owns the row.</summary>
+    /// <summary>
+    /// False for a replica whose response could hide an acknowledged write: it reports that it may lack writes
+    /// (<c>Completeness</c>), or it has lost the disk that the layout of a placed table names.
+    /// </summary>
     private bool CountsTowardQuorum(int replicaIndex, in ReplicaResponse response) =>
         Quorum.Trusts(response.Completeness) && Quorum.ReplicaSet.IsFromExpectedDisk(replicaIndex, response);
 
     /// <summary>Keeps a replica's record, and counts its response.</summary>
     private void OnRecord(int replicaIndex, in ReplicaResponse response)
     {
-        // Small records need no reserved memory. Don't keep a large one if the round (this.Task) has already ended, or
-        // if the reservation can't cover it. In the second case, the round ends here, and the caller reserves more and
-        // reads again.
+        // A large record needs reserved memory. It is discarded if the round has already ended, or if TryCover can't
+        // enlarge the reservation. In that case TrySetResult ends the round early, and the caller finds the reservation
+        // marked as too small, waits for more memory, and reads again.
         var isLarge = response.Record.Length > RecordReservation.SmallRecordBytes;
         if (isLarge && (Task.IsCompleted || reservation?.TryCover(response.Record.Length) == false))
         {
@@ -111,6 +121,7 @@ internal sealed class ReadRound(
             return;
         }
 
+        // A response that arrives after TakeRecords finds _records null, and is discarded.
         lock (_order)
         {
             _records?[replicaIndex] = response.Kind == ReplicaResponseKind.Same ? _localRecord : response.Record;
@@ -124,12 +135,14 @@ internal sealed class ReadRound(
     {
         for (; more > 0 && !Task.IsCompleted; more--)
         {
+            // Several threads may get here. The increment gives each replica to only one of them.
             var next = Interlocked.Increment(ref _queriedCount);
             if (next > _order.Length)
             {
                 return;
             }
 
+            // The queue reports back to OnResponse or OnDelay, with this index.
             var index = _order[next - 1];
             peers.QueueTo(Quorum.ReplicaSet.Nodes[index], PeerChannel.CopyReads).Submit(request, this, index);
         }

@@ -8,6 +8,10 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// budget for bodies does not limit this. A node that lacks the row learns its length from the first response. If no
 /// more memory is available then, the request releases what it has, queues for a larger reservation, and reads again.
 /// </summary>
+/// <remarks>
+/// For example, the local record has 1 MiB, so 3 MiB are reserved. A response of 2 MiB is still accepted. For one of
+/// 5 MiB, the reservation must grow to 15 MiB.
+/// </remarks>
 /// <param name="pool">The budget.</param>
 /// <param name="rule">The table's conflict rule.</param>
 /// <param name="length">The length of the records, as far as this node knows.</param>
@@ -20,21 +24,29 @@ internal sealed class RecordReservation(MemoryBudget pool, ConflictRule rule, lo
     private const int RecordsPerRequest = 3;
 
     /// <summary>
+    /// A record may be this many times as long as the reservation was sized for, so that replicas which differ a little
+    /// cause no resizing. It then still fits next to the local record.
+    /// </summary>
+    private const int ToleratedLengthFactor = 2;
+
+    /// <summary>
     /// A record with merged columns decodes to several objects for each element, so it uses this many times its length.
     /// </summary>
-    private const int MergedWeight = 8;
+    private const int MergedExpansionFactor = 8;
 
     /// <summary>
     /// The memory that a write needs for one set element or map member, in the worst case that concurrent writes have
-    /// each left their own branch of the row.
+    /// each left their own state (branch) of the row.
     /// </summary>
     private const int BytesPerItem = 2 << 10;
 
     private readonly Lock _gate = new();
     private Reservation? _memory;
 
-    // The length of the longest record that needs memory, and the record length that the reservation is sized for.
+    /// <summary>The length of the longest record so far that needs memory.</summary>
     private long _requiredLength = length;
+
+    /// <summary>The record length that the reservation is sized for.</summary>
     private long _coveredLength;
 
     // False before AcquireAsync and after Dispose. A late response must then reserve nothing, because it would leak.
@@ -67,6 +79,7 @@ internal sealed class RecordReservation(MemoryBudget pool, ConflictRule rule, lo
     /// <returns>False if the wait was cancelled.</returns>
     public async ValueTask<bool> AcquireAsync(CancellationToken cancellation)
     {
+        // Release what an earlier call has reserved.
         Dispose();
         var required = Volatile.Read(ref _requiredLength);
         Reservation? memory;
@@ -92,16 +105,14 @@ internal sealed class RecordReservation(MemoryBudget pool, ConflictRule rule, lo
     }
 
     /// <summary>
-    /// Whether the request may keep a record of this length. The reservation grows for it, unless that would overtake a
-    /// waiting request.
+    /// Whether the request may keep a record of this length. The reservation grows for it, unless the budget is full or
+    /// another request is already waiting for memory. If not, <see cref="IsTooSmall"/> becomes true.
     /// </summary>
     public bool TryCover(long recordLength)
     {
         lock (_gate)
         {
-            // A reservation has space for three records of the covered length. So a record of up to twice that length
-            // is accepted without reserving more, as when replicas differ a little.
-            if (recordLength <= Math.Max(SmallRecordBytes, 2 * _coveredLength))
+            if (recordLength <= Math.Max(SmallRecordBytes, ToleratedLengthFactor * _coveredLength))
             {
                 return true;
             }
@@ -112,7 +123,9 @@ internal sealed class RecordReservation(MemoryBudget pool, ConflictRule rule, lo
                 return false;
             }
 
+            // With only small records so far, there is no reservation yet. Open creates an empty one.
             _memory ??= pool.Open();
+
             // OrAlone lets it exceed the budget if it is the only large reservation, so that one row always gets
             // through.
             if (!_memory.TryResize(CostOf(recordLength), Admission.OrAlone))
@@ -137,6 +150,9 @@ internal sealed class RecordReservation(MemoryBudget pool, ConflictRule rule, lo
     }
 
     /// <summary>The memory that a request needs for records of this length, but no more than the budget has.</summary>
-    private long CostOf(long bytes) =>
-        Math.Min(RecordsPerRequest * bytes * (rule == ConflictRule.Merge ? MergedWeight : 1), pool.Maximum);
+    private long CostOf(long bytes)
+    {
+        var expansion = rule == ConflictRule.Merge ? MergedExpansionFactor : 1;
+        return Math.Min(RecordsPerRequest * bytes * expansion, pool.Maximum);
+    }
 }

@@ -15,7 +15,7 @@ internal sealed class ReplicaClock(TimeProvider time, TimeSpan skew)
 
     private readonly long _skew = skew.Ticks / TimeSpan.TicksPerMicrosecond;
 
-    // The first and the last timestamp that this process has assigned.
+    // The first and the last timestamp that this process has assigned. The initial values mean none yet.
     private long _first = long.MaxValue;
     private long _last;
 
@@ -35,13 +35,14 @@ internal sealed class ReplicaClock(TimeProvider time, TimeSpan skew)
     /// </param>
     public long Next(long after)
     {
+        // Repeat if another thread has assigned a timestamp in between.
         while (true)
         {
             var last = Volatile.Read(ref _last);
             var now = Now;
             // Normally each timestamp is above the last one. But if the last one is further ahead than the skew allows,
-            // the clock was wrong and has been corrected. Then start again from now, so that other rows don't inherit
-            // the wrong time.
+            // the clock was fast and has been corrected. Then start again from now. Otherwise a clock that was an hour
+            // fast would keep all new timestamps in the future for an hour.
             var wasClockCorrected = last - _skew > now;
             var next = wasClockCorrected ? now : Math.Max(now, last + 1);
             if (Interlocked.CompareExchange(ref _last, next, last) == last)
@@ -52,6 +53,7 @@ internal sealed class ReplicaClock(TimeProvider time, TimeSpan skew)
                     Volatile.Write(ref _first, next);
                 }
 
+                // This is not stored in _last, so a row with a time in the future does not affect other rows.
                 return Math.Max(next, after + 1);
             }
         }
@@ -81,22 +83,24 @@ internal sealed class ReplicaClock(TimeProvider time, TimeSpan skew)
     }
 
     /// <summary>
-    /// Whether a version has expired even if this node's clock is wrong, so that a write may discard it although its
-    /// client has not read it. That is certain in two cases. If this process stamped the version, the same clock has
-    /// set its expiry. And if this node reaches a majority, its clock is within the allowed skew, so an expiry that
-    /// lies further back than that has passed.
+    /// Whether a version has expired even if this node's clock is fast. Only then may a write discard it although its
+    /// client has not read it.
     /// </summary>
     /// <param name="expiry">When it expires, in microseconds since 1970.</param>
     /// <param name="localStamp">Its time, if this node stamped it; otherwise <see cref="NotStampedHere"/>.</param>
-    /// <param name="hasMajority">Whether this node reaches a majority, whose clock it then follows.</param>
+    /// <param name="hasMajority">Whether this node reaches a majority of the replicas.</param>
     public bool IsCertainlyExpired(long expiry, long localStamp, bool hasMajority)
     {
-        // A stamp from the first one of this process on was assigned here, so its expiry is by this very clock.
-        if (localStamp >= Volatile.Read(ref _first))
+        // If this process stamped the version, the same clock has set its expiry, so an error of that clock cancels
+        // out. A stamp from before _first is from an earlier process, whose clock may have differed.
+        var isStampedByThisProcess = localStamp >= Volatile.Read(ref _first);
+        if (isStampedByThisProcess)
         {
             return expiry <= Now;
         }
 
+        // A node that reaches a majority follows the cluster's clock, and is off by at most the skew. With a skew of
+        // 1 s, for example, an expiry at 12:00:00 has certainly passed when this clock shows 12:00:01.
         return hasMajority && expiry <= Now - _skew;
     }
 }

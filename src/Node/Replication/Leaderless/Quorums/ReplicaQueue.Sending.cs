@@ -6,7 +6,11 @@ using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 
-/// <content>Sending a frame, and handling its responses, its delay or its failure.</content>
+/// <content>
+/// Sends a frame (a batch of requests) to the other replica, and handles its responses, its delay or its failure. One
+/// frame is in flight at a time (<c>_inFlight</c>), while later requests queue in <c>_waiting</c>. Each request has a
+/// waiter, which receives its response. The other node counts as down for a few seconds after a failed attempt.
+/// </content>
 internal sealed partial class ReplicaQueue
 {
     private const int ShortTimeoutSeconds = 1;
@@ -21,6 +25,7 @@ internal sealed partial class ReplicaQueue
     {
         if (batch is not null)
         {
+            // Network failures don't throw. Any exception is a bug that would block this queue, so it ends the node.
             BackgroundTasks.Forget("replica requests", OnFailure.EndNode, SendAsync(batch));
         }
     }
@@ -28,7 +33,8 @@ internal sealed partial class ReplicaQueue
     /// <summary>Sends a frame, with one retry, and passes each response to its waiter.</summary>
     private async Task SendAsync(List<Pending> batch)
     {
-        // A healthy node gets a short attempt and a long one. A node that is down gets only the long one.
+        // The first attempt has a short timeout, so that a stale connection is noticed soon. If the node is down, its
+        // last attempt has already failed, so there is only one attempt, with the long timeout.
         var wasDown = IsDown;
         var responses = await TrySendAsync(batch, wasDown ? LongTimeoutSeconds : ShortTimeoutSeconds)
             .ConfigureAwait(false);
@@ -39,8 +45,9 @@ internal sealed partial class ReplicaQueue
             responses = await TrySendAsync(batch, LongTimeoutSeconds).ConfigureAwait(false);
         }
 
-        // The next frame goes out before this one's callers are woken.
-        Send(Finish(batch, responses));
+        // The next frame goes out before this one's waiters are notified, so that the connection does not idle.
+        var nextBatch = Finish(batch, responses);
+        Send(nextBatch);
 
         // Long records leave large arrays behind, so a node with little memory may collect garbage now.
         MemoryReturn.AfterRecord(responses?.Sum(static response => (long)response.Record.Length) ?? 0);
@@ -55,11 +62,12 @@ internal sealed partial class ReplicaQueue
             var response = responses?[at];
             if (response?.IsRejected(ReplicaRejection.TableDropped) == true)
             {
-                // The other node has applied a drop that this node's log may not have reached yet.
+                // The other node has applied a drop that this node's log may not have reached yet. Record it, so that
+                // this node rejects the table from now on too.
                 _tables.RecordDropped(StorageKeys.TableOf(batch[at].Request.StorageKey));
             }
 
-            // A request whose response did not fit into the frame was queued again, so its waiter keeps waiting.
+            // If a response did not fit into the frame, Finish has queued its request again. Its waiter waits..
             var isQueuedAgain = response?.IsRejected(ReplicaRejection.FrameFull) == true;
             if (!isQueuedAgain)
             {
@@ -68,7 +76,10 @@ internal sealed partial class ReplicaQueue
         }
     }
 
-    /// <summary>The timeout of a frame: a base, plus one second for each MiB.</summary>
+    /// <summary>
+    /// The timeout of a frame: a base, plus one second for each MiB. With a base of 2 s, a frame of 4 MiB gets 6 s, or
+    /// 10 s on the channel for comparisons.
+    /// </summary>
     private TimeSpan TimeoutOf(int baseSeconds, int frameLength)
     {
         var factor = _channel == PeerChannel.CopyComparisons ? ComparisonTimeoutFactor : 1;
@@ -81,14 +92,17 @@ internal sealed partial class ReplicaQueue
         ReplicaResponse[]? responses = null;
         try
         {
+            // Without a link to the node, as for one that is no longer a member, the attempt fails at once.
             if (_nodes.LinkTo(_node) is { } link)
             {
                 // For each placed table, the frame also asks whether the owners of its partitions have changed.
                 var requests = batch.ConvertAll(static pending => pending.Request);
                 _layouts.AddLayoutRequests(requests);
+
+                // Frames in both directions start with a prefix: the gossip state, and how far each folder has written.
                 var frame = ReplicaFrames.EncodeRequests(_guard.EncodeFor(_node), requests);
                 var timeout = TimeoutOf(timeoutSeconds, frame.Length);
-                (var gossipState, responses) = await link.CallReplicaAsync(
+                (var prefix, responses) = await link.CallReplicaAsync(
                         _channel,
                         frame,
                         body => ReplicaFrames.DecodeResponses(body, requests.Count),
@@ -96,10 +110,14 @@ internal sealed partial class ReplicaQueue
                         CancellationToken.None
                     )
                     .ConfigureAwait(false);
-                // Before any response is used, check the other node's folder for a rollback, and remember how far it
-                // has written. Then learn of newer owners, from the layout requests that follow the batch's own.
-                _guard.RememberMark(await _guard.ReceiveAsync(gossipState).ConfigureAwait(false));
-                _layouts.ReceiveLayouts(requests, responses, batch.Count);
+
+                // Before any response is used, FolderGuard checks by the prefix that this node's folder was not rolled
+                // back. It throws InvalidDataException if the two replicas are from different sides of a recovery.
+                var sender = await _guard.ReceiveAsync(prefix).ConfigureAwait(false);
+                _guard.RememberMark(sender);
+
+                // Learn of newer owners from the responses to the layout requests, which follow those of the batch.
+                _layouts.ReceiveLayouts(requests, responses, first: batch.Count);
             }
         }
         catch (Exception failure)
@@ -151,17 +169,17 @@ internal sealed partial class ReplicaQueue
     }
 
     /// <summary>
-    /// After a failure, keeps one frame's worth of requests for another attempt, because the node may be back. The
-    /// older ones would pile up, so they fail too. Called under the lock.
+    /// After a failure, moves the oldest waiting requests to the failed ones, so that they don't pile up while the node
+    /// is down. One frame's worth stays for another attempt, because the node may be back. Called under the lock.
     /// </summary>
     private void MoveExcessTo(List<Pending> failed)
     {
         // The newest request always stays, even if it alone exceeds the size of a frame.
         while (_waiting.Count > 1 && (_waiting.Count > MaxRequestsPerFrame || _waitingBytes > MaxFrameBytes))
         {
-            failed.Add(_waiting.Dequeue());
-            // Subtract its length from _waitingBytes.
-            AddWaiting(-failed[^1].Request.Length);
+            var oldest = _waiting.Dequeue();
+            failed.Add(oldest);
+            ChangeWaitingBytes(-oldest.Request.Length);
         }
     }
 
@@ -171,6 +189,7 @@ internal sealed partial class ReplicaQueue
         Pending[] delayed;
         lock (_gate)
         {
+            // The timer that calls this is never cancelled, so the frame may have ended meanwhile.
             _isLate = _inFlight is not null;
             delayed = _inFlight is null ? [] : [.. _inFlight, .. _waiting];
         }

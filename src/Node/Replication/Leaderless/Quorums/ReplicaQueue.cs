@@ -19,13 +19,13 @@ internal sealed partial class ReplicaQueue
     private const int MaxWaitingBytes = 64 << 20;
 
     /// <summary>
-    /// Memory is reserved in steps of this size, and the first is free, so small requests never touch the budget.
+    /// The reserved memory is rounded down to a multiple of this, so small requests never touch the budget. For
+    /// example, a queue of 200 KiB reserves nothing, and one of 600 KiB reserves 512 KiB.
     /// </summary>
     private const int MemoryStep = 256 << 10;
 
     /// <summary>
-    /// After a failure, requests wait this long and are then tried together, so that each does not cost an attempt of
-    /// its own to reach the node.
+    /// While the other node is down, requests wait this long, so that many of them share one attempt to reach it.
     /// </summary>
     private static readonly TimeSpan _backoff = TimeSpan.FromMilliseconds(50);
 
@@ -42,18 +42,26 @@ internal sealed partial class ReplicaQueue
 
     private readonly string _node;
     private readonly PeerChannel _channel;
+
+    // Only the sending uses these four.
     private readonly IReplicaNodes _nodes;
     private readonly FolderGuard _guard;
     private readonly TableRouter _tables;
     private readonly LayoutCache _layouts;
+
     private readonly TimeProvider _time;
+
+    /// <summary>Makes the delayed requests due, after <see cref="_linger"/> or <see cref="_backoff"/>.</summary>
     private readonly ITimer _sendTimer;
+
+    /// <summary>Notifies the waiters if a frame is still in flight after <see cref="_lateAfter"/>.</summary>
     private readonly ITimer _lateTimer;
     private readonly Lock _gate = new();
     private readonly Queue<Pending> _waiting = new();
 
     /// <summary>
-    /// Covers the queued records, which may stay after their request has ended and released its own reservation.
+    /// The memory for the queued records. A client's request has its own reservation, but ends once it has a quorum,
+    /// while its record may still be queued here for a slow replica.
     /// </summary>
     private readonly Reservation _memory;
 
@@ -64,6 +72,8 @@ internal sealed partial class ReplicaQueue
     /// <summary>Whether the waiting requests should be sent as soon as no frame is in flight.</summary>
     private bool _isDue;
     private bool _isSendTimerSet;
+
+    /// <summary>Whether the frame in flight is late.</summary>
     private volatile bool _isLate;
 
     /// <summary>The timestamp at which the last attempt failed; 0 if it succeeded.</summary>
@@ -89,7 +99,7 @@ internal sealed partial class ReplicaQueue
         _time = time;
         _layouts = layouts;
         _memory = memory.Open(owner: $"{node}/{channel}");
-        // The timers outlive the request that came first, and must not keep its trace.
+        // A client's request creates the queue. The timers outlive it, and must not inherit its trace context.
         using var detached = ExecutionContext.SuppressFlow();
         _sendTimer = time.CreateTimer(_ => OnSendTimer(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
         _lateTimer = time.CreateTimer(_ => ReportDelay(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
@@ -138,22 +148,25 @@ internal sealed partial class ReplicaQueue
             waiter.OnDelay(replicaIndex, IsDown);
         }
 
+        // This sends in the background, and does nothing if no frame is due.
         Send(batch);
     }
 
     private static long RoundDownToStep(long bytes) => bytes / MemoryStep * MemoryStep;
 
+    /// <summary>Reserves memory for a queue of this many bytes; false if its limit or the budget forbids it.</summary>
     private bool TryReserve(long bytes) => bytes <= MaxWaitingBytes && _memory.TryResize(RoundDownToStep(bytes));
 
-    private void AddWaiting(long bytes)
+    /// <summary>Adjusts the queue's size and its reservation, even beyond the budget. Called under the lock.</summary>
+    private void ChangeWaitingBytes(long change)
     {
-        _waitingBytes += bytes;
+        _waitingBytes += change;
         _memory.Resize(RoundDownToStep(_waitingBytes));
     }
 
     private void Enqueue(in Pending pending)
     {
-        AddWaiting(pending.Request.Length);
+        ChangeWaitingBytes(pending.Request.Length);
         _waiting.Enqueue(pending);
     }
 
@@ -177,7 +190,8 @@ internal sealed partial class ReplicaQueue
     /// </summary>
     private List<Pending>? DequeueFrame()
     {
-        if (_waiting.Count > 0 && !_isDue && !_isSendTimerSet)
+        var hasDelayedRequests = _waiting.Count > 0 && !_isDue;
+        if (hasDelayedRequests && !_isSendTimerSet)
         {
             _isSendTimerSet = true;
             _sendTimer.Change(IsDown ? _backoff : _linger, Timeout.InfiniteTimeSpan);
@@ -189,6 +203,8 @@ internal sealed partial class ReplicaQueue
         }
 
         var batch = DequeueWhatFits();
+
+        // The requests that did not fit are sent as soon as this frame has ended.
         _isDue = _waiting.Count > 0;
         _lateTimer.Change(_lateAfter, Timeout.InfiniteTimeSpan);
         _inFlight = batch;
@@ -211,7 +227,7 @@ internal sealed partial class ReplicaQueue
             batch.Add(_waiting.Dequeue());
         }
 
-        AddWaiting(-bytes);
+        ChangeWaitingBytes(-bytes);
         return batch;
     }
 

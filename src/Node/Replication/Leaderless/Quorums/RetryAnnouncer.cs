@@ -9,6 +9,11 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// report whether one of those has already read the row, and so may have written it. It logs a warning, at most once a
 /// minute, whenever a delayed attempt could still replace a later write.
 /// </summary>
+/// <remarks>
+/// For example, a put of x=1 stalls on n1, and its client retries it on n2. Another client then puts x=2. If the first
+/// attempt continued now, it would bring x=1 back. Replicas recognize the attempts of a write by their idempotency key,
+/// and order them by their age: the milliseconds since the first attempt, as the client reports them.
+/// </remarks>
 /// <seealso cref="AttemptLog"/>
 internal sealed class RetryAnnouncer(LeaderlessServices services)
 {
@@ -20,6 +25,9 @@ internal sealed class RetryAnnouncer(LeaderlessServices services)
     // The timestamps of the last warning of each kind; 0 for none.
     private long _warnedAt;
     private long _warnedOfAgeAt;
+
+    /// <summary>Whether all members run a release that identifies its attempts, and knows the announcement.</summary>
+    private bool CanAllMembersOrderAttempts => services.Layouts.Rows.StateVersion >= EntryFormats.OfAnnouncedRetries;
 
     /// <summary>Announces a retry, and warns if that can't stop its earlier attempts.</summary>
     /// <param name="table">The table's name.</param>
@@ -54,7 +62,9 @@ internal sealed class RetryAnnouncer(LeaderlessServices services)
         return announced;
     }
 
-    /// <summary>Warns if an attempt has written although its retry was announced meanwhile.</summary>
+    /// <summary>
+    /// Called after an attempt has written. Warns if its retry was announced meanwhile, too late to stop it.
+    /// </summary>
     public void WarnIfSuperseded(string table, WriteAttempt? attempt)
     {
         if (attempt is { } written && services.Local.Attempts.IsSuperseded(written))
@@ -83,12 +93,14 @@ internal sealed class RetryAnnouncer(LeaderlessServices services)
 
         var partition = StorageKeys.PartitionOf(storageKey);
         var replicaSet = services.ReplicasOf(partition);
+
+        // This is the quorum from which each attempt of the write reads the row.
         var quorum = options.QuorumOf(replicaSet, isWrite: true).AtMostMajority;
         var payload = EncodeAnnouncement(attempt, arrivedAt);
         var request = new ReplicaRequest(ReplicaRequestKind.AnnounceRetry, storageKey, Argument: 0, payload);
 
-        // With small quorums, the node that gets an earlier attempt may contact no other, so all owners are notified.
-        // If the write needs a majority, the quorums overlap, and a missed owner does no harm.
+        // Notify all replicas in the background: with w=1, an earlier attempt may read from any single one of them. If
+        // the write needs a majority, any two quorums overlap, so a replica that misses this does no harm.
         var needsMajority = !quorum.IsSloppy && quorum.Needed >= replicaSet.Majority;
         foreach (var node in replicaSet.Nodes.Where(node => node != services.Options.Node))
         {
@@ -98,8 +110,10 @@ internal sealed class RetryAnnouncer(LeaderlessServices services)
             );
         }
 
-        // Wait only for a quorum. The round treats each response as a record, starting with the local one.
-        var round = new ReadRound(quorum, services.Peers, request, services.Local.Attempts.Announce(payload));
+        // Send it once more, which is harmless, to collect the responses of a quorum. A ReadRound does that for any
+        // request, and calls the responses records.
+        var localResponse = services.Local.Attempts.Announce(payload);
+        var round = new ReadRound(quorum, services.Peers, request, localResponse);
         round.Start(localCounts: true);
         using (round.CompleteOnCancellation(cancellation))
         {
@@ -107,18 +121,18 @@ internal sealed class RetryAnnouncer(LeaderlessServices services)
         }
 
         var responses = round.TakeRecords();
-        // A bit for each replica that has responded, by its index.
-        var responded = responses
-            .Index()
-            .Aggregate(0ul, (set, one) => one.Item is null ? set : set | (1ul << one.Index));
 
-        // The responses prove something only if they overlap the quorum of every earlier attempt, and if the replicas
-        // can recognize those attempts by their idempotency key. The owners must not have changed meanwhile.
-        var hasMajority = needsMajority && quorum.IsReachedBy(responded);
+        // The responses prove something only if the replicas can recognize the earlier attempts by their idempotency
+        // key, and if they overlap the quorum of each. That takes a majority, of a replica set that has not changed.
+        var hasMajority = needsMajority && quorum.IsReachedBy(MaskOfResponded(responses));
         var isConclusive =
             retry.HasSameKey && hasMajority && services.ReplicasOf(partition).Version == replicaSet.Version;
         return isConclusive ? ApplyTraces(retry, [.. responses.OfType<ReadOnlyMemory<byte>>()]) : retry;
     }
+
+    /// <summary>A bit for each replica that has responded, by its index. The others have a null response.</summary>
+    private static ulong MaskOfResponded(ReadOnlyMemory<byte>?[] responses) =>
+        responses.Index().Aggregate(0ul, (mask, one) => one.Item is null ? mask : mask | (1ul << one.Index));
 
     /// <summary>
     /// Returns the attempt that the replicas can order after the earlier ones; null if there is none. Warns if some
@@ -126,23 +140,27 @@ internal sealed class RetryAnnouncer(LeaderlessServices services)
     /// </summary>
     private WriteAttempt? AttemptToAnnounce(string table, RetryInfo retry, RowOptions options)
     {
-        // Older nodes neither know the announcement nor identify their attempts.
-        if (services.Layouts.Rows.StateVersion < EntryFormats.OfAnnouncedRetries)
+        if (!CanAllMembersOrderAttempts)
         {
             Warn(table, "retries are ordered only after 'raftctl upgrade finish'");
             return null;
         }
 
+        // Attempt is null if this request lacks the key or the age. If it has both, it is announced even after the
+        // warning, which stops at least the earlier attempts that had the same key.
         if (!retry.HasSameKey || options.Attempt is null)
         {
             Warn(table, "the client does not send all attempts under one idempotency key, with their age");
         }
 
-        // The age 0 marks a first attempt.
+        // The age 0 marks a first attempt, which has no earlier ones to stop.
         return options.Attempt is { AgeMs: > 0 } ? options.Attempt : null;
     }
 
-    /// <summary>Encodes an attempt, followed by the milliseconds from the first attempt until now.</summary>
+    /// <summary>
+    /// Encodes an attempt, followed by the milliseconds from the first attempt until now. By those, a replica tells
+    /// whether its <see cref="AttemptLog"/> reaches back to the first attempt.
+    /// </summary>
     private byte[] EncodeAnnouncement(WriteAttempt attempt, long arrivedAt)
     {
         // Add the time that this retry has waited here. The sum must not overflow.
@@ -184,34 +202,37 @@ internal sealed class RetryAnnouncer(LeaderlessServices services)
     /// </summary>
     private static bool DependsOnAge(RetryInfo announced)
     {
-        // ApplyTraces has turned the retry into a first attempt, because no replica remembers an earlier one. But the
-        // age decided whether their memory reaches back far enough.
+        // ApplyTraces has turned the retry into a first attempt, because no replica remembers an earlier one. With too
+        // low an age, they may have wrongly concluded that their logs reach back far enough.
         if (announced.Kind == RetryKind.First)
         {
             return true;
         }
 
-        // A revision from the client is exact. And a retry without an age can't depend on it.
+        // If the client has sent the row's revision from before its first attempt, that reveals any later write. And a
+        // retry without an age can't depend on it.
         if (announced.Revision is not null || announced.AgeMs is null)
         {
             return false;
         }
 
-        // The replicas don't know what an earlier attempt read, or it found no row. In the second case the row may have
-        // been written and deleted since, and its tombstone removed.
+        // Otherwise a later write shows as a row that differs from what an earlier attempt read (StatesBefore). That
+        // fails if no replica knows what it read. It also fails if it found no row, because the row may have been
+        // written and deleted since, and its tombstone removed.
         return announced.StatesBefore.Count == 0 || announced.StatesBefore.Contains(StateOfMissingRow);
     }
 
     /// <summary>
-    /// Adds what the replicas know of earlier attempts. Each response is <c>trace:u8, state:i64</c>, from
-    /// <see cref="AttemptLog.Announce"/>. The trace says whether an earlier attempt has read the row at that replica,
-    /// and the state identifies the row as it was then.
+    /// Adds what a majority of the replicas knows of earlier attempts. Each response is <c>trace:u8, state:i64</c>,
+    /// from <see cref="AttemptLog.Announce"/>. The trace is <c>Read</c> if an earlier attempt has read the row at that
+    /// replica, <c>None</c> if none has, and <c>Unknown</c> if the replica may have forgotten it. With <c>Read</c>, the
+    /// state is a number that identifies the row as it was then.
     /// </summary>
     private static RetryInfo ApplyTraces(RetryInfo retry, List<ReadOnlyMemory<byte>> responses)
     {
         if (responses.TrueForAll(response => response.Span[0] == (byte)AttemptTrace.None))
         {
-            // No earlier attempt has reached its quorum, and none can any more.
+            // No earlier attempt has finished its read phase, and none can any more. So none writes anything.
             return new RetryInfo(RetryKind.First);
         }
 

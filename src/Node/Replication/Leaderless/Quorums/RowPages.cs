@@ -13,7 +13,7 @@ internal sealed record RowPage(IReadOnlyList<(byte[] Key, RowView Row)> Rows, Ke
 {
     /// <summary>
     /// The work spent on deleted, expired and unreadable rows, which the page leaves out: one for each row, plus one
-    /// for each KiB.
+    /// for each KiB. By it, a scan limits its work in a range with few live rows.
     /// </summary>
     public long Skipped { get; init; }
 }
@@ -23,6 +23,10 @@ internal sealed record RowPage(IReadOnlyList<(byte[] Key, RowView Row)> Rows, Ke
 /// and has the rest of the quorum compare it with theirs, so only rows that differ are transferred.
 /// <see cref="PlacedPage"/> reads placed tables. The pages are no snapshot of one moment.
 /// </summary>
+/// <remarks>
+/// A <see cref="ReplicaPage"/> has the records of one replica, with the key range that they cover. The pages of a
+/// quorum are merged, and then decoded into a <see cref="RowPage"/> for the client.
+/// </remarks>
 internal sealed class RowPages(LeaderlessServices services, ReplicaServer server)
 {
     private const int BytesPerKiB = 1024;
@@ -45,7 +49,7 @@ internal sealed class RowPages(LeaderlessServices services, ReplicaServer server
         CancellationToken cancellation
     )
     {
-        // A storage key is the table's id followed by the row's key. An empty end means the end of the table.
+        // A storage key is the table's id (Created) followed by the row's key. An empty end means the end of the table.
         var range = new StorageKeyRange(
             StorageKeys.Of(table.Created, keys.Start.Span),
             keys.End.IsEmpty ? StorageKeyRange.Of(table.Created).To : StorageKeys.Of(table.Created, keys.End.Span),
@@ -75,8 +79,13 @@ internal sealed class RowPages(LeaderlessServices services, ReplicaServer server
     /// Merges the pages of several replicas. Each may end at another key, so the result covers only the range that all
     /// of them cover.
     /// </summary>
+    /// <remarks>
+    /// For example, one page ends at the key k, and another at m. The rows after k are left for the next page, because
+    /// the first replica may have newer records of them.
+    /// </remarks>
     public static ReplicaPage Merge(List<ReplicaPage> pages)
     {
+        // All pages start at the same end of the range, so the shortest one is what all of them cover.
         var covered = pages[0].Range.Descending
             ? pages.MaxBy(page => page.Range.From, StorageKeyComparer.Instance)!.Range
             : pages.MinBy(page => page.Range.To, StorageKeyComparer.Instance)!.Range;
@@ -94,9 +103,12 @@ internal sealed class RowPages(LeaderlessServices services, ReplicaServer server
         return new ReplicaPage(covered, [.. covered.Descending ? merged.Values.Reverse() : merged.Values]);
     }
 
-    /// <summary>Reads the first page of a range from a quorum.</summary>
+    /// <summary>
+    /// Reads the first page of a range from a quorum. Without a <paramref name="reservation"/>, memory is not limited.
+    /// </summary>
     /// <returns>
-    /// A page for each replica that counts, without the records that equal the local ones; or the error.
+    /// The error, or a page for each replica that counts. Those of other replicas may omit the records that the local
+    /// page has, so only their <see cref="Merge"/> is complete.
     /// </returns>
     public async ValueTask<(List<ReplicaPage>? Pages, RowOutcome? Refusal)> ReadFromQuorumAsync(
         Table table,
@@ -132,6 +144,8 @@ internal sealed class RowPages(LeaderlessServices services, ReplicaServer server
             var localPage = localCounts ? ReplicaPage.Read(replica, range) : new ReplicaPage(range, []);
             var pages = await GatherAsync(quorum, localPage, localCounts ? [localPage] : [], reservation, cancellation)
                 .ConfigureAwait(false);
+
+            // The responses may have reported a drop of the table, or a change of the voters.
             if (services.RejectIfDropped(table) is { } dropped)
             {
                 return (null, dropped);
@@ -139,6 +153,7 @@ internal sealed class RowPages(LeaderlessServices services, ReplicaServer server
 
             if (services.ReplicasOf(table.Created).Version == replicaSet.Version)
             {
+                // This requires the quorum, or one page for a sloppy read.
                 return quorum.MayContinueWith(pages.Count)
                     ? (pages, null)
                     : (null, new RowOutcome.TooFewReplicas(pages.Count, quorum.Needed, replicaSet.Nodes.Length));
@@ -148,7 +163,8 @@ internal sealed class RowPages(LeaderlessServices services, ReplicaServer server
 
     /// <summary>
     /// Adds the pages of other replicas to <paramref name="pages"/> until the quorum is reached. It queries one more
-    /// replica after each response or short delay. Returns no pages if the memory reservation is too small.
+    /// replica after each response or short delay. If a page does not fit the memory reservation, it returns no pages,
+    /// and <see cref="ReadAsync"/> reads again with a larger one.
     /// </summary>
     private async Task<List<ReplicaPage>> GatherAsync(
         Quorum quorum,
@@ -181,6 +197,7 @@ internal sealed class RowPages(LeaderlessServices services, ReplicaServer server
                 break;
             }
 
+            // Wait for a response. A timeout or a cancellation only ends the wait, and the loop decides what follows.
             Task any = Task.WhenAny(pending.Select(one => one.Page));
             await any.WaitAsync(_lateAfter, services.Time, cancellation)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -189,6 +206,7 @@ internal sealed class RowPages(LeaderlessServices services, ReplicaServer server
                 pending.Remove(ended);
                 if (await ended.Page.ConfigureAwait(false) is not { } page)
                 {
+                    // That replica has failed, or does not count for this quorum.
                     continue;
                 }
 
@@ -208,7 +226,7 @@ internal sealed class RowPages(LeaderlessServices services, ReplicaServer server
 
     /// <summary>
     /// Fetches another replica's records that differ from a local page, as far as one response covers it; null if it
-    /// does not respond, or does not count for this quorum.
+    /// does not respond, or may lack writes and so does not count for this quorum.
     /// </summary>
     private async Task<ReplicaPage?> FetchAsync(Quorum quorum, string node, ReplicaPage localPage)
     {
@@ -220,7 +238,8 @@ internal sealed class RowPages(LeaderlessServices services, ReplicaServer server
             return null;
         }
 
-        // The response has only keys and hashes. Fetch the records that differ from the local ones.
+        // The response has only keys and hashes, and may cover less than the local page. Fetch the records that differ
+        // from the local ones. Rows that the other replica lacks need nothing, because the local page has them.
         var (covered, differing, _) = localPage.Diff(response);
         var records = await services
             .Peers.RequestAllAsync(
@@ -251,8 +270,8 @@ internal sealed class RowPages(LeaderlessServices services, ReplicaServer server
             // Of several live versions, the page shows the newest, which comes first.
             if (decoded is not null && RowView.Live(decoded, now) is [var row, ..])
             {
-                // The value is a slice of the record. The page outlives its memory reservation, so a copy replaces a
-                // slice that would retain much else, such as other versions.
+                // The value is a slice of the record, and keeps all of it in memory after the reservation has ended. So
+                // copy the value if the record has much else, such as other versions.
                 var hasLargeRemainder = record.Length - row.Value.Length > RecordReservation.SmallRecordBytes;
                 var retained = hasLargeRemainder ? row with { Value = row.Value.ToArray() } : row;
                 live.Add((storageKey[StorageKeys.PrefixLength..], retained));
@@ -274,6 +293,7 @@ internal sealed class RowPages(LeaderlessServices services, ReplicaServer server
             {
                 Start = covered.To.AsMemory(StorageKeys.PrefixLength),
             };
-        return new RowPage(live, range.After(covered).IsEmpty ? null : rest) { Skipped = skipped };
+        var isLastPage = range.After(covered).IsEmpty;
+        return new RowPage(live, isLastPage ? null : rest) { Skipped = skipped };
     }
 }

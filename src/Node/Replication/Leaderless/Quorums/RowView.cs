@@ -7,7 +7,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// A row of a table without a leader, or one of its versions, decoded into the form that clients see.
 /// </summary>
 /// <param name="Revision">
-/// The time of its last write, in microseconds since 1970: it rises with each write of the row.
+/// The time of its last write, in microseconds since 1970. These tables bypass the log, so they have no real revisions.
+/// This time takes their place, because it rises with each write of the row.
 /// </param>
 /// <param name="Created">The time of the write that created the row.</param>
 /// <param name="Version">How often it was written since, as far as its last writer knew.</param>
@@ -34,14 +35,15 @@ internal sealed record RowView(
     {
         var value = ReplicaValue.Read(version.Content);
         var (time, origin, _) = version.Stamp;
-        // A creation time of 0 means unknown, and the time of this write is shown instead.
+        // A creation time of 0 means unknown, and the time of this write is shown instead. The expiry is stored as a
+        // TTL that counts from the time of this write.
         return new RowView(
-            time,
-            value.Created == 0 ? time : value.Created,
-            value.Writes,
-            value.Value,
-            value.ExpiryOf(time),
-            origin
+            Revision: time,
+            Created: value.Created == 0 ? time : value.Created,
+            Version: value.Writes,
+            Value: value.Value,
+            Expires: value.ExpiryOf(time),
+            Origin: origin
         );
     }
 
@@ -51,7 +53,8 @@ internal sealed record RowView(
     /// </summary>
     public static List<RowView> Live(RowVersions row, long now)
     {
-        // A row whose columns merge concurrent writes always shows as a single version.
+        // Merged is set if the table merges concurrent writes column by column. Such a row shows as a single version.
+        // Each of its writes expires by itself: At leaves out the expired ones, and VersionOf combines the rest.
         if (row.Merged is { } merged)
         {
             return MergedRowExpiry.At(merged, now) is { Exists: true } current
@@ -59,6 +62,7 @@ internal sealed record RowView(
                 : [];
         }
 
+        // row.Versions has the newest first.
         var live = new List<RowView>(row.Versions.Length);
         foreach (var version in row.Versions)
         {
@@ -73,13 +77,14 @@ internal sealed record RowView(
             {
                 live.Add(view.WithTtlAt(now));
             }
-            else if ((view.Expires ?? long.MaxValue) > live[equalAt].Expires)
+            else if (view.ExpiresAfter(live[equalAt]))
             {
-                // This older duplicate lasts longer. Null means never, and nothing compares as greater than null.
+                // This older duplicate lasts longer, so the value is shown with its expiry.
                 live[equalAt] = (live[equalAt] with { Expires = view.Expires, TtlMs = null }).WithTtlAt(now);
             }
         }
 
+        // A read returns the newest version, which reports how many others there are.
         if (live.Count > 1)
         {
             live[0] = live[0] with { Conflicts = live.Count - 1 };
@@ -88,7 +93,9 @@ internal sealed record RowView(
         return live;
     }
 
-    /// <summary>Returns a copy whose <see cref="TtlMs"/> counts from a time.</summary>
+    private bool ExpiresAfter(RowView other) => (Expires ?? long.MaxValue) > (other.Expires ?? long.MaxValue);
+
+    /// <summary>Returns a copy whose <see cref="TtlMs"/> counts from a time, rounded up to milliseconds.</summary>
     private RowView WithTtlAt(long now) =>
         Expires is { } expires ? this with { TtlMs = (expires - now + 999) / 1000 } : this;
 }

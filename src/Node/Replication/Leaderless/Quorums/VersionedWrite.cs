@@ -51,25 +51,28 @@ internal readonly record struct VersionedWrite(
     /// <summary>The time at which its read phase started, in microseconds since 1970.</summary>
     public long StartedAt { get; init; }
 
-    /// <summary>Whether a majority of the replicas responded in the read phase.</summary>
+    /// <summary>
+    /// Whether the read phase required and reached a majority, and so found every write that a majority has stored.
+    /// </summary>
     public bool HasMajority { get; init; }
 
     /// <summary>
-    /// Whether this node writes a row of a placed table that it does not own. Such writes can add many origins to a
-    /// row: the node removes its rows once it has delivered them to the owners, and must then change its origin,
-    /// because a stamp claims that its origin has all its earlier writes of the row.
+    /// Whether this node writes a row of a placed table whose partition it does not own. It then gets a new origin each
+    /// time that it has delivered such rows to the owners and removed them, because a stamp claims that its origin has
+    /// all its earlier writes of the row. So these writes can add many origins to a row.
     /// </summary>
     public bool IsStandIn { get; init; }
 
     /// <summary>
     /// Whether the write may go to stand-ins although no owner responded in the read phase. A write that depends on the
-    /// stored row may not: a patch, and a delete that removes only what it has seen.
+    /// stored row may not: steps (changes of single columns) without a default row, and a delete that removes only the
+    /// versions that it has read.
     /// </summary>
     public bool MaySkipReadQuorum(Quorum quorum)
     {
         var hasStandIns = quorum is { IsSloppy: true, ReplicaSet.IsPlaced: true };
 
-        // A put has its value, and steps with defaults have a row to start from.
+        // A put has its value. Defaults is the row that steps start from if they find none.
         var bringsCompleteRow = Request.Value is not null || Request.Defaults is not null;
 
         // A delete needs no read if it wins by its time alone, or its context names the versions that it removes.
@@ -78,14 +81,15 @@ internal readonly record struct VersionedWrite(
     }
 
     /// <summary>
-    /// Whether the client can't tell if this is a retry, and the row may already reflect an earlier attempt. Applying
-    /// the write again would then undo what others did since.
+    /// Whether the client can't tell if this is a retry (<see cref="RetryKind.Maybe"/>, as from a browser), and the row
+    /// may already reflect an earlier attempt. Applying the write again would then undo what others did since.
     /// </summary>
     /// <param name="exists">Whether the row exists.</param>
     /// <param name="hasChanged">Whether it was written or deleted since the context was read.</param>
     public bool MayRepeatEarlierAttempt(bool exists, bool hasChanged)
     {
-        // Steps (changes of single columns) are left out, because MergedWrite has its own check for them.
+        // A known retry was checked before, by LeaderlessRows. For steps, MergedWrite rejects a possible retry that
+        // could add to a sum twice.
         if (Request is not { Retry.Kind: RetryKind.Maybe, Steps: null })
         {
             return false;
@@ -97,8 +101,9 @@ internal readonly record struct VersionedWrite(
             return exists && hasChanged;
         }
 
-        // A put without a context is treated as if its client had found no row.
-        return hasChanged || (exists && ReplacedVersions is null);
+        // A put without a context is treated as if its client had found no row, so any row counts as a change.
+        var hasContext = ReplacedVersions is not null;
+        return hasChanged || (exists && !hasContext);
     }
 
     /// <summary>
@@ -115,7 +120,8 @@ internal readonly record struct VersionedWrite(
             ? Math.Max(first, latest + 1)
             : Clock.Next(latest);
 
-        // A write that has stalled since its read phase is dated back, but stays later than what it has read.
+        // A write that has stalled is dated back, but stays later than what it has read. For example, it reads at 10 s
+        // and continues at 15 s. With the time 15 s, it would replace a write that another client made at 12 s.
         if (time - StartedAt > MaxDelayMicroseconds)
         {
             time = Math.Max(StartedAt, latest + 1);
@@ -137,8 +143,8 @@ internal readonly record struct VersionedWrite(
     /// </summary>
     public StampedWrite Add(RowVersions row, ulong origin, long floor)
     {
-        // A row remembers only so many origins. Stand-ins leave half of them to its owners. A delete is exempt, so that
-        // a full row can still be removed.
+        // A row's version vector (Seen) has an entry for each origin, up to a limit. Stand-ins may fill only half of
+        // it, so that they can't lock out the partition's owners. A delete is exempt, so a full row can be removed.
         var maxOrigins = IsStandIn ? ReplicaRecord.MaxOrigins / 2 : ReplicaRecord.MaxOrigins;
         if (!Request.IsDelete && HasNoSpaceFor(origin, row, maxOrigins))
         {
@@ -155,6 +161,7 @@ internal readonly record struct VersionedWrite(
     /// <param name="stamp">The write's stamp.</param>
     public ReplicaValue BuildHead(RowVersion? before, in Stamp stamp)
     {
+        // Without a TTL in the request, the table's default applies. The stored TTL counts from the stamp's time.
         var ttl = Clock.TtlFrom(stamp.Time, Request.TtlMs ?? Table.Leaderless!.TtlMs);
         if (before is null)
         {
@@ -162,16 +169,20 @@ internal readonly record struct VersionedWrite(
         }
 
         var previous = RowView.Of(before);
-        var head = new ReplicaValue(previous.Created, unchecked((uint)previous.Version + 1), ttl, Value: default);
+        var writeCount = unchecked((uint)previous.Version + 1);
+        var head = new ReplicaValue(previous.Created, writeCount, ttl, Value: default);
+
         // Steps that specify no TTL keep the row's expiry.
         return Request is { Steps: not null, TtlMs: null } ? head.WithExpiry(previous.Expires, stamp.Time) : head;
     }
 
+    /// <summary>Replaces the versions that the client has read, and keeps the others next to the new one.</summary>
     private StampedWrite AddConcurrent(RowVersions row, Stamp stamp)
     {
         var now = Clock.Now;
         var exists = row.Versions.Any(version => Tombstones.IsLive(version, now));
-        return MayRepeatEarlierAttempt(exists, hasChanged: ReplacedVersions?.Covers(row.Seen) == false)
+        var hasWritesBeyondContext = ReplacedVersions?.Covers(row.Seen) == false;
+        return MayRepeatEarlierAttempt(exists, hasChanged: hasWritesBeyondContext)
             ? new StampedWrite(new RowOutcome.RetryRejected())
             : ConcurrentVersions.Add(this, row, BuildVersion(row, stamp));
     }
@@ -185,7 +196,7 @@ internal readonly record struct VersionedWrite(
         catch (Exception damaged)
             when (damaged is JsonException or InvalidOperationException or IndexOutOfRangeException)
         {
-            // Don't throw: this runs on the thread that writes all rows of the replica.
+            // The stored columns are damaged. Don't throw: this runs on the thread that writes all rows of the replica.
             return new StampedWrite(new RowOutcome.Unreadable());
         }
     }
@@ -208,9 +219,10 @@ internal readonly record struct VersionedWrite(
     {
         if (Request.Value is not { } value)
         {
-            return new RowVersion(stamp, IsDelete: true, default);
+            return new RowVersion(stamp, IsDelete: true, Content: default);
         }
 
+        // After a delete or an expiry, the row starts again with a new creation time and write count.
         var before = row.Newest is { } newest && Tombstones.IsLive(newest, Clock.Now) ? newest : null;
         return new RowVersion(stamp, IsDelete: false, (BuildHead(before, stamp) with { Value = value }).Encode());
     }

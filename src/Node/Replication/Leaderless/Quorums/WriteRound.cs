@@ -7,6 +7,10 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// Collects the acknowledgements of one write to a row's replicas. For each replica that fails it leaves a hint: a
 /// reminder to send it the row later. With w=1 it waits for the local disk, so that r=1 on this node returns the write.
 /// </summary>
+/// <remarks>
+/// It also reports isolated writes to <see cref="IsolatedWrites"/>: those that may be acknowledged although they reach
+/// no majority. The majority may have dropped the table meanwhile, and such rows are then saved to a file.
+/// </remarks>
 /// <param name="quorum">The quorum that is required.</param>
 /// <param name="write">The request that the replicas get.</param>
 /// <param name="services">The shared services.</param>
@@ -18,12 +22,12 @@ internal sealed class WriteRound(
     LeaderlessServices services,
     HintedHandoff handOff,
     bool isNewWrite
-) : QuorumRound(quorum, quorum.Needed == 1 ? quorum.ReplicaSet.LocalIndex : QuorumRound.NoReplica)
+) : QuorumRound(quorum, requiredReplica: quorum.Needed == 1 ? quorum.ReplicaSet.LocalIndex : QuorumRound.NoReplica)
 {
     // In microseconds since 1970, like the times of stamps.
     private readonly long _startedAt = services.Clock.Now;
 
-    // A timestamp; 0 until the first acknowledgement.
+    // A timestamp of the monotonic clock; 0 until the first acknowledgement.
     private long _firstAcknowledgedAt;
     private int _failed;
 
@@ -32,12 +36,13 @@ internal sealed class WriteRound(
     {
         if (response is { IsAccepted: true } acknowledgement)
         {
-            // It counts only if the node still has the disk that owns the row.
+            // In a placed table, a node that has lost its disk responds with another disk id, and does not count.
             OnResult(replicaIndex, Quorum.ReplicaSet.IsFromExpectedDisk(replicaIndex, acknowledgement));
             return;
         }
 
-        // The hint is only a key. If this node is no replica of the row, it also stores the row, to send it later.
+        // The hint is only a key, and the row is read from the local replica when it is sent. So if this node is no
+        // replica of the row (LocalIndex is -1), AddHint also stores the row here.
         handOff.AddHint(
             Quorum.ReplicaSet.Nodes[replicaIndex],
             write,
@@ -46,6 +51,7 @@ internal sealed class WriteRound(
         // A hint is no disk, so it does not count toward the quorum.
         var isCounted = false;
 #if CHAOS
+        // A deliberate bug, which the chaos tests must detect.
         isCounted = StateMachine.Mutant.Is(StateMachine.Mutant.HintsCountAsDisks);
 #endif
         OnResult(replicaIndex, isCounted);
@@ -64,12 +70,13 @@ internal sealed class WriteRound(
             RecordFailure();
         }
 
-        // The number of successes so far, or 0 after a failure. So each branch below runs at most once.
+        // Count completes the round once the quorum is reached. It returns how many replicas have succeeded, or 0 if
+        // this one has failed. No positive number is returned twice, so each branch below runs at most once.
         var succeeded = Count(replicaIndex, isStored);
         if (succeeded == Quorum.ReplicaSet.Majority)
         {
-            // A majority still has the table, so this node's earlier isolated writes came before any drop, and need no
-            // longer be tracked.
+            // A majority still has the table. So this node's earlier isolated writes came before any drop, which may
+            // then rightly discard them, and they need no longer be tracked.
             services.Isolated.ConfirmTableExisted(StorageKeys.TableOf(write.StorageKey), _startedAt);
         }
 
@@ -80,19 +87,18 @@ internal sealed class WriteRound(
         }
     }
 
-    /// <summary>
-    /// Counts a failed replica, and detects an isolated write: one that may be acknowledged although it reaches no
-    /// majority. The majority may have dropped the table meanwhile, and <see cref="IsolatedWrites"/> then saves the row
-    /// to a file.
-    /// </summary>
+    /// <summary>Counts a failed replica, and reports the write as isolated once it can't reach a majority.</summary>
     private void RecordFailure()
     {
         var replicaSet = Quorum.ReplicaSet;
+        // A write that needs a majority is not acknowledged without one, so it is never isolated.
         var needsMajority = !Quorum.IsSloppy && Quorum.Needed >= replicaSet.Majority;
+        // With 5 replicas, a majority is 3, so the third failure rules it out.
         var failuresThatPreventMajority = replicaSet.Nodes.Length - replicaSet.Majority + 1;
         if (!needsMajority && Interlocked.Increment(ref _failed) == failuresThatPreventMajority)
         {
-            // The tracked time must not be later than the write's stamp, which is the latest in its record's vector.
+            // After a drop, all rows that were written from the tracked time on are saved. So that time must not be
+            // later than this write's stamp, which is the latest time in its record's version vector (Seen).
             var writtenAt = Tombstones.Latest(ReplicaRecord.TryRead(write.Record)?.Seen ?? VersionVector.Empty);
             services.Isolated.Track(StorageKeys.TableOf(write.StorageKey), Math.Min(writtenAt, _startedAt));
         }

@@ -11,6 +11,12 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// never had. So the table is blocked on this node until its rows are moved to a file, from which an operator can
 /// import them. Thread-safe.
 /// </summary>
+/// <remarks>
+/// For example, B and C are down, and an operator lets a table continue on A alone. That creates a loss for each of the
+/// two: a record that names the table and the node, and that gossip spreads. When B returns, the first frame from A
+/// shows it that loss. B blocks the table, sets its rows aside, records the loss as handled, and is refilled from A.
+/// A table's id is <c>Created</c>, the revision that created it.
+/// </remarks>
 internal sealed class AbandonedRows(
     LeaderlessOptions options,
     TableRouter tables,
@@ -19,12 +25,10 @@ internal sealed class AbandonedRows(
     LayoutCache layouts
 )
 {
+    /// <summary>Caches <see cref="HandledLossIds"/>; null until it is first read.</summary>
     private volatile long[]? _handledLossIds;
 
-    /// <summary>
-    /// The accepted losses (records of an abandoned disk, which gossip spreads) that name this node, and that its
-    /// folder has not handled yet.
-    /// </summary>
+    /// <summary>The losses that name this node, and that its folder has not handled yet.</summary>
     public IEnumerable<AcceptedLoss> Pending =>
         gossip.State.Losses.Where(loss => loss.Node == options.Node && !HandledLossIds.Contains(loss.Id));
 
@@ -35,13 +39,17 @@ internal sealed class AbandonedRows(
     private long[] HandledLossIds =>
         _handledLossIds ??= MemoryMarshal.Cast<byte, long>(local.Open().FindMetadata(MetadataKeys.Losses)).ToArray();
 
-    /// <summary>Whether this node must neither serve nor send its rows of a table.</summary>
+    /// <summary>
+    /// Whether this node must neither serve nor send its rows of a table. Every request calls this, so the usual case
+    /// without any loss is checked first.
+    /// </summary>
     public bool Blocks(long table) =>
         !gossip.State.Losses.IsEmpty && Pending.Any(loss => loss.Table == table && IsOfThisDisk(loss));
 
     /// <summary>
     /// Returns the tables that have abandoned another node's disk, although the gossip state
-    /// <paramref name="received"/> from that node does not show it yet. That node's requests for them must be rejected.
+    /// <paramref name="received"/> from that node does not show it yet. That node does not block them yet, so its
+    /// requests for them must be rejected here.
     /// </summary>
     public long[] TablesUnknownTo(string node, GossipState received)
     {
@@ -63,6 +71,7 @@ internal sealed class AbandonedRows(
     {
         foreach (var loss in Pending.ToList())
         {
+            // The loss of an earlier disk, or in a dropped table, leaves nothing to do but to record it as handled.
             if (IsOfThisDisk(loss) && !tables.IsDropped(loss.Table))
             {
                 // Try again later if the log has not delivered the table or the layout yet, or there is no space for
@@ -77,7 +86,7 @@ internal sealed class AbandonedRows(
                 onEmptied(loss.Table);
             }
 
-            // The ids of losses that the gossip state no longer lists are dropped.
+            // Add this loss to the handled ones. Those that gossip no longer lists are dropped, to keep it short.
             long[] handled = [.. HandledLossIds.Intersect(gossip.State.Losses.Select(known => known.Id)), loss.Id];
             await local
                 .Open()
@@ -88,22 +97,24 @@ internal sealed class AbandonedRows(
     }
 
     /// <summary>
-    /// Whether a loss abandons this disk. It does not if the node had already replaced the lost disk with this one.
+    /// Whether a loss of this node abandons its present disk, whose id is <c>Origin</c>. If the node already had a new
+    /// disk when the loss was accepted, the loss names that as its <c>Successor</c>. Any other disk is abandoned.
     /// </summary>
     private bool IsOfThisDisk(AcceptedLoss loss) => loss.Successor != local.Open().Origin;
 
     /// <summary>
-    /// Whether this node has the layout that abandoned the disk, or a later one. A table that all voters store needs
-    /// none, and its loss names the version 0.
+    /// Whether this node has the layout that abandoned the disk, or a later one. Only that tells which partitions it
+    /// has lost. A table that all voters store has no layout, and its loss names the version 0.
     /// </summary>
     private bool KnowsLayoutOf(AcceptedLoss loss) => loss.Layout <= 0 || layouts.Of(loss.Table)?.Version >= loss.Layout;
 
     /// <summary>
-    /// Whether a partition's rows must be set aside. A partition that this disk still owns has kept its majority, and
-    /// with it all deletes.
+    /// Whether a partition's rows must be set aside. Accepting a loss removes this disk only from the partitions that
+    /// had too few owners left. In one that it still owns, the others have kept all deletes, so its rows are harmless.
     /// </summary>
     private bool IsPartitionLost(long partition)
     {
+        // A table that all voters store is a single partition, which is lost as a whole.
         if (!StorageKeys.IsPlaced(partition))
         {
             return true;
@@ -123,7 +134,7 @@ internal sealed class AbandonedRows(
         await gossip.PersistAsync().ConfigureAwait(false);
 
         // First store that these rows no longer count, so that a crash can't bring them back into service. For a placed
-        // table, the layout without this disk says so.
+        // table, the layout without this disk says so. Any other is marked as incomplete, and so counts for no read.
         if (Partitions.IsPlaced(table))
         {
             await layouts.PersistAsync(table.Created).ConfigureAwait(false);
@@ -135,7 +146,7 @@ internal sealed class AbandonedRows(
                 .ConfigureAwait(false);
         }
 
-        // Writes that are still queued belong into the file too.
+        // Writes that are still queued belong in the file too.
         await replica.DrainAsync().ConfigureAwait(false);
 
         var lost = Partitions
@@ -151,8 +162,9 @@ internal sealed class AbandonedRows(
         );
         foreach (var partition in lost)
         {
-            // Record the removal first, which gives this node a new origin in the partition. Its next stamp would
-            // otherwise claim to have seen the earlier writes of the old origin, which are being removed.
+            // Record the removal first, which gives this node a new origin (writer id) in the partition. Its next stamp
+            // would otherwise claim to have seen the old origin's writes, which are being removed. The generation tells
+            // tombstone sweeps until when this node had rows of the partition.
             await replica.RecordRemovalAsync(partition, gossip.State.Generation).ConfigureAwait(false);
             foreach (var page in ReplicaPage.ReadAll(replica, StorageKeyRange.Of(partition)))
             {

@@ -5,8 +5,12 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <content>
 /// What the finished comparisons prove about this node's replica of the tables that all voters store: its
 /// <see cref="Completeness"/>, and whether the voters may change. AntiEntropy.cs schedules the comparisons. A table is
-/// identified by the revision that created it, and <c>members</c> are the voters, among which a learner has the
-/// <c>LocalIndex</c> -1.
+/// identified by the revision that created it. <c>members</c> are the voters; a learner's <c>LocalIndex</c> is -1.
+/// <para>
+/// A replica is in one of three states. An incomplete one may have lost writes that it acknowledged. A newcomer has
+/// lost none, but received none while it was a learner. A complete one counts for every read. The result of a
+/// comparison has the state of the other replica.
+/// </para>
 /// </content>
 internal sealed partial class AntiEntropy
 {
@@ -16,8 +20,9 @@ internal sealed partial class AntiEntropy
     /// </summary>
     public bool IsCaughtUp(ReplicaNodes members)
     {
-        // A voter is itself part of the majority.
-        var othersNeeded = members.Majority - (members.LocalIndex < 0 ? 0 : 1);
+        // A voter is itself part of the majority. An incomplete replica, here or there, does not count toward it.
+        var isVoter = members.LocalIndex >= 0;
+        var othersNeeded = isVoter ? members.Majority - 1 : members.Majority;
         return services.Tables.FullyReplicated.All(table =>
             services.Local.Open().Tables.CompletenessOf(table.Created) != Completeness.Incomplete
             && CountCompared(members, table.Created, WasWithUsableReplica) >= othersNeeded
@@ -33,9 +38,11 @@ internal sealed partial class AntiEntropy
     /// </summary>
     public bool HasDelivered(ReplicaNodes members, long since)
     {
+        // The others are the voters after the change. If one of five loses its vote, three of the four need its rows.
         var otherVoters = members.Nodes.Length - 1;
+        var majorityOfOthers = (otherVoters / 2) + 1;
         return services.Tables.FullyReplicated.All(table =>
-            CountCompared(members, table.Created, HasSentAllRows) > otherVoters / 2
+            CountCompared(members, table.Created, HasSentAllRows) >= majorityOfOthers
         );
 
         // In a one-way comparison, the other replica rejected the rows that it was sent.
@@ -46,6 +53,8 @@ internal sealed partial class AntiEntropy
     public async Task UpdateCompletenessAsync(long table)
     {
         var replica = services.Local.Open();
+
+        // States has the completeness of each stored table. Most calls change nothing, and so write nothing.
         if (replica.Tables.States.TryGetValue(table, out var before) && ComputeCompleteness(table, before) != before)
         {
             // Compute it again on the replica's writer, because the stored value may change until then.
@@ -65,12 +74,11 @@ internal sealed partial class AntiEntropy
 
     /// <summary>
     /// Computes a table's completeness from its current one, and from how many complete replicas this one has been
-    /// compared with. An incomplete replica may have lost writes. A newcomer has lost none, but received none as a
-    /// learner.
+    /// compared with.
     /// </summary>
     private Completeness ComputeCompleteness(long table, Completeness current)
     {
-        // The table has continued without this disk, whose rows are about to be set aside.
+        // The table has continued without this disk, whose rows are about to be removed. So comparisons prove nothing.
         if (services.Abandoned.Blocks(table))
         {
             return current;
@@ -82,9 +90,11 @@ internal sealed partial class AntiEntropy
             table,
             finished => finished.Result.Completeness == Completeness.Complete
         );
-        if (members.LocalIndex < 0)
+        var isLearner = members.LocalIndex < 0;
+        if (isLearner)
         {
-            // Learners receive no writes, so they are at best newcomers.
+            // Learners receive no writes, so even a complete one becomes a newcomer. An incomplete one does once it has
+            // the rows of a majority.
             var isFilled = current != Completeness.Incomplete || completeReplicas >= members.Majority;
             return isFilled ? Completeness.Newcomer : current;
         }
@@ -92,9 +102,10 @@ internal sealed partial class AntiEntropy
         // A newcomer has lost nothing, so it counts itself toward a majority.
         var neededByNewcomer = members.Majority - 1;
 
-        // A write that a majority acknowledged is missing on at most (voters - majority) of the others, so one more has
-        // it. With 3 voters that takes both others, and with 5 it takes 3.
-        var neededByIncomplete = members.Nodes.Length - members.Majority + 1;
+        // An incomplete replica must reach one that has each write which it has lost. With 5 voters, a write that it
+        // acknowledged with two others is missing on the remaining 2, so it needs any 3. With 3 voters it needs both.
+        var mayLackWrite = members.Nodes.Length - members.Majority;
+        var neededByIncomplete = mayLackWrite + 1;
         return current switch
         {
             Completeness.Newcomer when completeReplicas >= neededByNewcomer => Completeness.Complete,
@@ -105,7 +116,9 @@ internal sealed partial class AntiEntropy
 
     /// <summary>
     /// Counts the other voters with which this disk has compared a table under the current members, with a result that
-    /// satisfies <paramref name="counts"/>.
+    /// satisfies <paramref name="counts"/>. <c>_finished</c> has the last comparison with each node, with the members'
+    /// version and this disk's id (<c>Origin</c>) at that time. One under other members may have missed later writes,
+    /// and the rows that an earlier disk fetched are gone.
     /// </summary>
     private int CountCompared(ReplicaNodes members, long table, Func<FinishedComparison, bool> counts) =>
         members.Others.Count(node =>

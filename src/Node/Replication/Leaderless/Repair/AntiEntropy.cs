@@ -27,8 +27,9 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
     public void RequestComparison(string node) => _requestedAt[node] = services.Time.GetTimestamp();
 
     /// <summary>
-    /// The time since this replica was last fully compared with a node: the age of the oldest of the partitions' last
-    /// comparisons. If none has finished, it is the time since the first call for that node.
+    /// For the metrics, the time since this replica was last fully compared with a node: the age of the oldest of the
+    /// partitions' last comparisons. If none has finished, it counts from the first call for that node, so that it
+    /// still grows while that node is unreachable.
     /// </summary>
     public TimeSpan AgeOf(string node) =>
         services.Time.GetElapsedTime(
@@ -42,23 +43,31 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
     /// </summary>
     public IEnumerable<long> PartitionsSharedWith(string node)
     {
-        // The id of the other node's disk. Without placed tables it is not needed, and is not looked up.
+        // The id of the other node's present disk. Without placed tables it is not needed, and is not looked up.
         var disk = services.Tables.Placed.Count == 0 ? 0 : services.Layouts.Settings.Of(node).Disk;
-        return services
-            .Tables.Placed.SelectMany(Partitions.Of)
-            .Where(partition =>
-                // Both nodes must be owners (an index of -1 means none), and the other one must still have the disk
-                // that the layout names.
-                services.ReplicasOf(partition)
-                    is { LocalIndex: >= 0, IsMoving: false } replicaSet
-                && replicaSet.Nodes.IndexOf(node) is >= 0 and var at
-                && replicaSet.Disks[at] == disk
-            );
+        return services.Tables.Placed.SelectMany(Partitions.Of).Where(IsShared);
+
+        bool IsShared(long partition)
+        {
+            // A node's index among the owners is -1 if it is none of them.
+            var owners = services.ReplicasOf(partition);
+            if (owners.LocalIndex < 0 || owners.IsMoving)
+            {
+                return false;
+            }
+
+            // A node that has lost the disk which the layout names is no owner until a move has refilled its new one.
+            var otherIndex = owners.Nodes.IndexOf(node);
+            return otherIndex >= 0 && owners.Disks[otherIndex] == disk;
+        }
     }
 
     /// <summary>Runs the due comparisons with a node, until one fails.</summary>
     /// <param name="node">The node.</param>
-    /// <param name="includeVoterTables">Whether the tables that all voters store are compared too.</param>
+    /// <param name="includeVoterTables">
+    /// Whether the tables that all voters store are compared too. A learner has only placed tables to compare, unless
+    /// it is about to get a vote.
+    /// </param>
     /// <param name="stop">Cancels the comparisons.</param>
     public async Task CompareDueAsync(string node, bool includeVoterTables, CancellationToken stop)
     {
@@ -94,7 +103,7 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
         var clockAtStart = services.Clock.Now;
         var comparison = new ReplicaComparison(services, node, isRateLimited ? services.CompareRateLimit : null)
         {
-            // The comparison of a placed partition stops if its owners change meanwhile.
+            // The comparison of a placed partition stops if its owners change: one of the two may no longer own it.
             SetVersion = StorageKeys.IsPlaced(partition) ? setVersion : null,
         };
         var result = await comparison.RunAsync(partition, stop).ConfigureAwait(false);
@@ -107,16 +116,17 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
                 disk,
                 result
             );
-            // The other node still had the table. So the writes that this node acknowledged earlier without a majority
-            // preceded any drop, and need not be saved to a file if one comes.
+
+            // IsolatedWrites tracks writes that reached no majority, in case their table was already dropped. The other
+            // node still had the table when this comparison started, so the writes from before then were in time.
             services.Isolated.ConfirmTableExisted(StorageKeys.TableOf(partition), clockAtStart);
             if (result.Fetched + result.Sent > 0)
             {
                 Log.Repaired(logger, node, result.Rows, result.Fetched, result.Sent);
             }
 
-            // This replica may count for reads now. That concerns only tables that all voters store: a placed partition
-            // has no completeness, and is ignored.
+            // A replica that may have lacked writes counts for reads again once it was compared with enough others.
+            // This does nothing for a placed partition, which a move refills instead.
             await UpdateCompletenessAsync(partition).ConfigureAwait(false);
         }
 
@@ -150,8 +160,10 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
             return true;
         }
 
+        // For a table that all voters store, this node need not be a replica: a learner compares it to get its vote.
         var replicaSet = services.ReplicasOf(partition);
-        return !replicaSet.Nodes.Contains(node) || replicaSet is { IsPlaced: true, LocalIndex: < 0 };
+        var isPlacedOnlyElsewhere = replicaSet is { IsPlaced: true, LocalIndex: < 0 };
+        return !replicaSet.Nodes.Contains(node) || isPlacedOnlyElsewhere;
     }
 
     /// <summary>Whether a partition must be compared with a node, judged by their last finished comparison.</summary>
@@ -168,27 +180,27 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
             return true;
         }
 
-        // A comparison was requested since, or the period has passed.
-        if (
-            last.StartedAt <= _requestedAt.GetValueOrDefault(node)
-            || services.Time.GetElapsedTime(last.EndedAt) >= services.Options.CompareEvery
-        )
+        // A request during the last comparison counts too: that one may already have passed the rows in question.
+        var isRequested = last.StartedAt <= _requestedAt.GetValueOrDefault(node);
+        if (isRequested || services.Time.GetElapsedTime(last.EndedAt) >= services.Options.CompareEvery)
         {
             return true;
         }
 
-        // The other replica rejected rows, and may accept them by now.
+        // One way means that the other replica rejected the rows that it was sent, as on a low disk. Try again.
         if (last.Result.IsOneWay && services.Time.GetElapsedTime(last.EndedAt) >= _retryDelay)
         {
             return true;
         }
 
+        // The result has the other replica's completeness. If that was complete, nothing is left to fetch from it.
         if (last.Result.Completeness == Completeness.Complete)
         {
             return false;
         }
 
-        // The other replica was not complete. If it has been filled since, it may have rows that this one lacks.
+        // If it has been filled since, it may have rows that this one lacks. Every response reports the completeness,
+        // in the order Incomplete < Newcomer < Complete, so a ping tells.
         var responses = await services
             .Peers.RequestAllAsync(node, [ReplicaRequest.ForTable(ReplicaRequestKind.Ping, partition)], stop)
             .ConfigureAwait(false);
@@ -201,8 +213,8 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
     /// <param name="StartedAt">The timestamp of its start.</param>
     /// <param name="EndedAt">The timestamp of its end.</param>
     /// <param name="SetVersion">
-    /// The <see cref="ReplicaSet.Version"/> at its start. For a table that all voters store, that is the configuration
-    /// of the members.
+    /// The <see cref="ReplicaSet.Version"/> at its start: a number that rises when the partition's owners change. For a
+    /// table that all voters store, it rises when the members change.
     /// </param>
     /// <param name="Disk">The id of this node's disk at its start.</param>
     /// <param name="Result">What it found.</param>

@@ -4,11 +4,13 @@ namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
 /// Hinted handoff: remembers which rows another replica has missed writes of (the hints), and sends it those rows as
-/// soon as it responds again. Each such replica has its own task.
+/// soon as it responds again. Each such replica has its own task. A hint is only a key in memory: the delivery reads
+/// the row's current record from the local replica.
 /// </summary>
 /// <param name="services">This node's replica, and the connections to the others.</param>
 /// <param name="onOverflow">
-/// Called for a node whose hints have overflowed or were lost, so that a comparison must repair it.
+/// Called for a node whose hints have exceeded their memory limit or were lost. A comparison of the two replicas
+/// (anti-entropy) must then find the rows that it lacks.
 /// </param>
 internal sealed class HintedHandoff(LeaderlessServices services, Action<string> onOverflow) : IAsyncDisposable
 {
@@ -34,15 +36,15 @@ internal sealed class HintedHandoff(LeaderlessServices services, Action<string> 
     }
 
     /// <summary>
-    /// Records that a node missed a write. Unless <paramref name="isStoredLocally"/>, this node also stores the row
-    /// now, to send it later.
+    /// Records that a node missed a write. <paramref name="isStoredLocally"/> is false if this node is no replica of
+    /// the row. It then also stores the row now, because the delivery would otherwise have nothing to send.
     /// </summary>
     public void AddHint(string node, in ReplicaRequest write, bool isStoredLocally)
     {
         if (node == services.Options.Node || !services.Gossip.Members.Contains(node))
         {
-            // The layout names a former disk of this node, or a former member. That disk is gone, and a move replaces
-            // it.
+            // The owners of a placed table's partition can still include a former disk of this node, or a former
+            // member. That disk never returns, and the one that replaces it fetches all rows anyway.
             return;
         }
 
@@ -51,7 +53,7 @@ internal sealed class HintedHandoff(LeaderlessServices services, Action<string> 
             // Nothing waits for this write. The delivery drains the replica's queue before it reads the row.
             services
                 .Local.Open()
-                .Write(services.PrepareMerge(write).Write, onCompleted: static _ => { }, write.Length);
+                .Write(services.PrepareMerge(write).Write, onCompleted: static _ => { }, bytes: write.Length);
         }
 
         lock (_gate)
@@ -63,14 +65,7 @@ internal sealed class HintedHandoff(LeaderlessServices services, Action<string> 
 
             if (!_deliveries.TryGetValue(node, out var delivery))
             {
-                var hints = new Hints();
-                var running = BackgroundTasks.RunAsync(
-                    "hinted handoff",
-                    OnFailure.Restart,
-                    _ => Task.Run(() => RunAsync(node, hints), CancellationToken.None),
-                    _stopping.Token
-                );
-                delivery = (hints, running);
+                delivery = StartDelivery(node);
                 _deliveries[node] = delivery;
             }
 
@@ -81,10 +76,11 @@ internal sealed class HintedHandoff(LeaderlessServices services, Action<string> 
             }
         }
 
+        // The hint did not fit. The callback runs outside the lock.
         onOverflow(node);
     }
 
-    /// <inheritdoc/>
+    /// <summary>Stops the deliveries. The remaining hints are lost.</summary>
     public async ValueTask DisposeAsync()
     {
         await _stopping.CancelAsync();
@@ -98,12 +94,29 @@ internal sealed class HintedHandoff(LeaderlessServices services, Action<string> 
         _stopping.Dispose();
     }
 
+    /// <summary>Creates a node's queue of hints, and starts its delivery. Called under the lock.</summary>
+    private (Hints Hints, Task Running) StartDelivery(string node)
+    {
+        var hints = new Hints();
+
+        // Task.Run keeps the delivery from starting on this thread, which holds the lock.
+        var running = BackgroundTasks.RunAsync(
+            "hinted handoff",
+            OnFailure.Restart,
+            _ => Task.Run(() => RunAsync(node, hints), CancellationToken.None),
+            _stopping.Token
+        );
+        return (hints, running);
+    }
+
     /// <summary>Delivers a node's hints until none is left, or it is no longer a member.</summary>
     private async Task RunAsync(string node, Hints hints)
     {
         try
         {
-            for (var isResponding = false; !TryFinish(node, hints); )
+            // The node has just missed a write, so it counts as silent at first.
+            var isResponding = false;
+            while (!TryFinish(node, hints))
             {
                 // While the node does not respond, a single row probes whether it is back.
                 await Task.Delay(isResponding ? TimeSpan.Zero : _probeInterval, services.Time, _stopping.Token)
@@ -125,7 +138,7 @@ internal sealed class HintedHandoff(LeaderlessServices services, Action<string> 
         }
         catch
         {
-            // The hints in flight are lost, so a comparison must find their rows.
+            // The hints in flight are lost, so a comparison must find their rows. The task is restarted for the others.
             onOverflow(node);
             throw;
         }
@@ -159,6 +172,8 @@ internal sealed class HintedHandoff(LeaderlessServices services, Action<string> 
         var count = 0;
         for (var bytes = 0; count < storageKeys.Count && bytes < BytesPerBatch; count++)
         {
+            // A row that is no longer here was removed by a sweep, a drop, or a delivery to all its owners. Its hint is
+            // obsolete, and counts as delivered.
             var storageKey = storageKeys[count];
             if (MaySend(node, storageKey) && replica.Find(storageKey) is { IsEmpty: false } record)
             {

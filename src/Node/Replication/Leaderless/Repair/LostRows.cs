@@ -7,13 +7,15 @@ namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
 /// Saves rows that the cluster has lost or must not receive to a file, as lines that <c>raftctl import</c> reads. The
-/// node reports each such file until an operator removes it.
+/// node reports each such file until an operator removes it. The rows are of a table that a recovery has lost, that has
+/// continued without this disk (<c>--accept-loss</c>), or that was dropped while this node still acknowledged writes.
 /// </summary>
 internal sealed partial class LostRows(LeaderlessOptions options, TimeProvider time, ILogger logger)
 {
+    /// <summary>The files are in the data folder, and named <c>leaderless.lost-TABLE-MILLISECONDS.json</c>.</summary>
     private const string Prefix = LocalReplica.FolderName + ".lost-";
 
-    /// <summary>The names of the files.</summary>
+    /// <summary>The names of the saved files that an operator has not removed yet.</summary>
     public string[] Files
     {
         get
@@ -32,7 +34,7 @@ internal sealed partial class LostRows(LeaderlessOptions options, TimeProvider t
     /// <param name="replica">The replica.</param>
     /// <param name="table">The table's id: the revision that created it.</param>
     /// <param name="ranges">The key ranges to save.</param>
-    /// <param name="reason">Why they are saved.</param>
+    /// <param name="reason">Why they are saved, for the log message.</param>
     /// <param name="since">
     /// Rows that were last written before this time, in microseconds since 1970, are left out.
     /// </param>
@@ -60,6 +62,7 @@ internal sealed partial class LostRows(LeaderlessOptions options, TimeProvider t
         }
         catch (IOException)
         {
+            // A partial file would look like the complete rows.
             File.Delete(path);
             throw;
         }
@@ -94,11 +97,12 @@ internal sealed partial class LostRows(LeaderlessOptions options, TimeProvider t
             File.Delete(path);
         }
 
+        // The caller removes the rows next, so the file's name must be on disk too.
         DurableFile.SyncFolder(Path.GetDirectoryName(path)!);
         return count;
     }
 
-    /// <summary>Whether a folder has any record of a table.</summary>
+    /// <summary>Whether a replica has any record of a table, even a tombstone.</summary>
     public static bool HasRecords(LocalReplica replica, long table) =>
         RangesOf(table).SelectMany(range => ReplicaPage.ReadAll(replica, range)).Any(page => page.Rows.Count > 0);
 
@@ -109,9 +113,9 @@ internal sealed partial class LostRows(LeaderlessOptions options, TimeProvider t
         json.WritePropertyName("value");
         json.WriteRawValue(row.Value.Span, skipInputValidation: true);
         json.WriteNumber("revision", row.Revision);
-        if (row.TtlMs is { } left)
+        if (row.TtlMs is { } remainingMs)
         {
-            json.WriteNumber("ttlMs", left);
+            json.WriteNumber("ttlMs", remainingMs);
         }
 
         json.WriteEndObject();
@@ -121,13 +125,17 @@ internal sealed partial class LostRows(LeaderlessOptions options, TimeProvider t
         json.Reset();
     }
 
-    /// <summary>All key ranges that a table may use. Its definition is lost, so it may be placed or not.</summary>
+    /// <summary>
+    /// All key ranges that a table may use. A storage key starts with the table's id, or in a placed table with the id
+    /// of its partition. The definition is gone, so it is unknown which of the two applies.
+    /// </summary>
     public static IEnumerable<StorageKeyRange> RangesOf(long table)
     {
         yield return StorageKeyRange.Of(table);
 
         // The partitions of a placed table have consecutive ids, so one range covers all of them: from its first
-        // partition to that of the next table id. A table whose id is not below the limit can't be placed.
+        // partition to that of the next table id. A partition's id contains its table's, so a table whose id is too
+        // large for that is never placed.
         if (table < StorageKeys.PlacedTableIdLimit)
         {
             yield return new StorageKeyRange(
@@ -137,7 +145,10 @@ internal sealed partial class LostRows(LeaderlessOptions options, TimeProvider t
         }
     }
 
-    /// <summary>Returns each version in the ranges that is neither deleted nor expired, with its row's key.</summary>
+    /// <summary>
+    /// Returns each version in the ranges that is neither deleted nor expired, with its row's key as clients know it.
+    /// So a row with a conflict appears several times. A damaged record decodes to null, and is skipped.
+    /// </summary>
     private static IEnumerable<(byte[] Key, RowView Row)> ReadLiveRows(
         LocalReplica replica,
         IEnumerable<StorageKeyRange> ranges,

@@ -6,8 +6,9 @@ using RaftCluster.StateMachine.Versions;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
-/// Lists open conflicts. Each replica names the keys whose rows have several versions there, and then each such row is
-/// read from all replicas.
+/// Lists open conflicts: rows with several concurrent versions. Each replica names the keys whose rows have several
+/// versions there. Each such row is then read from all replicas, as a client would read it, because another replica may
+/// already have the write that resolves the conflict.
 /// </content>
 internal sealed partial class ReplicaAdmin
 {
@@ -16,9 +17,11 @@ internal sealed partial class ReplicaAdmin
     /// <param name="start">The first key; empty to start at the beginning.</param>
     /// <param name="maxRows">The maximum number of rows.</param>
     /// <param name="maxBytes">
-    /// Once the values have this many bytes, the next row is the last, and has only its key: the next page's start.
+    /// Once the values have this many bytes, the list ends with the key of the next conflict, without its versions. The
+    /// client continues from that key.
     /// </param>
     /// <param name="stop">Cancels the search.</param>
+    /// <returns>Each row's key, its live versions, and the context with which a write replaces them.</returns>
     public async Task<IReadOnlyList<(byte[] Key, IReadOnlyList<RowView> Versions, string Context)>> FindConflictsAsync(
         Table table,
         ReadOnlyMemory<byte> start,
@@ -28,28 +31,33 @@ internal sealed partial class ReplicaAdmin
     )
     {
         var found = new List<(byte[], IReadOnlyList<RowView>, string)>();
+        if (!table.Definition.Conflicts.KeepsConcurrentVersions())
+        {
+            // The table's rule resolves every conflict by itself.
+            return found;
+        }
+
         var bytes = 0L;
-        // A table's id is the revision that created it.
+        // A storage key is the table's id (the revision that created it), followed by the row's key.
         var from = StorageKeys.Of(table.Created, start.Span);
-        while (
-            table.Definition.Conflicts.KeepsConcurrentVersions()
-            && await FindConflictKeysAsync(table, from, stop).ConfigureAwait(false) is { Count: > 0 } storageKeys
-        )
+        while (await FindConflictKeysAsync(table, from, stop).ConfigureAwait(false) is { Count: > 0 } storageKeys)
         {
             foreach (var key in storageKeys.Select(storageKey => storageKey[StorageKeys.PrefixLength..]))
             {
                 var fromAllReachable = new RowOptions(R: RowOptions.All, Sloppy: true);
                 var outcome = await rows.ReadAsync(table, key, fromAllReachable, stop).ConfigureAwait(false);
 
-                // The read may show one version only: versions that have expired or are equal are no conflict.
+                // Skip a row whose read fails or shows one version only. Expired and equal versions are no conflict.
                 if (outcome is RowOutcome.Found { Versions.Count: > 1 } conflict)
                 {
                     if (bytes >= maxBytes)
                     {
+                        // Only the key, with no versions and no context.
                         return [.. found, (key, [], "")];
                     }
 
-                    // Copy the values, so that they don't retain the record, whose expired versions no limit counts.
+                    // Each value is a slice of the row's record, and would keep its expired versions in memory too.
+                    // maxBytes does not count those, so copy the values.
                     var versions = conflict.Versions.Select(static one => one with { Value = one.Value.ToArray() });
                     found.Add((key, [.. versions], conflict.Context));
                     bytes += conflict.Versions.Sum(version => (long)version.Value.Length);
@@ -61,7 +69,7 @@ internal sealed partial class ReplicaAdmin
                 }
             }
 
-            // Continue at the smallest key after the last one.
+            // Continue at the smallest key after the last one, which is that key followed by a zero byte.
             from = [.. storageKeys[^1], 0];
         }
 
@@ -73,15 +81,17 @@ internal sealed partial class ReplicaAdmin
     /// </summary>
     private async Task<List<byte[]>> FindConflictKeysAsync(Table table, byte[] from, CancellationToken stop)
     {
-        // The request's storage key is the start key within the table's first partition. From that partition's id the
-        // receiver tells whether the table is placed. The argument says how many partitions to search.
+        // One request covers all partitions. Its storage key is the start key under the id of the table's first
+        // partition, which also tells the receiver whether the table is placed. The argument is the number of
+        // partitions of a placed table, and otherwise 0.
         var request = new ReplicaRequest(
             ReplicaRequestKind.Conflicts,
             Partitions.WithPartition(Partitions.Of(table).First(), from),
             Argument: (ulong)Partitions.CountOf(table),
             Record: default
         );
-        // Ask this node, and every other one that is not known to be down.
+
+        // Ask all nodes that may have rows of the table, but don't wait for those that are known to be down.
         var responses = await Task.WhenAll(
                 NodesOf(table)
                     .Where(node =>
@@ -91,8 +101,9 @@ internal sealed partial class ReplicaAdmin
             )
             .ConfigureAwait(false);
 
-        // A node that has failed gives null, and is skipped. Each reply lists at most one page of keys, so only the
-        // first page of their union is certain to have no gaps.
+        // A node that has failed gives null, and is skipped. A reply has the format of a list of row hashes, of which
+        // only the keys matter. It is cut off at MaxRows keys, so only the first MaxRows of the union have no gaps. For
+        // example, with a limit of 2, the replies [a, b] and [x, y] say nothing about a key c on the first node.
         return
         [
             .. responses

@@ -10,6 +10,10 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// compares and repairs the replicas. ReplicaAdmin.Loss.cs accepts the loss of disks, and ReplicaAdmin.Conflicts.cs
 /// finds open conflicts. <c>table.Created</c>, the revision that created a table, serves as its id.
 /// </summary>
+/// <remarks>
+/// The code here is for tables that all voters store, and <c>placed</c> does the same for placed tables. <c>server</c>
+/// sends requests to any replica, including this node's, and returns null if one of them fails.
+/// </remarks>
 internal sealed partial class ReplicaAdmin(
     LeaderlessServices services,
     ReplicaServer server,
@@ -37,6 +41,7 @@ internal sealed partial class ReplicaAdmin(
 
     private Task<(string Node, ReplicaStatistics? State)[]> CountAllAsync(Table table, CancellationToken stop)
     {
+        // The local count reads its rows on the calling thread. Task.Run keeps it from delaying the others.
         return Task.WhenAll(NodesOf(table).Select(node => Task.Run(() => CountOnAsync(node), stop)));
 
         async Task<(string Node, ReplicaStatistics? State)> CountOnAsync(string node)
@@ -85,8 +90,10 @@ internal sealed partial class ReplicaAdmin(
         var fetchedFromAll = results.Sum(one => one.Result.Fetched);
         foreach (var (at, (node, first)) in results.Index())
         {
-            // Rows fetched from a third node may have arrived after this comparison scanned past them, so repeat it.
-            if (first.IsFinished && fetchedFromAll > first.Fetched)
+            // The comparisons ran concurrently. A row that only C had may have arrived here after the comparison with B
+            // had passed its key. So if any row came from a third node, compare again, which sends it on.
+            var hasFetchedElsewhere = fetchedFromAll > first.Fetched;
+            if (first.IsFinished && hasFetchedElsewhere)
             {
                 var second = await antiEntropy
                     .CompareAsync(node, table.Created, isRateLimited: false, stop)
@@ -111,8 +118,8 @@ internal sealed partial class ReplicaAdmin(
 
         async Task<(string Node, ComparisonResult Result)> CompareWithAsync(string node)
         {
-            // Probe first: a silent node is detected sooner on the channel for reads. Its default result counts as
-            // unfinished.
+            // Probe first, with a read that names no row. The channel for reads has a shorter timeout than the one for
+            // comparisons, so a silent node is detected sooner. It gets the default result, which is unfinished.
             ReplicaRequest[] probe = [ReplicaRequest.ForTable(ReplicaRequestKind.Read, table.Created)];
             if (await server.RequestAsync(node, probe, stop, PeerChannel.CopyReads).ConfigureAwait(false) is null)
             {
@@ -128,7 +135,7 @@ internal sealed partial class ReplicaAdmin(
 
     /// <summary>
     /// The nodes that may have rows of a table. For a placed one those are all members, because any may keep rows for
-    /// an unreachable owner.
+    /// an unreachable owner. Otherwise they are the voters (<c>Membership.Nodes</c>).
     /// </summary>
     private ImmutableArray<string> NodesOf(Table table) =>
         Partitions.IsPlaced(table)
@@ -140,10 +147,13 @@ internal sealed partial class ReplicaAdmin(
     /// </summary>
     private async Task<ReplicaStatistics?> CountAsync(string node, long table, CancellationToken stop)
     {
+        // The totals before the first page. IsComplete turns false if any page comes from an incomplete replica.
         var statistics = new ReplicaStatistics(Rows: 0, Deleted: 0, Hash: 0, IsComplete: true);
         for (var remaining = StorageKeyRange.Of(table); !remaining.IsEmpty; )
         {
             stop.ThrowIfCancellationRequested();
+
+            // The node counts one page from this key on, and returns the key at which the next one starts.
             ReplicaRequest[] request = [new(ReplicaRequestKind.Count, remaining.From, Argument: 0, Record: default)];
             var responses = await server.RequestAsync(node, request, stop, PeerChannel.CopyReads).ConfigureAwait(false);
             if (responses is not [var response])

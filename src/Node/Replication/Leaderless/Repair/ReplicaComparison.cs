@@ -14,6 +14,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <param name="rateLimit">The rate limit; null for full speed.</param>
 internal sealed class ReplicaComparison(LeaderlessServices services, string node, TokenBucket? rateLimit)
 {
+    /// <summary>The result so far. It is unfinished, so returning it early reports a comparison that stopped.</summary>
     private ComparisonResult _total = new(Rows: 0, Fetched: 0, Sent: 0, IsFinished: false, Completeness.Complete);
 
     /// <summary>
@@ -21,7 +22,10 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
     /// </summary>
     public bool FetchesUnknownRows { get; init; } = true;
 
-    /// <summary>The disk id that the other node must respond with; 0 for any.</summary>
+    /// <summary>
+    /// The disk id that the other node must respond with; 0 for any. A node that has lost its disk has another id, and
+    /// its empty replica must not pass for the owner's.
+    /// </summary>
     public ulong Disk { get; init; }
 
     /// <summary>
@@ -38,7 +42,8 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
     {
         var replica = await services.Local.OpenAsync(StorageKeys.TableOf(partition)).ConfigureAwait(false);
 
-        // Storing the gossip state also waits for the local writes that were accepted under an older state.
+        // The comparison must see the writes that were accepted under the former members. Storing the newest members
+        // (the gossip state) waits for them, because it goes through the same queue to the disk.
         await services.Gossip.PersistAsync().ConfigureAwait(false);
 
         // Then ping the other node, which makes it finish its pending writes. This node may have acknowledged one of
@@ -75,19 +80,20 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
                 return _total;
             }
 
-            // If the other node has more rows in this range than fit its response, that covers only a part of the page.
+            // Covered is the part of the page that the response describes: less than all if the other node has many
+            // more rows in this range. Differing has the keys whose records differ, or exist only on the other node.
             var (covered, differing, localOnly) = page.Diff(response);
             differing.RemoveAll(storageKey => !FetchesUnknownRows && replica.Find(storageKey).IsEmpty);
             LowerCompleteness(response.Completeness);
             var exchanged = await ExchangeAsync(replica, differing, localOnly, generation, stop).ConfigureAwait(false);
-            if (exchanged is not { } bytes)
+            if (exchanged is not { } fetchedBytes)
             {
                 return _total;
             }
 
             CountRows(covered, differing);
             remaining = remaining.After(covered.Range);
-            await (rateLimit?.PaceAsync(page.Bytes + bytes, stop) ?? Task.CompletedTask).ConfigureAwait(false);
+            await (rateLimit?.PaceAsync(page.Bytes + fetchedBytes, stop) ?? Task.CompletedTask).ConfigureAwait(false);
         }
 
         return _total with
@@ -124,7 +130,7 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
     /// Fetches the rows that differ, and merges them into this replica. Then it sends the other replica the rows that
     /// it lacks, and the merged records that are newer than its own.
     /// </summary>
-    /// <returns>How many bytes were fetched; null if this replica did not get all rows.</returns>
+    /// <returns>How many bytes were fetched; null if this replica did not get or accept all rows.</returns>
     private async Task<long?> ExchangeAsync(
         LocalReplica replica,
         List<byte[]> differing,
@@ -133,7 +139,8 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
         CancellationToken stop
     )
     {
-        // Fetch. Each read names the hash of the local record, so a record that is equal by now is not sent.
+        // Fetch. The lists local, remote and merged all have one element for each key in differing. A read names the
+        // hash of the local record, so a record that is equal by now comes back as an empty response of the kind Same.
         var local = differing.ConvertAll(storageKey => replica.Find(storageKey));
         var reads = differing.Select((storageKey, at) => ReplicaRequest.Read(storageKey, local[at]));
         var remote = await RequestAsync(reads, stop).ConfigureAwait(false);
@@ -157,13 +164,16 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
         {
             LowerCompleteness(remote[at].Completeness);
             fetched += merged[at].Span.SequenceEqual(local[at].Span) ? 0 : 1;
-            if (remote[at].Kind != ReplicaResponseKind.Same && !merged[at].Span.SequenceEqual(remote[at].Record.Span))
+            var isRemoteUpToDate =
+                remote[at].Kind == ReplicaResponseKind.Same || merged[at].Span.SequenceEqual(remote[at].Record.Span);
+            if (!isRemoteUpToDate)
             {
                 writes.Add(ReplicaRequest.Write(differing[at], merged[at], generation));
             }
         }
 
-        // Null if the other replica rejects them. The comparison then continues in one direction.
+        // Null if the other replica does not accept them all, as on a low disk. This one can still fetch what it lacks,
+        // so the comparison continues, and its result is marked as one way.
         var sent = (await RequestAsync(writes, stop).ConfigureAwait(false))?.Length;
         services.Metrics.ComparisonRepairs.Add(fetched + (sent ?? 0));
         _total = _total with
@@ -182,15 +192,20 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
     /// <summary>
     /// Sends requests to the other node; null if one fails, or another disk than the expected one responds.
     /// </summary>
-    private async Task<ReplicaResponse[]?> RequestAsync(IEnumerable<ReplicaRequest> requests, CancellationToken stop) =>
-        await services.Peers.RequestAllAsync(node, requests, stop).ConfigureAwait(false) is { } responses
-        && (Disk == 0 || Array.TrueForAll(responses, response => response.Disk == Disk))
-            ? responses
-            : null;
+    private async Task<ReplicaResponse[]?> RequestAsync(IEnumerable<ReplicaRequest> requests, CancellationToken stop)
+    {
+        if (await services.Peers.RequestAllAsync(node, requests, stop).ConfigureAwait(false) is not { } responses)
+        {
+            return null;
+        }
+
+        var isExpectedDisk = Disk == 0 || Array.TrueForAll(responses, response => response.Disk == Disk);
+        return isExpectedDisk ? responses : null;
+    }
 
     /// <summary>
-    /// Keeps the lowest completeness (how far reads can trust a replica) that the other replica reports: it may lose
-    /// rows, or be filled, during the comparison.
+    /// Keeps the lowest completeness that the other replica reports. From it, <see cref="AntiEntropy"/> concludes
+    /// whether this replica now has all writes. If the other was filled only midway, the earlier pages lacked rows.
     /// </summary>
     private void LowerCompleteness(Completeness completeness) =>
         _total = completeness < _total.Completeness ? _total with { Completeness = completeness } : _total;

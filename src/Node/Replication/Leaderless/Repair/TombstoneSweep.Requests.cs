@@ -3,7 +3,10 @@ using RaftCluster.Node.Consensus;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
-/// The requests of a sweep to the other members. TombstoneSweep.cs has the passes, and explains generations.
+/// The requests of a sweep to the other members. A sweep makes passes over the tombstones. Each pass ends by raising
+/// the generation, a counter that all members share, and the next pass removes the tombstones that were on all
+/// replicas by then. In <see cref="ReplicaNodes"/>, <c>Nodes</c> are the voters, and <c>Configuration</c> changes
+/// whenever the members do. <c>server.RequestAsync</c> returns null if a request fails or is rejected.
 /// </content>
 internal sealed partial class TombstoneSweep
 {
@@ -15,24 +18,27 @@ internal sealed partial class TombstoneSweep
     private async Task<bool> HadNoHintedRowsAsync(SweptPartition swept, CancellationToken stop)
     {
 #if CHAOS
+        // A deliberate bug, which the chaos tests must detect.
         if (StateMachine.Mutant.Is(StateMachine.PlacementMutants.SweepIgnoresHintedRows))
         {
             return true;
         }
 #endif
+        // The ping makes the member finish its queued writes first, which may include hinted rows.
         ReplicaRequest[] requests =
         [
             ReplicaRequest.ForTable(ReplicaRequestKind.Ping, swept.Partition),
             ReplicaRequest.ForTable(ReplicaRequestKind.HintedRows, swept.Partition),
         ];
-        var others = swept.ReplicaSet.IsPlaced
+        // In a table that is not placed, every member gets the tombstones, so there is none to ask.
+        var nonOwners = swept.ReplicaSet.IsPlaced
             ? swept.Members.Nodes.Concat(swept.Members.Learners).Except(swept.ReplicaSet.Nodes)
             : [];
-        var responses = await Task.WhenAll(others.Select(node => server.RequestAsync(node, requests, stop)))
+        var responses = await Task.WhenAll(nonOwners.Select(node => server.RequestAsync(node, requests, stop)))
             .ConfigureAwait(false);
 
-        // The second response has the last generation in which the member had hinted rows. It must be below the one
-        // that began at the end of the last pass.
+        // The second response has the last generation in which the member had hinted rows. For example, if the last
+        // pass ended by starting generation 8 (_lastPassGeneration), 7 is safe, and 8 is not.
         return Array.TrueForAll(
             responses,
             reply => reply is not null && HintedRowDelivery.GenerationOf(reply[1]) < _lastPassGeneration
@@ -86,14 +92,15 @@ internal sealed partial class TombstoneSweep
             return await SendToMembersAsync(members, requests, stop, keepsRecords).ConfigureAwait(false);
         }
 
-        // Backward, because this node is the first owner. After a failure, it then still has the tombstones that remain
-        // elsewhere, and sweeps them again.
+        // Only a placed partition's first owner sweeps it, so going backward makes this node the last. After a failure,
+        // it then still has the tombstones that remain elsewhere, and sweeps them again.
         var responses = new List<ReplicaResponse[]>();
         for (var at = replicaSet.Nodes.Length - 1; at >= 0; at--)
         {
             var reply = await server
                 .RequestAsync(replicaSet.Nodes[at], requests, stop, keepsRecords: keepsRecords)
                 .ConfigureAwait(false);
+            // A member that has lost its disk responds with another disk id than the layout names, and does not count.
             if (reply is null || !Array.TrueForAll(reply, response => replicaSet.IsFromExpectedDisk(at, response)))
             {
                 return null;
@@ -102,6 +109,7 @@ internal sealed partial class TombstoneSweep
             responses.Add(reply);
         }
 
+        // A replica that was added meanwhile has not received these requests.
         var hasSameReplicas =
             services.ReplicasOf(partition).Version == replicaSet.Version
             && services.Gossip.Membership.Configuration == members.Configuration;

@@ -44,7 +44,8 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
     {
         var members = services.Gossip.Membership;
         // A learner has no index among the voters, and stores only partitions of placed tables.
-        var tables = members.LocalIndex < 0 ? services.Tables.Placed : services.Tables.Leaderless;
+        var isLearner = members.LocalIndex < 0;
+        var tables = isLearner ? services.Tables.Placed : services.Tables.Leaderless;
         if (tables.Count == 0)
         {
             return;
@@ -52,32 +53,37 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
 
         RejectRecordsFromBeforeLastPass();
 
-        // The pings spread that minimum, and find the time by which rows count as expired. Removing tombstones needs
-        // every member to respond. Freeing the values of expired rows needs only a majority. A ping must name a table,
-        // and returns the time of the slowest clock, or null if too few members respond.
+        // A ping spreads that minimum, and returns the time of the slowest clock; null if too few members respond. Rows
+        // count as expired by that time, so that one fast clock expires none early. Removing tombstones needs every
+        // member to respond. Freeing the values of expired rows needs only a majority.
         var anyTable = tables.First().Created;
         var timeOfAll = AwaitsFormerDisks() ? null : await PingAllAsync(members, anyTable, stop).ConfigureAwait(false);
         var slowestClock = timeOfAll ?? await PingMajorityAsync(members, anyTable, stop).ConfigureAwait(false);
         var areAllReachable = timeOfAll is not null;
 
+        // The tombstones that this pass sends to every replica, so that the next one may remove them.
         var fingerprints = new List<ulong>();
         var remainingTombstones = 0L;
         foreach (var (table, partition) in tables.SelectMany(Partitions.Of, (table, partition) => (table, partition)))
         {
             var replica = await services.Local.OpenAsync(table.Created).ConfigureAwait(false);
             var replicaSet = services.ReplicasOf(partition);
+            // A placed partition is not swept while its table rejects requests, as until a restore has loaded its rows.
             var rejectsRequests = services.CheckRequest(table, options: default) is not null;
             var swept = new SweptPartition(members, partition, replicaSet, rejectsRequests);
-            // Scan the partition page by page, if this node is one of its replicas.
-            for (var unscanned = StorageKeyRange.Of(partition); !unscanned.IsEmpty && replicaSet.LocalIndex >= 0; )
+            var isStoredHere = replicaSet.LocalIndex >= 0;
+            var unscanned = StorageKeyRange.Of(partition);
+            while (isStoredHere && !unscanned.IsEmpty)
             {
                 // Before the page is read, because the writes of its records must name the generation of that read.
                 var generation = services.Gossip.State.Generation;
+                // Without a majority, the local clock serves only to count the tombstones, and nothing is changed.
                 var now = slowestClock ?? services.Clock.Now;
                 var page = ReplicaPage.Read(replica, unscanned);
                 var dead = FindDeadRows(page, now);
                 if (slowestClock is not null)
                 {
+                    // This turns the expired rows into tombstones, in the local replica and in the list.
                     await ExpiredValues.RemoveAsync(replica, table.Definition.Conflicts, dead).ConfigureAwait(false);
                 }
 
@@ -86,14 +92,16 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
                 int? removed = 0;
                 if (areAllReachable)
                 {
+                    // Each tombstone is swept by only one of its replicas, on behalf of all.
                     var share = dead.FindAll(swept.IsResponsibleFor);
                     removed = await SweepPageAsync(swept, share, fingerprints, generation, stop).ConfigureAwait(false);
                 }
 
                 if (removed is null)
                 {
-                    // Some replica may lack this page's tombstones, so the next pass must not remove them. A rejection
-                    // affects only this page. But once a member is unreachable, this pass removes nothing more.
+                    // Some replica may lack this page's tombstones, so the next pass must not remove them. If all
+                    // members still respond, one has only rejected a request, and the sweep continues with the next
+                    // page. Otherwise this pass removes nothing more.
                     fingerprints.RemoveRange(countBeforePage, fingerprints.Count - countBeforePage);
                     areAllReachable =
                         await PingAllAsync(members, table.Created, stop).ConfigureAwait(false) is not null;
@@ -109,7 +117,8 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
         if (areAllReachable)
         {
             fingerprints.Sort();
-            // Start a generation even without tombstones: a folder that lacks one knows that it was rolled back.
+            // Start a generation even without tombstones, because generations also reveal rollbacks: Gossip treats a
+            // folder whose generation is below the minimum as rolled back.
             var isStarted = await StartGenerationAsync(members, anyTable, stop).ConfigureAwait(false);
             _lastPassFingerprints = isStarted ? fingerprints : [];
         }
@@ -139,8 +148,8 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
             .ToList();
 
     /// <summary>
-    /// Whether disks from before a recovery may still join. They count as unreachable members until an operator resumes
-    /// the moves.
+    /// Whether disks from before a recovery may still rejoin, with rows that only the tombstones keep from returning.
+    /// They count as unreachable members until an operator ends the wait by resuming the moves of partitions.
     /// </summary>
     private bool AwaitsFormerDisks() =>
         services.Tables.Placed.Any(table =>
@@ -185,7 +194,7 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
         }
 
         // Members that do not own the partition get no tombstones, so a hinted row on one of them could bring a deleted
-        // row back.
+        // row back. They are asked only if some tombstone is due for removal.
         var mayRemove = true;
         if (dead.Exists(row => WasSentByLastPass(swept, row)))
         {
@@ -193,6 +202,7 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
         }
 
         // Each replica responds with "same", with an empty record if it lacks the row, or with its different record.
+        // Only which of the three matters, so the records are not kept. responses[r][at] is replica r's about dead[at].
         var reads = dead.ConvertAll(row => ReplicaRequest.Read(row.StorageKey, row.Record));
         var responses = await SendToReplicasAsync(swept, reads, stop, keepsRecords: false).ConfigureAwait(false);
         if (responses is null)
@@ -207,19 +217,22 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
             var isRemovable = mayRemove && WasSentByLastPass(swept, row) && NoReplicaHasOtherRecord(responses, at);
             if (isRemovable && Tombstones.WithoutColumns(row.Record) is { } withoutColumns)
             {
-                // A tombstone with merged columns first loses them, and goes in the next pass. Otherwise a row that is
-                // recreated meanwhile could get old columns from a replica that still has it.
+                // In a table that merges by columns, a tombstone still has the old columns (otherwise the result is
+                // null). Strip them now, and remove it in the next pass. The replicas remove it one after the other,
+                // and a row that is recreated on the first could otherwise get old columns from the last.
                 requests.Add(ReplicaRequest.Write(row.StorageKey, withoutColumns, generation));
                 fingerprints.Add(swept.FingerprintOf(row with { Record = withoutColumns }));
             }
             else if (isRemovable)
             {
-                latestRemovedTime = Math.Max(latestRemovedTime, Tombstones.Latest(ReplicaRecord.Read(row.Record).Seen));
+                var lastWriteTime = Tombstones.Latest(ReplicaRecord.Read(row.Record).Seen);
+                latestRemovedTime = Math.Max(latestRemovedTime, lastWriteTime);
                 requests.Add(RemoveIfUnchanged(row));
             }
             else if (fingerprints.Count < _maxFingerprints)
             {
-                // This is the tombstone's first pass: remember it, and send it if any replica lacks it.
+                // This is the tombstone's first pass: remember it, and send it if any replica lacks it. Those beyond
+                // the limit wait for a later pass.
                 fingerprints.Add(swept.FingerprintOf(row));
                 if (responses.Exists(replica => replica[at].Kind != ReplicaResponseKind.Same))
                 {
@@ -241,7 +254,7 @@ internal sealed partial class TombstoneSweep(LeaderlessServices services, Replic
 
     /// <summary>
     /// Whether every replica has either the same tombstone or nothing, for the read with the index
-    /// <paramref name="at"/>.
+    /// <paramref name="at"/>. Both responses have an empty record.
     /// </summary>
     private static bool NoReplicaHasOtherRecord(List<ReplicaResponse[]> responses, int at) =>
         responses.TrueForAll(replica => replica[at].Record.IsEmpty);

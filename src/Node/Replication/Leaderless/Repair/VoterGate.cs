@@ -3,15 +3,20 @@ using RaftCluster.Node.Consensus;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// Delays a change of the voters, on the leader, until no table that all voters store can lose a row by it. A majority
-/// of the remaining voters must have caught up since the last change, and the node itself must have fetched or
-/// delivered its rows.
+/// Delays a change of the voters, on the leader, until no table that all voters store can lose a row by it. The voters
+/// are the replicas of such a table, so adding or removing one changes its majorities. There are two conditions:
+/// <list type="bullet">
+/// <item>The node itself is ready. Before it gains a vote, it has fetched the rows from a majority. Before it loses
+/// one, it has delivered its rows to a majority.</item>
+/// <item>A majority of the other voters has caught up: each has compared its rows with a majority since the last
+/// change.</item>
+/// </list>
 /// </summary>
 internal sealed class VoterGate(LeaderlessServices services, ReplicaServer server)
 {
     private const string Advice = "the nodes work on it, so retry; 'raftctl table copies TABLE' shows the replicas";
 
-    /// <summary>How long one request waits for the replicas.</summary>
+    /// <summary>How long one call waits for the replicas. They continue their work, and the caller retries.</summary>
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(2);
 
     private static readonly TimeSpan _pollInterval = TimeSpan.FromMilliseconds(50);
@@ -30,11 +35,13 @@ internal sealed class VoterGate(LeaderlessServices services, ReplicaServer serve
         var members = services.Gossip.Membership;
         var staying = members.Nodes.Remove(node);
 
-        // The requests name the newest table, so that a node which does not know all tables yet is not ready.
+        // Each request covers all tables, but names the newest (a table's id is the revision that created it). A node
+        // that does not know that table yet rejects it, instead of reporting that it is ready with the older ones.
         var newestTable = services.Tables.FullyReplicated.Max(table => table.Created);
         using var timeout = new CancellationTokenSource(_timeLimit, services.Time);
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation, timeout.Token);
-        // A live node must itself have fetched or delivered its rows. A dead one can't be waited for.
+        // This request makes the node fetch or deliver its rows, and is rejected until that is done. A dead node can't
+        // be waited for.
         var nodeReady = isAlive
             ? PollUntilAsync(
                 node,
@@ -48,6 +55,7 @@ internal sealed class VoterGate(LeaderlessServices services, ReplicaServer serve
         // last one. For example, a write is on A and B of {A, B, C}. After D and then E are added, {C, D, E} would be a
         // majority without it.
         var caughtUp = 0;
+        var majority = (staying.Length / 2) + 1;
         var query = ReplicaRequest.ForTable(ReplicaRequestKind.IsCaughtUp, newestTable);
         var responses = staying.Select(other => PollUntilAsync(other, query, limit.Token)).ToList();
         await foreach (var response in Task.WhenEach(responses))
@@ -57,7 +65,7 @@ internal sealed class VoterGate(LeaderlessServices services, ReplicaServer serve
                 caughtUp++;
             }
 
-            if (caughtUp > staying.Length / 2)
+            if (caughtUp >= majority)
             {
                 break;
             }
@@ -66,7 +74,7 @@ internal sealed class VoterGate(LeaderlessServices services, ReplicaServer serve
         var isNodeReady = await nodeReady.ConfigureAwait(false);
         // Ends the remaining polls, which then return false.
         await limit.CancelAsync().ConfigureAwait(false);
-        if (caughtUp <= staying.Length / 2)
+        if (caughtUp < majority)
         {
             var areCaughtUp = await Task.WhenAll(responses).ConfigureAwait(false);
             return "too few replicas of the tables without a leader are complete and compared since the "
@@ -96,6 +104,7 @@ internal sealed class VoterGate(LeaderlessServices services, ReplicaServer serve
     /// <returns>Why the removal must wait; null when it may be made.</returns>
     public async ValueTask<string?> PrepareRemovalAsync(string node, CancellationToken cancellation)
     {
+        // The ping below must name a table, and any will do.
         if (services.Tables.FullyReplicated is not [var table, ..])
         {
             return null;
@@ -103,7 +112,8 @@ internal sealed class VoterGate(LeaderlessServices services, ReplicaServer serve
 
         using var timeout = new CancellationTokenSource(_timeLimit, services.Time);
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation, timeout.Token);
-        // A former voter may have the only copy of a write until it has delivered its rows (see LearnerDelivery).
+        // A learner may have been a voter, and have the only copy of a write with w=1. LearnerDelivery sends its rows
+        // to the voters in the background, and its reply to a ping says whether that is still pending.
         var ping = ReplicaRequest.ForTable(ReplicaRequestKind.Ping, table.Created);
         return await PollUntilAsync(node, ping, limit.Token, response => !PingReply.Of(response).HasUndeliveredRows)
             .ConfigureAwait(false)
@@ -129,6 +139,7 @@ internal sealed class VoterGate(LeaderlessServices services, ReplicaServer serve
                 var responses = await server
                     .RequestAsync(node, [request], limit, PeerChannel.CopyReads)
                     .ConfigureAwait(false);
+                // The responses are null if the node is silent or rejects the request. Without isEnough, any will do.
                 if (responses is [var response] && isEnough?.Invoke(response) != false)
                 {
                     return true;

@@ -9,7 +9,7 @@ internal enum AttemptTrace : byte
     /// <summary>It may have forgotten them.</summary>
     Unknown = 0,
 
-    /// <summary>None has read the row here since the time of the first attempt.</summary>
+    /// <summary>None has read the row here, and the replica would remember if one had.</summary>
     None = 1,
 
     /// <summary>One has read the row here.</summary>
@@ -26,6 +26,10 @@ internal enum AttemptTrace : byte
 /// For example, attempt 1 of a put stalls on n1, and the client retries on n2, which announces attempt 2 to n2 and n3.
 /// If attempt 1 had already read the row from a majority, n2 or n3 reports that. If it had not, one of them rejects its
 /// read when it continues.
+/// <para>
+/// All attempts of a write have the same <c>WriteId</c>. An attempt's <c>AgeMs</c> is how long after the first attempt
+/// the client sent it, so a later attempt has a greater age.
+/// </para>
 /// </remarks>
 internal sealed class AttemptLog(TimeProvider time)
 {
@@ -41,14 +45,13 @@ internal sealed class AttemptLog(TimeProvider time)
     private readonly Lock _gate = new();
 
     /// <summary>
-    /// For each announced write, the age of its newest attempt: the milliseconds from the first attempt to that one. So
-    /// a later attempt has a greater age.
+    /// For each announced write, by its id, the age of its newest attempt. The oldest announcement comes first.
     /// </summary>
     private readonly OrderedDictionary<ulong, long> _retries = [];
 
     /// <summary>
-    /// For each write, the state of the row when an attempt first read it: a number that each write of the row changes.
-    /// By it, a retry tells whether the row was written since.
+    /// For each write, by its id, the state of the row when an attempt first read it. A state is a number that each
+    /// write of the row changes, so a retry that finds another one knows that the row was written since.
     /// </summary>
     private Dictionary<ulong, long> _reads = [];
     private Dictionary<ulong, long> _olderReads = [];
@@ -61,6 +64,7 @@ internal sealed class AttemptLog(TimeProvider time)
     /// For a write that was first attempted before it, a missing entry proves nothing.
     /// </summary>
     private long _horizon = time.GetTimestamp();
+
     private bool _hasUnsavedRetries;
 
     /// <summary>Records that an attempt reads a row.</summary>
@@ -97,9 +101,13 @@ internal sealed class AttemptLog(TimeProvider time)
 
     /// <summary>Records a retry. Its earlier attempts are rejected from now on.</summary>
     /// <param name="request">
-    /// The encoded retry, followed by the milliseconds since the first attempt as an i64.
+    /// <c>write id:u64, age:i64, milliseconds since the first attempt:i64</c>. The last is the age plus the time for
+    /// which the retry has waited on its coordinator.
     /// </param>
-    /// <returns><c>trace:u8, state:i64</c>, with the state of the row that an earlier attempt has read.</returns>
+    /// <returns>
+    /// <c>trace:u8, state:i64</c>: an <see cref="AttemptTrace"/>, and the row's state when an earlier attempt read it
+    /// here. The state is 0, and unused, unless the trace is <see cref="AttemptTrace.Read"/>.
+    /// </returns>
     public byte[] Announce(ReadOnlySpan<byte> request)
     {
         var retry =
@@ -110,8 +118,9 @@ internal sealed class AttemptLog(TimeProvider time)
             Add(retry);
             _hasUnsavedRetries = true;
 
-            // The first attempt is older than what this log covers, so its read may have been forgotten.
-            if (time.GetElapsedTime(_horizon).TotalMilliseconds < msSinceFirstAttempt)
+            // For example, a log that covers the last 5 s can't tell whether an attempt read the row 8 s ago.
+            var msCoveredByLog = time.GetElapsedTime(_horizon).TotalMilliseconds;
+            if (msCoveredByLog < msSinceFirstAttempt)
             {
                 return Respond(AttemptTrace.Unknown, state: 0);
             }
@@ -157,6 +166,7 @@ internal sealed class AttemptLog(TimeProvider time)
     {
         lock (_gate)
         {
+            // An encoded attempt has the same bytes as the struct in memory.
             foreach (var retry in MemoryMarshal.Cast<byte, WriteAttempt>(saved))
             {
                 Add(retry);
@@ -166,6 +176,7 @@ internal sealed class AttemptLog(TimeProvider time)
 
     private static byte[] Respond(AttemptTrace trace, long state) => [(byte)trace, .. BitConverter.GetBytes(state)];
 
+    /// <summary>Remembers a retry. Announcements may arrive out of order, so the greatest age stays.</summary>
     private void Add(WriteAttempt retry)
     {
         _retries[retry.WriteId] = Math.Max(retry.AgeMs, _retries.GetValueOrDefault(retry.WriteId));
@@ -178,7 +189,8 @@ internal sealed class AttemptLog(TimeProvider time)
     /// <summary>Discards the older dictionary of reads, and moves the horizon past it.</summary>
     private void RotateReads()
     {
-        // At the first rotation the older dictionary is empty, so no read is forgotten and the horizon stays.
+        // Only the reads since _readsSince remain, unless the older dictionary is still empty, so that none is lost.
+        // ResetHorizon may have moved the horizon further already.
         if (_olderReads.Count > 0)
         {
             _horizon = Math.Max(_horizon, _readsSince);

@@ -5,7 +5,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <summary>
 /// An in-memory index of the rows of a replica that have several versions, so that listing conflicts needs no full
 /// scan. After a start, each partition is scanned once to fill it. A partition with more such rows than fit is scanned
-/// for each request instead.
+/// for each request instead. Thread-safe.
 /// </summary>
 /// <param name="maxBytes">The memory limit.</param>
 internal sealed class ConflictIndex(long maxBytes = 16 << 20)
@@ -22,14 +22,14 @@ internal sealed class ConflictIndex(long maxBytes = 16 << 20)
     /// <summary>The partitions that were scanned to fill the index.</summary>
     private readonly HashSet<long> _scanned = [];
 
-    /// <summary>For each table, how often a row has acquired several versions.</summary>
+    /// <summary>For each table, how often a row has acquired several versions. It only rises, for a metric.</summary>
     private readonly Dictionary<long, long> _conflictsByTable = [];
 
     /// <summary>The partitions with rows that did not fit into the index.</summary>
     private readonly HashSet<long> _overflowed = [];
     private long _bytes;
 
-    /// <summary>How often <see cref="_overflowed"/> was cleared.</summary>
+    /// <summary>How often <see cref="_overflowed"/> was cleared, so that a running scan can notice that.</summary>
     private long _overflowResets;
 
     // _keys.Count, for reading without the lock.
@@ -59,8 +59,7 @@ internal sealed class ConflictIndex(long maxBytes = 16 << 20)
     /// <summary>Updates the index for a row's new record. Called once the store has it.</summary>
     public void Update(byte[] storageKey, ReadOnlyMemory<byte> record)
     {
-        // CountOf is the record's number of versions; 0 for an empty record.
-        var hasConflict = ReplicaRecord.CountOf(record.Span) > 1;
+        var hasConflict = HasSeveralVersions(record.Span);
 
         // The usual write has nothing to add or remove, and needs no lock.
         if (!hasConflict && _count == 0)
@@ -82,21 +81,23 @@ internal sealed class ConflictIndex(long maxBytes = 16 << 20)
     /// <summary>Scans a partition to fill the index, unless that was done.</summary>
     public void Fill(LocalReplica replica, long partition, CancellationToken stop)
     {
+        // A storage key starts with its partition's id, so these bounds enclose exactly this partition.
         var from = StorageKeys.Of(partition, []);
         var to = StorageKeys.Of(partition + 1, []);
         var overflowResets = Volatile.Read(ref _overflowResets);
+        // Another thread may be scanning the same partition, so stop as soon as either has finished.
         while (
             !IsScanned(partition) && replica.Read(from, to, RowsPerScanPage, BytesPerScanPage) is { Count: > 0 } page
         )
         {
             stop.ThrowIfCancellationRequested();
-            foreach (var row in page.Where(static row => ReplicaRecord.CountOf(row.Record) > 1))
+            foreach (var row in page.Where(static row => HasSeveralVersions(row.Record)))
             {
                 Add(row.StorageKey);
-                if (ReplicaRecord.CountOf(replica.Find(row.StorageKey).Span) <= 1)
+                if (!HasSeveralVersions(replica.Find(row.StorageKey).Span))
                 {
                     // A write has resolved the conflict since the page was read. Its own update may have come before
-                    // the Add above, so remove the row here.
+                    // the Add above, so remove the row here. An empty record does that.
                     Update(row.StorageKey, record: default);
                 }
             }
@@ -107,7 +108,8 @@ internal sealed class ConflictIndex(long maxBytes = 16 << 20)
 
         lock (_gate)
         {
-            // If the overflow flags were cleared meanwhile, rows of this scan may be missing unnoticed.
+            // This scan may have overflowed the index, and Remove may have cleared that flag since. The partition would
+            // then look complete although it lacks rows. So after any such reset it stays unscanned.
             if (overflowResets == _overflowResets)
             {
                 _scanned.Add(partition);
@@ -134,8 +136,7 @@ internal sealed class ConflictIndex(long maxBytes = 16 << 20)
         {
             var page = ReplicaPage.Read(replica, range);
             found.AddRange(
-                page.Rows.Where(static row => ReplicaRecord.CountOf(row.Record) > 1)
-                    .Select(static row => row.StorageKey)
+                page.Rows.Where(static row => HasSeveralVersions(row.Record)).Select(static row => row.StorageKey)
             );
             range = range.After(page.Range);
         }
@@ -156,8 +157,11 @@ internal sealed class ConflictIndex(long maxBytes = 16 << 20)
         }
     }
 
+    /// <summary>Whether a row has a conflict. An empty record, that of a missing row, has no version.</summary>
+    private static bool HasSeveralVersions(ReadOnlySpan<byte> record) => ReplicaRecord.CountOf(record) > 1;
+
     /// <summary>Adds a row to the index, or marks its partition as overflowed if the index is full.</summary>
-    /// <returns>Whether the row was not yet in the index.</returns>
+    /// <returns>Whether the row was not yet in the index, even if it does not fit now.</returns>
     private bool Add(byte[] storageKey)
     {
         lock (_gate)
@@ -192,7 +196,8 @@ internal sealed class ConflictIndex(long maxBytes = 16 << 20)
         _bytes = _bytes - OverheadBytes - storageKey.Length;
         if (_bytes < maxBytes / 2 && _overflowed.Count > 0)
         {
-            // There is capacity again, so the overflowed partitions are scanned once more.
+            // There is capacity again, so let Fill scan the overflowed partitions once more. Waiting until the index is
+            // half empty keeps each resolved conflict from causing a scan.
             _scanned.ExceptWith(_overflowed);
             _overflowed.Clear();
             _overflowResets++;

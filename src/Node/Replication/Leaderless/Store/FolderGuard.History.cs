@@ -3,10 +3,18 @@ using System.Collections.Concurrent;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
-/// Adopts a folder from a former history of the cluster: one from before a recovery or a restore. A table's id is the
-/// revision that created it, and the new history reuses the revisions after the fork, the last one that both share. So
-/// the folder must drop its later tables, or their rows would show up in other tables. The cluster's
-/// <see cref="ReplicaLineage"/> names the fork, and arrives in the frames that FolderGuard.cs checks.
+/// Adopts a replica's folder from a former history of the cluster: one from before a recovery or a restore. A table's
+/// id is the revision that created it, and the new history reuses the revisions after the fork, the last one that both
+/// share. So the folder must drop its later tables, or their rows would show up in other tables.
+/// <para>
+/// For example, the cluster is recovered at revision 100, and a folder has the tables 80 and 110. It keeps 80, and
+/// drops 110. It learns the fork from the cluster's lineage, the list of its former histories, which the other nodes
+/// send in their frames. <c>nodes.HistoryId</c> is the id of the current history, from this node's Raft log.
+/// </para>
+/// <para>
+/// An older release, below, is one before 0.4.0. Those record no lineage, and may leave the former history's id in a
+/// folder after a recovery. So <c>IsHistoryReliable</c> is false for the metadata that they wrote.
+/// </para>
 /// </content>
 internal sealed partial class FolderGuard
 {
@@ -19,27 +27,30 @@ internal sealed partial class FolderGuard
     /// <summary>Frames arrive concurrently, and only one at a time may save the lineage to disk.</summary>
     private readonly Lock _lineageGate = new();
 
-    /// <summary>
-    /// The nodes that have sent a frame without a lineage, so that they can't tell where the cluster was recovered.
-    /// </summary>
+    /// <summary>The set of nodes that have sent a frame without a lineage. The values are unused.</summary>
     private readonly ConcurrentDictionary<string, bool> _nodesWithoutLineage = new(StringComparer.Ordinal);
+
+    /// <summary>The lineage on this node's disk. It may be that of a former history.</summary>
     private volatile ReplicaLineage? _lineage = ReplicaLineage.Load(options.Data);
 
-    /// <summary>
-    /// Whether a node of a release before 0.4.0 has sent a frame. Those releases record no lineage, and don't keep a
-    /// folder's history id up to date. <c>IsHistoryReliable</c> is false for the metadata that they wrote.
-    /// </summary>
+    /// <summary>Whether a node of an older release has sent a frame.</summary>
     private volatile bool _hasMetOlderNode;
+
+    /// <summary>Whether the cluster was ever recovered or restored. Its first epoch is 1.</summary>
+    private bool WasRecovered => options.Epoch > 1;
 
     /// <summary>
     /// The histories from which the cluster's current one was recovered; null while this node does not know them.
     /// </summary>
     private ReplicaLineage? Lineage => _lineage is { } known && known.History == nodes.HistoryId ? known : null;
 
-    /// <summary>The last revision that a folder which was set aside has in common with the cluster.</summary>
+    /// <summary>
+    /// The fork of a folder that was set aside, so that only its tables up to there are merged back. If the fork is
+    /// unknown, none is.
+    /// </summary>
     public long LastSharedRevision(LocalReplica aside) =>
         FolderMetadata.Of(aside, options.Node) is { } metadata
-            ? FindFork(metadata, local.HasServed(aside)) ?? SharesNothing
+            ? FindFork(metadata, hasRunHere: local.HasServed(aside)) ?? SharesNothing
             : SharesNothing;
 
     /// <summary>
@@ -55,24 +66,25 @@ internal sealed partial class FolderGuard
             return true;
         }
 
-        if (FindFork(former, local.HasRunUnderOlderVersion) is not { } fork)
+        if (FindFork(former, hasRunHere: local.HasRunUnderOlderVersion) is not { } fork)
         {
             return false;
         }
 
         var replica = local.Open();
-        // The ids are equal if the folder only seemed foreign, because this node had an empty log and has only now
-        // learned the id of its history. Then nothing is dropped.
+
+        // With an empty log, a node does not know its history's id yet, so its own folder may only have seemed foreign.
         if (former.History != nodes.HistoryId)
         {
-            await local.DropAfterAsync(fork, former.IsHistoryReliable).ConfigureAwait(false);
-            // The ids of the tables that the former history dropped may be reused too.
+            await local.DropAfterAsync(fork, isForkCertain: former.IsHistoryReliable).ConfigureAwait(false);
+
+            // The list of dropped tables and the cached layouts also refer to table ids that may be reused.
             await replica.ForgetDropsAsync().ConfigureAwait(false);
             layouts.Reset();
 
-            // Epoch 1 is that of a cluster which was never recovered. The only voter of a recovered one has the folder
-            // that the operator chose, so the marks of its earlier runs must not count as a rollback.
-            var isOnlyVoterAfterRecovery = options.Epoch > 1 && nodes.Current is { LocalIndex: 0, Nodes.Length: 1 };
+            // A recovery leaves one voter: the node whose folder the operator chose. Record this run (opening of the
+            // folder) for PredatesRecoveryFromThisFolder.
+            var isOnlyVoterAfterRecovery = WasRecovered && nodes.Current is { LocalIndex: 0, Nodes.Length: 1 };
             if (isOnlyVoterAfterRecovery)
             {
                 await replica
@@ -81,12 +93,7 @@ internal sealed partial class FolderGuard
             }
         }
 
-        // The metadata of a version before 0.4.0 can't prove that the tables belong to this cluster.
-        var keepsAllUnproven = fork == SharesAll && !former.IsHistoryReliable;
-        if (keepsAllUnproven && options.Epoch > 1 && replica.Tables.States.Count > 0)
-        {
-            LogOlderRecovery(logger);
-        }
+        WarnIfTablesAreUnproven(replica, former, fork);
 
         // The stored progress of the tombstone sweeps still applies only if the folder has tables left.
         gossip.Adopt(keepsState: replica.Tables.States.Count > 0);
@@ -95,18 +102,30 @@ internal sealed partial class FolderGuard
     }
 
     /// <summary>
-    /// Whether a mark is from before an operator recovered the cluster from this folder, and so accepted the loss of
-    /// what it lacked. Its node was then the only voter, so no other could refill it. A run is one opening of the
-    /// folder, and later runs have higher ids.
+    /// Whether a mark (how far this replica once reported to have written) is from a run before the cluster was
+    /// recovered from this folder. Later runs have higher ids. Such a mark must not count as a rollback: the operator
+    /// has accepted the loss of what the folder lacked, and no other voter was left to refill it.
     /// </summary>
     private static bool PredatesRecoveryFromThisFolder(LocalReplica replica, FolderMark mark) =>
         replica.FindMetadata(MetadataKeys.Recovered) is { Length: > 0 } run && mark.Run < BitConverter.ToUInt64(run);
 
-    /// <summary>
-    /// Finds the fork: the revision after which a folder's history and the cluster's differ.
-    /// <paramref name="hasRunHere"/> says whether a version before 0.4.0 may have run the folder on this node.
-    /// </summary>
-    /// <returns>The last revision that the folder shares with the cluster; null while that is unknown.</returns>
+    /// <summary>Warns if a folder keeps all its tables only because an older release has recorded no fork.</summary>
+    private void WarnIfTablesAreUnproven(LocalReplica replica, FolderMetadata former, long fork)
+    {
+        var keepsAllUnproven = fork == SharesAll && !former.IsHistoryReliable;
+        if (keepsAllUnproven && WasRecovered && replica.Tables.States.Count > 0)
+        {
+            LogOlderRecovery(logger);
+        }
+    }
+
+    /// <summary>Finds the fork: the last revision that a folder shares with the cluster.</summary>
+    /// <param name="metadata">The folder's metadata.</param>
+    /// <param name="hasRunHere">
+    /// Whether this node has served the folder's tables, so that it was not copied here from elsewhere. This is the
+    /// substitute for a history id that is not reliable.
+    /// </param>
+    /// <returns>Null while the fork is unknown.</returns>
     private long? FindFork(FolderMetadata metadata, bool hasRunHere)
     {
         if (metadata.History == nodes.HistoryId)
@@ -119,30 +138,38 @@ internal sealed partial class FolderGuard
             return lineage.LastSharedRevision(metadata, hasRunHere);
         }
 
-        return options.Epoch == 1 ? FindForkIfNeverRecovered(metadata, hasRunHere) : FindForkWithoutLineage();
+        return WasRecovered ? FindForkWithoutLineage() : FindForkIfNeverRecovered(metadata, hasRunHere);
     }
 
-    /// <summary>The cluster was never recovered, yet the folder names another history.</summary>
+    /// <summary>
+    /// The cluster was never recovered, yet the folder names another history. So it is normally another cluster's.
+    /// </summary>
+    /// <remarks>
+    /// The decision waits until this node's history id is final. With an empty log, the cluster id stands in for it. So
+    /// it is final if it differs from the cluster id, or if the log has got as far as a table without a leader.
+    /// </remarks>
     private long? FindForkIfNeverRecovered(FolderMetadata metadata, bool hasRunHere)
     {
-        // Versions before 0.4.0 used the cluster id as the history id. In such a cluster, a folder that such a version
-        // ran on this node is the cluster's. The decision waits until the log shows a table without a leader.
-        var mayHaveRunUnderOlderVersion = !metadata.IsHistoryReliable && hasRunHere;
-        if (mayHaveRunUnderOlderVersion && nodes.HistoryId == options.ClusterId)
+        if (IsOwnFolderOfOlderRelease(metadata, hasRunHere))
         {
             return tables.Leaderless.Count > 0 ? SharesAll : null;
         }
 
-        // Otherwise the folder is of another cluster, provided that this node knows its own history. With an empty log
-        // it does not: it reports the cluster id instead, until it receives the first configuration.
-        var knowsHistory = nodes.HistoryId != options.ClusterId || tables.Leaderless.Count > 0;
-        return knowsHistory ? SharesNothing : null;
+        var isHistoryIdFinal = nodes.HistoryId != options.ClusterId || tables.Leaderless.Count > 0;
+        return isHistoryIdFinal ? SharesNothing : null;
     }
 
     /// <summary>
-    /// The cluster was recovered, but this node knows no lineage. Either it has yet to receive one, or a version before
-    /// 0.4.0 did the recovery and recorded none. The latter is assumed once such an old node has sent a frame, or every
-    /// other voter has sent one without a lineage. The folder then keeps all its tables.
+    /// Whether a folder counts as this cluster's, whatever history it names: an older release has run it on this node,
+    /// and the history id is the cluster id, as in the clusters that older releases have created.
+    /// </summary>
+    private bool IsOwnFolderOfOlderRelease(FolderMetadata metadata, bool hasRunHere) =>
+        !metadata.IsHistoryReliable && hasRunHere && nodes.HistoryId == options.ClusterId;
+
+    /// <summary>
+    /// The cluster was recovered, but this node knows no lineage. Either it has yet to receive one, or an older release
+    /// did the recovery and recorded none. The latter is assumed once such a node has sent a frame, or every other
+    /// voter has sent one without a lineage. The folder then keeps all its tables.
     /// </summary>
     private long? FindForkWithoutLineage()
     {
@@ -156,12 +183,12 @@ internal sealed partial class FolderGuard
     /// </summary>
     private void LearnLineage(FrameSender? sender)
     {
-        if (options.Epoch == 1 || Lineage is not null)
+        if (!WasRecovered || Lineage is not null)
         {
             return;
         }
 
-        // Releases before 0.4.0 do not describe the sender in their frames.
+        // Older releases do not describe the sender in their frames.
         if (sender is null)
         {
             _hasMetOlderNode = true;

@@ -7,12 +7,13 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// Checks that this node's replica folder is still the one that the cluster knows. Every frame (a batch of requests or
 /// responses) from another replica passes through here before its content is used. Thread-safe. It detects three cases:
 /// <list type="bullet">
-/// <item>The folder is from before a recovery or a restore, which starts a new history of the cluster. It serves
-/// nothing until it is adopted: see FolderGuard.History.cs.</item>
+/// <item>The folder is from before a recovery or a restore, each of which starts a new history (epoch) of the cluster.
+/// It serves nothing until it is adopted: FolderGuard.History.cs drops its tables that the new history lacks.</item>
 /// <item>It was rolled back so far that it has missed deletes whose tombstones the others have forgotten. It could
-/// bring rows back, so the node ends, and sets the folder aside.</item>
-/// <item>It was rolled back a little, and lacks writes that it acknowledged. It keeps its rows, and continues as a new
-/// disk. Marks reveal this: each node tells the others how far it has written, and they send that back.</item>
+/// bring rows back, so the node ends, and sets the folder aside at its next start.</item>
+/// <item>It was rolled back a little, and lacks writes that it acknowledged. It keeps its rows, but continues under a
+/// new disk id, and counts for no read until it is refilled. Marks reveal this: each node tells the others how far it
+/// has written, and they send that back.</item>
 /// </list>
 /// </summary>
 internal sealed partial class FolderGuard(
@@ -25,25 +26,28 @@ internal sealed partial class FolderGuard(
     ILogger logger
 )
 {
+    /// <summary>For each other member, how far its replica had written when it last reported.</summary>
     private readonly PeerMarks _peerMarks = new(local);
 
     /// <summary>
-    /// Encodes the prefix of a frame to a node: the gossip state, and this node's <see cref="FrameSender"/>. That has
-    /// two marks: how far this replica has written, and how far the receiver's had when it last reported. It also has
-    /// the cluster's lineage (the former epochs from which it was recovered).
+    /// Encodes the prefix of a frame to a node: the gossip state, and what the receiver needs to check its own folder.
+    /// <c>Lineage</c> lists the former histories from which the cluster was recovered, if this node knows any.
     /// </summary>
-    /// <param name="node">The receiver; null if it has not sent its name.</param>
+    /// <param name="node">The receiver; null if it has not sent its name, so that no mark of it is known.</param>
     public byte[] EncodeFor(string? node) =>
         new FrameSender(
             options.Node,
             nodes.HistoryId,
-            local.Open().Mark,
-            node is null ? default : _peerMarks.Of(node),
+            SenderMark: local.Open().Mark,
+            ReceiverMark: node is null ? default : _peerMarks.Of(node),
             Lineage
         ).EncodeAfter(gossip.Encoded);
 
     /// <summary>Checks and applies what <see cref="EncodeFor"/> wrote on another node.</summary>
-    /// <returns>The sender, for <see cref="RememberMark"/>; null for a node before release 0.4.0.</returns>
+    /// <returns>
+    /// The sender, for <see cref="RememberMark"/>. It is null for a release before 0.4.0, which sends only the gossip
+    /// state, so that the checks of the history and of the marks are skipped.
+    /// </returns>
     /// <exception cref="InvalidDataException">The frame must be ignored.</exception>
     public async ValueTask<FrameSender?> ReceiveAsync(ReadOnlyMemory<byte> encoded)
     {
@@ -53,22 +57,23 @@ internal sealed partial class FolderGuard(
             throw new InvalidDataException($"{sender.Node} knows another history of the cluster than this node");
         }
 
-        // After a recovery, the sender may know the former epochs, which this node needs in order to adopt its folder.
-        // FormerHistory is set until that adoption.
+        // FormerHistory is set while this folder waits for its adoption. That needs the cluster's lineage, so take it
+        // from the sender even if the frame is then ignored.
         LearnLineage(sender);
         if (gossip.FormerHistory is not null)
         {
             throw new InvalidDataException("this node has yet to sort out its replicas of a former history");
         }
 
-        // The folder was rolled back far, so end the node.
+        // Sweeps advance only once every member has stored their progress. If the sender's minimum generation is above
+        // this folder's generation anyway, the folder was rolled back past a sweep. This call does not return.
         if (gossip.HasMissedDeletes(gossipState))
         {
             local.FailAsRolledBack("was rolled back to an older state, and could bring deleted rows back");
         }
 
-        // If it was rolled back a little, continue as a new disk. Several frames may prove the same rollback, and only
-        // the first renews the disk.
+        // If it was rolled back a little, RenewAsync gives it a new disk id. Several frames may prove the same
+        // rollback, and only the first one gets true.
         var replica = local.Open();
         if (sender is not null && ProvesRollback(replica, sender.ReceiverMark))
         {
@@ -104,8 +109,8 @@ internal sealed partial class FolderGuard(
     public Task PersistAsync() => _peerMarks.PersistAsync(gossip.Members);
 
     /// <summary>
-    /// Whether another node remembers a mark of this replica that the folder has not reached. A mark from before a
-    /// recovery from this folder does not count.
+    /// Whether another node remembers a mark of this replica that the folder has not reached. If an operator has since
+    /// recovered the cluster from this very folder, that loss was accepted, so such an older mark does not count.
     /// </summary>
     private static bool ProvesRollback(LocalReplica replica, FolderMark mark) =>
         replica.IsBehindMark(mark) && !PredatesRecoveryFromThisFolder(replica, mark);
@@ -120,10 +125,12 @@ internal sealed partial class FolderGuard(
         if (!encoded.StartsWith(encodedState))
         {
             gossipState = GossipState.Read(encoded, options.Node);
+
+            // Encoding it again gives its length, and so the offset of the sender.
             encodedState = gossipState.Encode();
         }
 
-        // A node before 0.4.0 sends a shorter state than this version encodes, and no sender after it.
+        // A release before 0.4.0 sends a shorter state and nothing after it. An empty sender reads as null.
         var senderOffset = Math.Min(encodedState.Length, encoded.Length);
         return (gossipState, FrameSender.Read(encoded[senderOffset..]));
     }

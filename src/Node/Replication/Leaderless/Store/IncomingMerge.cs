@@ -4,7 +4,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
 /// Merges one incoming record into this node's replica, or rejects it because it is outdated or the disk is low. The
-/// decision runs on the replica's writer, so nothing can come between the check and the write.
+/// caller queues <see cref="Write"/> at the replica, and reads <see cref="Response"/> once that has completed. The
+/// decision runs on the replica's single writer thread, so no other write can come between the check and the change.
 /// </summary>
 /// <param name="request">The write.</param>
 /// <param name="services">Tells which records are outdated, and whether the disk is low.</param>
@@ -16,7 +17,7 @@ internal sealed class IncomingMerge(ReplicaRequest request, LeaderlessServices s
     /// <summary>The response, which is valid once the write has run.</summary>
     public ReplicaResponse Response { get; private set; } = _tableDropped;
 
-    /// <summary>The change to pass to the replica.</summary>
+    /// <summary>The change to queue: the replica calls <see cref="Merge"/> with the record of this key.</summary>
     public ReplicaWrite Write => new(request.StorageKey, Merge);
 
     /// <summary>Returns the record to store. A rejection returns the stored one, which changes nothing.</summary>
@@ -25,8 +26,8 @@ internal sealed class IncomingMerge(ReplicaRequest request, LeaderlessServices s
         var merged = ReplicaRecord.Merge(stored, request.Record);
         if (services.Gossip.IsOutdated(request.Generation))
         {
-            // The request names the generation (the counter of tombstone sweeps) in which its record was read. That is
-            // so long ago that a tombstone which covers the record may be forgotten, and the row would return.
+            // The generation counts tombstone sweeps. For example, a record is read in generation 4, and delayed. Its
+            // row is then deleted, and a later sweep removes the tombstone. Storing it now would bring the row back.
             Response = ReplicaResponse.Reject(ReplicaRejection.Outdated);
             return stored;
         }
@@ -42,23 +43,26 @@ internal sealed class IncomingMerge(ReplicaRequest request, LeaderlessServices s
     }
 
     /// <summary>
-    /// Whether a low disk must reject the merge. It still accepts what frees space: shorter records, deletes and
-    /// expired rows. The tombstone sweep needs those on every replica. It also accepts the repairs that reads wait for,
-    /// while enough of its reserve is left.
+    /// Whether the disk is low, and must reject the merge. It still accepts what frees space, or what reads wait for.
     /// </summary>
     private bool LacksDiskSpace(ReadOnlyMemory<byte> stored, ReadOnlyMemory<byte> merged)
     {
-        if (merged.Length < stored.Length || merged.Equals(stored) || !services.Options.IsDiskLow())
+        // Equals compares by reference: it is true if the merge has just kept the stored record.
+        var needsNoSpace = merged.Length < stored.Length || merged.Equals(stored);
+        if (needsNoSpace || !services.Options.IsDiskLow())
         {
             return false;
         }
 
+        // A read that finds this replica stale may have to repair it before it can respond. So that reads keep working,
+        // such repairs may use a part of the disk's reserve.
         if (request.IsAwaitedByRead && services.Options.HasSpaceForRepairs())
         {
             return false;
         }
 
-        // Only a row with a live version is rejected. One that can't be read counts as live.
+        // A deleted or expired row passes too, because a sweep frees its space only once every replica has it. A record
+        // that can't be decoded (null) counts as live.
         var row = ReplicaRecord.TryRead(merged);
         return row is null || row.Versions.Any(version => Tombstones.IsLive(version, services.Clock.Now));
     }

@@ -8,13 +8,19 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// isolated node may do that after the table was already dropped. So when it learns of the drop, it saves those rows to
 /// a file instead of discarding them. Thread-safe.
 /// </summary>
+/// <remarks>
+/// For example, n3 is cut off at 10:00, and the others drop a table at 10:01. At 10:02, n3 acknowledges a put with
+/// <c>w=1</c>. When it reconnects and learns of the drop, it saves the rows that were written from 10:02 on.
+/// </remarks>
 internal sealed partial class IsolatedWrites(LocalReplicaManager local, ILogger logger)
 {
     /// <summary>
     /// For each such table, the time of its earliest write that reached no majority, in microseconds since 1970 like
-    /// all times here.
+    /// all times here. It is loaded on first use, so that creating this object does not open the replica's folder.
     /// </summary>
     private readonly Lazy<ConcurrentDictionary<long, long>> _earliestWrite = new(() => Load(local.Open()));
+
+    /// <summary>Whether that dictionary has changed since <see cref="PersistAsync"/> last stored it.</summary>
     private volatile bool _isChanged;
 
     /// <summary>Records a write that reached too few replicas.</summary>
@@ -24,14 +30,16 @@ internal sealed partial class IsolatedWrites(LocalReplicaManager local, ILogger 
     {
         if (!_earliestWrite.Value.TryGetValue(table, out var since) || time < since)
         {
+            // Another thread may have recorded an earlier time since the check, so take the minimum again.
             _earliestWrite.Value.AddOrUpdate(table, time, (_, known) => Math.Min(known, time));
             _isChanged = true;
         }
     }
 
     /// <summary>
-    /// Called when other replicas still had a table at <paramref name="time"/>. If its earliest isolated write is
-    /// older, the table had not been dropped when that write was made, so the table is no longer tracked.
+    /// Stops tracking a table that other replicas still had at <paramref name="time"/>, as a majority write or a
+    /// finished comparison shows. Isolated writes from before then preceded any drop, which may rightly remove them. If
+    /// the earliest one is later, this shows nothing, and the table stays tracked.
     /// </summary>
     public void ConfirmTableExisted(long table, long time)
     {
@@ -45,7 +53,7 @@ internal sealed partial class IsolatedWrites(LocalReplicaManager local, ILogger 
         }
     }
 
-    /// <summary>Saves the isolated writes of a dropped table to a file.</summary>
+    /// <summary>Saves a dropped table's isolated writes, if it has any, before its rows are removed.</summary>
     public void SaveDropped(long table)
     {
         if (!_earliestWrite.Value.TryRemove(table, out var since))
@@ -59,7 +67,8 @@ internal sealed partial class IsolatedWrites(LocalReplicaManager local, ILogger 
             + "to it that no majority accepted";
         try
         {
-            // This saves the table's rows that were written at or after the earliest isolated write.
+            // The keys of the isolated writes are not tracked, so this saves every row that was written since the first
+            // one. An operator can import the file.
             local.Lost.Save(local.Open(), table, LostRows.RangesOf(table), reason, since);
         }
         catch (IOException failed)
@@ -80,6 +89,7 @@ internal sealed partial class IsolatedWrites(LocalReplicaManager local, ILogger 
             return Task.CompletedTask;
         }
 
+        // Clear the flag first, so that a change during the write is stored by the next call.
         _isChanged = false;
         long[] pairs = [.. _earliestWrite.Value.SelectMany(table => new[] { table.Key, table.Value })];
         return local.Open().StoreMetadataAsync(MetadataKeys.Isolated, MemoryMarshal.AsBytes(pairs.AsSpan()).ToArray());

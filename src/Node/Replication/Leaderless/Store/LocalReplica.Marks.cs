@@ -6,24 +6,27 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <content>
 /// The metadata that detects a rollback of the folder, and the list of dropped tables. Each opening of the folder is a
 /// run. A mark says how far the replica has written: its disk, its run, and a position in its log. Other nodes remember
-/// the mark, and send it back to be checked.
+/// the mark, and send it back to be checked. The disk is named by <see cref="Origin"/>, the replica's random id.
 /// <para>A position alone would not do. For example, run 1 writes up to 500, and the folder is then rolled back to 400.
 /// Run 2 opens at 400, and soon passes 500 with other writes. The mark (run 1, 500) still reveals the loss, because in
 /// this folder run 1 ended at 400.</para>
 /// </content>
 internal sealed partial class LocalReplica
 {
+    // How many of the most recent runs, and of the most recently dropped tables, the folder remembers.
     private const int MaxRuns = 32;
     private const int MaxDrops = 64;
+
     private const int RandomBitsOfRunId = 20;
 
-    // The names below are part of the stored format, in which a metadata entry is called a note. "unheard" is one byte,
-    // 1 for true. docs/internals/formats/copies.md lists what the others hold.
+    // The keys of metadata that is stored beside the rows, which the log calls notes. They must not change.
     private static readonly byte[] _runsKey = "runs"u8.ToArray();
     private static readonly byte[] _firstRunKey = "born"u8.ToArray();
     private static readonly byte[] _marksKey = "marks"u8.ToArray();
-    private static readonly byte[] _neverMetPeerKey = "unheard"u8.ToArray();
     private static readonly byte[] _droppedKey = "dropped"u8.ToArray();
+
+    /// <summary>Its value is one byte: 1 while <see cref="HasNeverMetPeer"/> is true, and then 0.</summary>
+    private static readonly byte[] _neverMetPeerKey = "unheard"u8.ToArray();
 
     /// <summary>The most recent runs, oldest first. The last is the current one.</summary>
     private FolderRun[] _runs = [];
@@ -32,7 +35,7 @@ internal sealed partial class LocalReplica
     private long _lastRowWrite;
 
     /// <summary>
-    /// The run id from which this disk counts as in use. It is above the ids of all runs of this node's earlier disks.
+    /// When this disk came into use, as a run id. The runs of this node's earlier disks have no higher id.
     /// </summary>
     private ulong _firstRunId;
 
@@ -44,7 +47,7 @@ internal sealed partial class LocalReplica
 
     /// <summary>
     /// Whether it has had no contact with another replica since it was created, so that all its rows are its own
-    /// writes.
+    /// writes. Such a folder is new, and <see cref="Gossip"/> must not mistake it for one that has missed deletes.
     /// </summary>
     public bool HasNeverMetPeer { get; private set; }
 
@@ -61,9 +64,10 @@ internal sealed partial class LocalReplica
     {
         if (mark.Disk != Origin)
         {
-            // The mark is of another disk of this node. If its run started after this disk's first run, and wrote rows,
-            // that disk was in use later than this one. So an old folder has been put back.
-            return mark.Position > 0 && mark.Run > Volatile.Read(ref _firstRunId);
+            // The mark is of another disk of this node. That is normal if this disk has replaced it. But if that disk
+            // is the newer one, an old folder has been put back, and the rows that the newer one wrote are missing.
+            var hasOtherDiskWritten = mark.Position > 0;
+            return hasOtherDiskWritten && mark.Run > Volatile.Read(ref _firstRunId);
         }
 
         return mark.Position > EndOfRun(mark.Run);
@@ -74,8 +78,9 @@ internal sealed partial class LocalReplica
     /// current run.
     /// </summary>
     /// <remarks>
-    /// For an unknown run, it is the start of the oldest known one. A run that is merely too old to be listed wrote
-    /// only before that, and one that a rollback has erased wrote after it.
+    /// For a run that is not listed, it is where the oldest listed one was opened. A run that is merely too old for the
+    /// list wrote only before that, so its mark passes. One that a rollback has erased wrote after it, so its mark
+    /// reveals the rollback.
     /// </remarks>
     private long EndOfRun(ulong runId)
     {
@@ -85,27 +90,24 @@ internal sealed partial class LocalReplica
     }
 
     /// <summary>Replaces <see cref="StoredPeerMarks"/>, on the disk.</summary>
-    public Task StorePeerMarksAsync(byte[] marks) => EnqueueAsync([], () => StoreMetadata(_marksKey, marks));
+    public Task StorePeerMarksAsync(byte[] marks) => RunOnWriterAsync(() => StoreMetadata(_marksKey, marks));
 
     /// <summary>Ends <see cref="HasNeverMetPeer"/>, on the disk.</summary>
     public Task RecordPeerMetAsync() =>
-        EnqueueAsync(
-            [],
-            () =>
-            {
-                StoreMetadata(_neverMetPeerKey, [0]);
-                HasNeverMetPeer = false;
-            }
-        );
+        RunOnWriterAsync(() =>
+        {
+            StoreMetadata(_neverMetPeerKey, [0]);
+            HasNeverMetPeer = false;
+        });
 
     /// <summary>Adds a table to <see cref="DroppedTables"/>, on the disk.</summary>
     public Task RecordDropAsync(long table) =>
         DroppedTables.Contains(table)
             ? Task.CompletedTask
-            : EnqueueAsync([], () => StoreDropped([.. DroppedTables.Union([table]).TakeLast(MaxDrops)]));
+            : RunOnWriterAsync(() => StoreDropped([.. DroppedTables.Union([table]).TakeLast(MaxDrops)]));
 
     /// <summary>Empties <see cref="DroppedTables"/>, on the disk.</summary>
-    public Task ForgetDropsAsync() => EnqueueAsync([], () => StoreDropped([]));
+    public Task ForgetDropsAsync() => RunOnWriterAsync(() => StoreDropped([]));
 
     /// <summary>
     /// Continues after a rollback as a new disk that has the old one's rows. It counts for no read until it is
@@ -116,23 +118,22 @@ internal sealed partial class LocalReplica
     public async Task<bool> RenewAsync(FolderMark mark)
     {
         var isRenewed = false;
-        await EnqueueAsync(
-                [],
-                () =>
-                {
-                    isRenewed = IsBehindMark(mark);
-                    if (isRenewed)
-                    {
-                        // At least the id of every run so far, even if the clock went back. Otherwise a mark of the old
-                        // disk would count as another rollback.
-                        Renew(Math.Max(NewRunId(), Math.Max(mark.Run, _runs[^1].Id)));
-                    }
-                }
-            )
-            .ConfigureAwait(false);
+        await RunOnWriterAsync(RenewIfStillBehind).ConfigureAwait(false);
         return isRenewed;
+
+        void RenewIfStillBehind()
+        {
+            isRenewed = IsBehindMark(mark);
+            if (isRenewed)
+            {
+                // The new disk must not seem older than any run of the old one, even if the clock went back. Otherwise
+                // IsBehindMark would take the old disk's marks for another rollback.
+                Renew(firstRunId: Math.Max(NewRunId(), Math.Max(mark.Run, _runs[^1].Id)));
+            }
+        }
     }
 
+    /// <summary>A new random id for a disk or a writer, in 8 bytes.</summary>
     private byte[] NewOrigin() => BitConverter.GetBytes(_environment.NextId());
 
     /// <summary>The time in milliseconds, followed by random bits, so that later runs have higher ids.</summary>
@@ -146,8 +147,7 @@ internal sealed partial class LocalReplica
         StoreMetadata(_droppedKey, MemoryMarshal.AsBytes(tables.AsSpan()).ToArray());
 
     /// <summary>
-    /// Stores a new id, marks all tables as incomplete, and replaces the origin of each partition that has its own, all
-    /// in one log entry.
+    /// Turns the replica into a new disk, in one log entry: it gets new origins, and all its tables become incomplete.
     /// </summary>
     private void Renew(ulong firstRunId)
     {
@@ -169,12 +169,13 @@ internal sealed partial class LocalReplica
     }
 
     /// <summary>
-    /// Adds a new origin to the entry for each partition of a table that has its own (see
-    /// <see cref="RecordRemovalAsync"/>).
+    /// Adds new origins for a table's partitions to the entry. Most partitions use the replica's origin, and need none.
+    /// Only one from which <see cref="RecordRemovalAsync"/> has recorded a removal of rows has metadata with an origin
+    /// of its own: <c>origin:u64, generation:i64</c>.
     /// </summary>
     private void RenewPartitionOrigins(long table, ReplicaEntry entry)
     {
-        // A table without a layout is not placed, and is a single partition with the table's id.
+        // A table without a layout is a single partition with the table's id. For a placed one, try every number.
         var partitions = LayoutOf(table) is null
             ? [table]
             : Enumerable.Range(0, StorageKeys.MaxPartitions).Select(number => StorageKeys.Partition(table, number));
@@ -182,7 +183,7 @@ internal sealed partial class LocalReplica
         {
             if (_store.FindMetadata(name) is { } metadata)
             {
-                // The origin comes first. What follows it stays.
+                // The generation stays as it is.
                 entry.Add(ReplicaChangeKind.Note, name, [.. NewOrigin(), .. metadata.AsSpan(sizeof(ulong))]);
             }
         }
@@ -206,6 +207,7 @@ internal sealed partial class LocalReplica
             entry.Add(ReplicaChangeKind.Note, _neverMetPeerKey, [1]);
         }
 
+        // A new folder lacks this too, and so does one that an older release has created.
         if (_store.FindMetadata(_firstRunKey) is not { } firstRunId)
         {
             firstRunId = BitConverter.GetBytes(_runs[^1].Id);

@@ -4,19 +4,26 @@ using RaftCluster.StateMachine.Storage.Replicas;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 
-/// <content>Opening and closing the log and the store.</content>
+/// <content>
+/// Opens and closes the replica's two parts: a write-ahead log, and a RocksDB store with the rows. A write is synced
+/// only to the log, so after a crash the store lags behind, and opening replays the missing entries. The log has the
+/// same implementation as the Raft log, but is local to this replica.
+/// </content>
 internal sealed partial class LocalReplica
 {
+    // The size of each file of the log, and how much of its end is cached in memory.
     private const int SegmentBytes = 8 << 20;
     private const int LogMemoryBytes = 1 << 20;
+
+    // The size of RocksDB's buffer for writes, and how much of the log a replay reads at once.
     private const int WriteBufferBytes = 16 << 20;
     private const int ReplayBatchBytes = 8 << 20;
 
     /// <summary>Opens the replica in a data folder, or creates one there.</summary>
     /// <param name="dataFolder">The data folder.</param>
     /// <param name="failed">Called when the store has failed, so that the process must end.</param>
-    /// <param name="name">The name of its folder.</param>
-    /// <param name="environment">The environment; null for the real one.</param>
+    /// <param name="name">The name of its folder; another than the default for one that was set aside.</param>
+    /// <param name="environment">A simulation's log, store and scheduler; null for the real ones.</param>
     /// <exception cref="StorageException">The store or its log can't be used.</exception>
     public static LocalReplica Open(
         string dataFolder,
@@ -27,6 +34,8 @@ internal sealed partial class LocalReplica
     {
         environment ??= ReplicaEnvironment.Real;
         var folder = Path.Combine(dataFolder, name);
+
+        // OnLogFailure reads this, possibly on another thread.
         var isOpen = false;
         var logFolder = Path.Combine(folder, "log");
         var log =
@@ -34,14 +43,7 @@ internal sealed partial class LocalReplica
             ?? SegmentedLog.Open(
                 logFolder,
                 new SegmentedLogOptions { SegmentBytes = SegmentBytes, MemoryBytes = LogMemoryBytes },
-                (code, why) =>
-                    OnLogFailure(
-                        new StorageException(
-                            folder,
-                            code == ExitCode.Corrupt ? StorageFault.Corrupt : StorageFault.Disk,
-                            why
-                        )
-                    )
+                OnLogFailure
             );
         ReplicaStore? store = null;
         try
@@ -49,15 +51,19 @@ internal sealed partial class LocalReplica
             store = OpenStore(folder, environment);
             Replay(folder, log, store);
             var replica = new LocalReplica(log, store, failed, environment);
-            // A run is one opening of the folder. Its id lets other nodes detect a rollback.
+
+            // Store that the folder was opened once more (a run), by which a later rollback is detected. A new replica
+            // also gets its id (Origin) here.
             replica.StartRun();
 #if CHAOS
+            // A deliberate bug, which the chaos tests must detect: a replica that has lost its rows keeps its id.
             replica.Origin = StateMachine.Mutant.Is(StateMachine.Mutant.OriginOutlivesStore)
                 ? StateMachine.Replicas.ReplicaRecord.HashOf(System.Text.Encoding.UTF8.GetBytes(dataFolder))
                 : replica.Origin;
 #endif
             Volatile.Write(ref isOpen, true);
-            // Unless the environment schedules the writes itself, the replica gets its own writer thread.
+
+            // One thread runs all writes. A simulation schedules them itself instead.
             if (environment.ScheduleWrites is null)
             {
                 new Thread(replica.Run) { IsBackground = true, Name = "leaderless" }.Start();
@@ -67,14 +73,18 @@ internal sealed partial class LocalReplica
         }
         catch
         {
+            // Close the files, so that the caller can set a damaged folder aside.
             store?.Dispose();
             log.DisposeAsync().AsTask().GetAwaiter().GetResult();
             throw;
         }
 
-        // During the opening, the caller handles a failure. Later, it ends the process.
-        void OnLogFailure(StorageException fault)
+        // The log reports a failure with the exit code that it suggests. During the opening, that becomes an exception
+        // for the caller. Later, it ends the process.
+        void OnLogFailure(int exitCode, string why)
         {
+            var kind = exitCode == ExitCode.Corrupt ? StorageFault.Corrupt : StorageFault.Disk;
+            var fault = new StorageException(folder, kind, why);
             if (!Volatile.Read(ref isOpen))
             {
                 throw fault;
@@ -87,6 +97,7 @@ internal sealed partial class LocalReplica
     /// <summary>Finishes the queued changes, and closes the files.</summary>
     public async ValueTask DisposeAsync()
     {
+        // No change is queued from now on, and the writer thread ends once its queue is empty.
         lock (_gate)
         {
             _stopping = true;
@@ -114,8 +125,11 @@ internal sealed partial class LocalReplica
     /// <summary>Applies the log entries that the store lacks after a crash or a stop.</summary>
     private static void Replay(string folder, IRaftLog log, ReplicaStore store)
     {
-        // The store must not be ahead of the log, and the log must have every entry after the store's last one.
-        if (store.Applied > log.LastIndex || store.Applied + 1 < log.FirstIndex)
+        // Applied is the index of the last entry that the store has. If that is 100, the log must start at 101 or
+        // earlier, and end at 100 or later. Otherwise one of the two has lost data.
+        var isStoreAhead = store.Applied > log.LastIndex;
+        var lacksNextEntry = store.Applied + 1 < log.FirstIndex;
+        if (isStoreAhead || lacksNextEntry)
         {
             throw new StorageException(
                 folder,

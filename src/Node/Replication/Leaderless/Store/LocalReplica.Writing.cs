@@ -5,8 +5,9 @@ using RaftCluster.StateMachine.Storage;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
-/// The writer thread, which turns the queued changes into log entries and applies them. A batch is the changes of one
-/// caller. LocalReplica.cs queues them.
+/// The writer thread, which turns the queued batches into log entries and applies them. A batch comes from one caller.
+/// It has either changes of rows, or an exclusive action that writes its own entry, as for metadata. LocalReplica.cs
+/// adds the batches to <c>_waiting</c>, under the lock <c>_gate</c>.
 /// </content>
 internal sealed partial class LocalReplica
 {
@@ -40,6 +41,7 @@ internal sealed partial class LocalReplica
             Write(batches);
         }
 
+        // A callback may have queued more and scheduled another iteration, which is then the one that ends the writer.
         if (_stopping && !_isScheduled)
         {
             _stopped.TrySetResult();
@@ -60,11 +62,12 @@ internal sealed partial class LocalReplica
         }
         catch (StorageException failed)
         {
+            // This ends the process.
             _onFailure(failed);
         }
         catch (Exception ended) when (ended is LogFailedException or ObjectDisposedException)
         {
-            // The process is exiting. No caller may be told that its write is on disk.
+            // The log has failed or is closed, so the process is exiting already.
         }
         finally
         {
@@ -122,7 +125,7 @@ internal sealed partial class LocalReplica
             }
             else if (batchCount == 0)
             {
-                // The first batch is an exclusive action, such as a change of metadata, which writes its own entry.
+                // No batch was run, because the first one is an exclusive action.
                 batchCount = 1;
                 batches[0].ExclusiveAction!();
             }
@@ -154,7 +157,7 @@ internal sealed partial class LocalReplica
         return count;
     }
 
-    /// <summary>Stores a new set of tables, and deletes the rows of those that it lacks.</summary>
+    /// <summary>Replaces the list of stored tables, and deletes the rows of those that are no longer on it.</summary>
     private void StoreTables(StoredTables tables)
     {
         if (tables == _tables)
@@ -173,7 +176,7 @@ internal sealed partial class LocalReplica
         AppendAndApply(entry);
         foreach (var gone in _tables.States.Keys.Where(table => !tables.Has(table)))
         {
-            // Update the index of rows with conflicts, and the count of drops that decides when space is reclaimed.
+            // Remove it from the index of rows with conflicts. The count of drops tells SpaceReclaimer to free space.
             Conflicts.Drop(gone);
             Interlocked.Increment(ref _drops);
         }
@@ -182,8 +185,10 @@ internal sealed partial class LocalReplica
     }
 
     /// <summary>
-    /// Runs a batch's changes, and adds the new records to <paramref name="changed"/>. Returns their bytes.
+    /// Runs a batch's changes, and adds the new records to <paramref name="changed"/>. Whenever the batch alone has
+    /// filled an entry, that entry is stored here, so that the records don't pile up in memory.
     /// </summary>
+    /// <returns>The bytes of the batch's new keys and records, including those that are stored already.</returns>
     private long ComputeChanges(ReplicaWrites batch, Dictionary<byte[], ReadOnlyMemory<byte>> changed)
     {
         var bytes = 0L;
@@ -203,6 +208,8 @@ internal sealed partial class LocalReplica
                 current = _store.Find(storageKey);
             }
 
+            // A change returns the very memory that it was given if it has nothing to write. Results is null unless
+            // the caller needs the new records.
             var next = change(current);
             batch.Results?[at] = next;
             if (!next.Equals(current))
@@ -214,7 +221,7 @@ internal sealed partial class LocalReplica
 
             if (bytes - storedBytes >= MaxEntryBytes)
             {
-                // Small changes may merge into large records, so one batch may need several entries.
+                // Even a short batch can get here, because a small change may merge into a large record.
                 StoreRecords(changed);
                 changed.Clear();
                 storedBytes = bytes;
@@ -236,10 +243,12 @@ internal sealed partial class LocalReplica
         }
 
         AppendAndApply(entry);
-        // This advances the replica's mark, by which other nodes can detect a rollback of its folder.
+
+        // This position is reported to other nodes (see Mark). If the folder is later behind it, it was rolled back.
         Volatile.Write(ref _lastRowWrite, _log.LastIndex);
         foreach (var (storageKey, record) in changed)
         {
+            // Update the index of rows with several versions, and the partition's write counter, which caches check.
             Conflicts.Update(storageKey, record);
             CountWrite(storageKey);
         }
@@ -250,13 +259,14 @@ internal sealed partial class LocalReplica
     {
         var bytes = entry.End();
         var index = _log.LastIndex + 1;
-        // This log reuses the Raft log's format, but is local and has no elections, so the term is always 1.
+        // This log reuses the Raft log's format, but is local. So the term is always 1, and each entry is committed at
+        // once.
         var stored = _log.StoreAsync(
             [new LogEntry(index, Term: 1, LogEntryKind.Command, bytes)],
             last: index,
             committed: index
         );
-        // Wait for the sync, and throw its failure. A finished ValueTask needs no Task for that.
+        // Block this thread until the sync ends, and throw its failure. A finished ValueTask needs no Task for that.
         _ = stored.IsCompleted ? stored.Result : stored.AsTask().GetAwaiter().GetResult();
         _store.Apply(index, bytes);
     }

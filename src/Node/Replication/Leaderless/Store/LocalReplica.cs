@@ -24,10 +24,11 @@ internal sealed partial class LocalReplica : IAsyncDisposable
     /// <summary>Above this many queued bytes, writers wait for the disk before they add more.</summary>
     private const long MaxWaitingBytes = 16 << 20;
 
-    // The names below are part of the stored format, in which the gossip state is called "facts".
+    // The keys of metadata that is stored beside the rows: Origin, Tables and StoredGossip. They must not change.
     private static readonly byte[] _originKey = "origin"u8.ToArray();
     private static readonly byte[] _tablesKey = "tables"u8.ToArray();
     private static readonly byte[] _gossipKey = "facts"u8.ToArray();
+
     private static readonly Task<ReadOnlyMemory<byte>[]> _noResults = Task.FromResult<ReadOnlyMemory<byte>[]>([]);
 
     private readonly IRaftLog _log;
@@ -36,11 +37,16 @@ internal sealed partial class LocalReplica : IAsyncDisposable
     /// <summary>Reports a failure of the store, which ends the process.</summary>
     private readonly Action<StorageException> _onFailure;
     private readonly ReplicaEnvironment _environment;
+
+    /// <summary>Completes when the writer thread has ended.</summary>
     private readonly TaskCompletionSource _stopped = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    /// <summary>The last truncation of the log, which runs in the background.</summary>
     private Task _truncating = Task.CompletedTask;
+
     private volatile StoredTables _tables = StoredTables.None;
 
-    // The queue of the writer thread, and its lock.
+    // The queue of the writer thread, and its lock. That is a plain object, because the writer sleeps in Monitor.Wait.
     private readonly object _gate = new();
     private readonly Queue<ReplicaWrites> _waiting = new();
     private long _waitingBytes;
@@ -59,21 +65,23 @@ internal sealed partial class LocalReplica : IAsyncDisposable
         _log = log;
         _store = store;
         _onFailure = failed;
+
+        // Range reads of placed tables cache the key ranges that they found empty, until the partition is written.
         _gaps = new KeyGaps(WriteCountOf);
         _environment = environment;
     }
 
     /// <summary>
-    /// This replica's random id: it identifies the disk, and is the writer id in the stamps of versions. A stamp says
-    /// that its writer has all its earlier writes of the row, so the replica gets a new id whenever it may have lost
-    /// rows.
+    /// This replica's random id, which has two uses: it identifies the disk, and it is the writer id in the stamps of
+    /// versions. A version claims that its writer has seen all its own earlier writes of the row. So the replica gets a
+    /// new id whenever it may have lost rows.
     /// </summary>
     public ulong Origin { get; private set; }
 
     /// <summary>The index of rows that have several versions.</summary>
     public ConflictIndex Conflicts { get; } = new();
 
-    /// <summary>The tables that it stores.</summary>
+    /// <summary>The tables that it stores, and for each whether reads can trust its rows.</summary>
     public StoredTables Tables => _tables;
 
     /// <summary>
@@ -92,8 +100,9 @@ internal sealed partial class LocalReplica : IAsyncDisposable
         ReadOrFail(storageKey, static (store, storageKey) => store.Find(storageKey));
 
     /// <summary>
-    /// Reads up to <paramref name="max"/> records of the storage keys [<paramref name="from"/>, <paramref name="to"/>),
-    /// and about <paramref name="maxBytes"/> at most, but always the first. An empty end means no bound.
+    /// Reads the records of the storage keys [<paramref name="from"/>, <paramref name="to"/>), where an empty end means
+    /// no bound. It stops after <paramref name="max"/> records or about <paramref name="maxBytes"/>, but returns the
+    /// first record however long it is.
     /// </summary>
     public IReadOnlyList<StoredReplicaRow> Read(
         byte[] from,
@@ -114,7 +123,7 @@ internal sealed partial class LocalReplica : IAsyncDisposable
     /// <summary>Queues a change of a row.</summary>
     /// <param name="write">The change.</param>
     /// <param name="onCompleted">Called on the writer's thread with whether the change is on disk.</param>
-    /// <param name="bytes">How much memory the change holds while it waits.</param>
+    /// <param name="bytes">How much memory the change holds while it waits, for <see cref="IsBacklogged"/>.</param>
     public void Write(ReplicaWrite write, Action<bool> onCompleted, int bytes = 0) =>
         Enqueue(new ReplicaWrites([write], onCompleted), bytes);
 
@@ -132,23 +141,29 @@ internal sealed partial class LocalReplica : IAsyncDisposable
     public Task<ReadOnlyMemory<byte>[]> WriteAsync(IReadOnlyList<ReplicaWrite> writes) =>
         writes.Count == 0 ? _noResults : EnqueueAsync(writes);
 
-    /// <summary>Completes when all changes that are queued now are on disk.</summary>
-    public Task DrainAsync() => EnqueueAsync([]);
+    /// <summary>Completes when all changes that are queued now are on disk: an empty batch waits behind them.</summary>
+    public Task DrainAsync() => EnqueueAsync(writes: []);
 
     /// <summary>Changes which tables it stores, on disk. Removing a table deletes all its rows.</summary>
     public Task ChangeTablesAsync(Func<StoredTables, StoredTables> change) =>
-        EnqueueAsync([], () => StoreTables(change(_tables)));
+        RunOnWriterAsync(() => StoreTables(change(_tables)));
 
-    /// <summary>Replaces <see cref="StoredGossip"/>, on the disk.</summary>
-    public Task StoreMetadataAsync(Func<byte[]> gossip) => EnqueueAsync([], () => StoreMetadata(_gossipKey, gossip()));
+    /// <summary>
+    /// Replaces <see cref="StoredGossip"/>, on the disk. The writer calls <paramref name="gossip"/> just before it
+    /// writes, so that an older state never replaces a newer one.
+    /// </summary>
+    public Task StoreMetadataAsync(Func<byte[]> gossip) => RunOnWriterAsync(() => StoreMetadata(_gossipKey, gossip()));
 
     /// <summary>Reads the metadata under one of <see cref="MetadataKeys"/>; empty if it was never written.</summary>
     public byte[] FindMetadata(byte[] name) => _store.FindMetadata(name) ?? [];
 
     /// <summary>Replaces the metadata under one of <see cref="MetadataKeys"/>, on disk.</summary>
-    public Task StoreMetadataAsync(byte[] name, byte[] value) => EnqueueAsync([], () => StoreMetadata(name, value));
+    public Task StoreMetadataAsync(byte[] name, byte[] value) => RunOnWriterAsync(() => StoreMetadata(name, value));
 
-    /// <summary>Reads from the store, and reports a failure of the store before it rethrows it.</summary>
+    /// <summary>
+    /// Reads from the store, and reports a failure of the store before it rethrows it. The key is passed through to
+    /// <paramref name="read"/>, so that the lambdas of point reads capture nothing, and need no allocation.
+    /// </summary>
     private T ReadOrFail<T>(byte[] storageKey, Func<ReplicaStore, byte[], T> read)
     {
         try
@@ -163,9 +178,15 @@ internal sealed partial class LocalReplica : IAsyncDisposable
     }
 
     /// <summary>
-    /// Queues changes of rows, or an action that runs alone on the writer thread. The task completes when they are on
-    /// disk.
+    /// Runs an action on the writer thread, after all changes that are queued now, and with no other change in between.
     /// </summary>
+    private Task<ReadOnlyMemory<byte>[]> RunOnWriterAsync(Action action) =>
+        EnqueueAsync(writes: [], exclusiveAction: action);
+
+    /// <summary>Queues one batch for the writer thread. The task completes when the batch is on disk.</summary>
+    /// <param name="writes">The changes of rows.</param>
+    /// <param name="exclusiveAction">An action to run instead of changing rows; null for none.</param>
+    /// <param name="keepsResults">Whether the task returns the rows' new records, or an empty array.</param>
     private Task<ReadOnlyMemory<byte>[]> EnqueueAsync(
         IReadOnlyList<ReplicaWrite> writes,
         Action? exclusiveAction = null,

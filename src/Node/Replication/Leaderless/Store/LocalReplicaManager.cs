@@ -10,8 +10,9 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// </summary>
 /// <remarks>
 /// A table that the folder lacks is either new or lost. It is lost if this node has served it before
-/// (<see cref="ServedTables"/>), or if the node has lost its complete data folder and the table was created up to the
-/// revision <see cref="IReplicaNodes.LostUpTo"/>.
+/// (<see cref="ServedTables"/>). That list is gone too if the node has lost its complete data folder. Consensus then
+/// reports up to which revision the node may have had data (<see cref="IReplicaNodes.LostUpTo"/>). A table's id is the
+/// revision that created it, so with 100, for example, table 80 may be lost, and table 120 is new.
 /// <para>The other parts of this class: Damage sets a damaged or rolled-back folder aside, History drops the tables
 /// that a recovery has lost, and Restore imports the rows of a backup.</para>
 /// </remarks>
@@ -47,10 +48,10 @@ internal sealed partial class LocalReplicaManager(
         || Directory.Exists(Path.Combine(options.Data, LocalReplica.FolderName))
         || File.Exists(Path.Combine(options.Data, ReplicasFile.Restored));
 
-    /// <summary>The recent write attempts that the replica has seen.</summary>
+    /// <summary>The recent write attempts that the replica has seen, by which it rejects one after its retry.</summary>
     public AttemptLog Attempts { get; } = new(time);
 
-    /// <summary>The files of rows that were set aside.</summary>
+    /// <summary>Saves rows that must leave the replica to files, from which an operator can import them.</summary>
     public LostRows Lost { get; } = new(options, time, logger);
 
     /// <summary>The tables that the folder had when it was opened.</summary>
@@ -95,7 +96,8 @@ internal sealed partial class LocalReplicaManager(
 
     /// <summary>
     /// Adds the tables that a lost disk of this node may have had to the list of served tables, so that they are still
-    /// known as lost after a restart. <see cref="IReplicaNodes.LostUpTo"/> identifies them only until then.
+    /// known as lost after a restart, which resets <see cref="IReplicaNodes.LostUpTo"/>. Placed tables need no entry:
+    /// their layouts name the lost disk by its id, so the new one does not count in its place.
     /// </summary>
     public void RecordLostTables() =>
         _servedTables.Add(
@@ -103,9 +105,9 @@ internal sealed partial class LocalReplicaManager(
         );
 
     /// <summary>
-    /// Completes when a table's drop is stored in the folder. The client that dropped it relies on this replica
-    /// rejecting the table, but after a crash the Raft log may not show the drop until there is a leader. Requests that
-    /// only probe a node name the table 0, which needs no drop.
+    /// Completes when a table's drop is stored in the folder, so that the replica still rejects the table after a
+    /// crash. The Raft log may not show the drop then until there is a leader. The id 0 is no table, and is not stored:
+    /// requests that only probe a node use it.
     /// </summary>
     public Task PersistDropAsync(long table) => table > 0 ? Open().RecordDropAsync(table) : Task.CompletedTask;
 
@@ -128,18 +130,18 @@ internal sealed partial class LocalReplicaManager(
     {
         var replica = OpenFolder();
 
-        // A former history is one from before a recovery or a restore. A folder that names one was either moved here,
-        // or has run here under a version before 0.4.0, which did not update that id. It has run here if this node has
-        // served its tables, although the list of served tables lacks the current history, which later versions record.
+        // The folder names a former history if it was last written before a recovery or a restore of the cluster.
         var isOfFormerHistory =
             FolderMetadata.Of(replica, options.Node) is { } metadata && metadata.History != nodes.HistoryId;
-        HasRunUnderOlderVersion = isOfFormerHistory && !_servedTables.HasHistory(nodes.HistoryId) && HasServed(replica);
+        HasRunUnderOlderVersion = isOfFormerHistory && WasServedByOlderRelease(replica);
         TablesAtStart = [.. replica.Tables.States.Keys];
         ImportRestored(replica);
+
+        // Load the retries that were announced before the restart, so that their earlier attempts are still rejected.
         Attempts.Load(replica.FindMetadata(MetadataKeys.Retries));
 
-        // The tables of a former history don't count as served yet. Otherwise the next start would mistake a folder
-        // that was only moved here for one that has run here.
+        // The tables of a former history don't count as served until FolderGuard has decided which of them remain.
+        // Otherwise WasServedByOlderRelease would be true at the next start, also for a folder that was moved here.
         _servedTables.Add(isOfFormerHistory ? [] : replica.Tables.States.Keys);
 
         // Delete the temporary files of backups that a crash has interrupted.
@@ -147,11 +149,21 @@ internal sealed partial class LocalReplicaManager(
         return replica;
     }
 
+    /// <summary>
+    /// Whether a release before 0.4.0 may have run this folder here, in the current history. Such a release left the
+    /// former history's id in the folder, so the folder may be current although it looks old. The sign is that the list
+    /// of served tables has the folder's tables, but lacks the current history, which later releases add to it.
+    /// </summary>
+    private bool WasServedByOlderRelease(LocalReplica replica) =>
+        !_servedTables.HasHistory(nodes.HistoryId) && HasServed(replica);
+
     private async ValueTask<LocalReplica> AddTableAsync(LocalReplica replica, long table)
     {
         await replica
             .ChangeTablesAsync(tables => tables.Has(table) ? tables : tables.With(table, InitialCompleteness(table)))
             .ConfigureAwait(false);
+
+        // Only now, because InitialCompleteness would take a listed table for a lost one.
         _servedTables.Add([table]);
         return replica;
     }
@@ -167,7 +179,8 @@ internal sealed partial class LocalReplicaManager(
             return Completeness.Incomplete;
         }
 
-        // A learner receives no writes, so its replica is marked as a newcomer.
+        // A learner (it has no index among the voters) receives no writes. Its replica has lost nothing, but may lack
+        // rows, so as a newcomer it counts only in reads of a majority.
         var isLearner = nodes.Current.LocalIndex < 0;
         return isLearner ? Completeness.Newcomer : Completeness.Complete;
     }

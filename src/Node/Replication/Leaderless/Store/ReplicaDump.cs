@@ -7,8 +7,8 @@ using RaftCluster.StateMachine.Storage.Replicas;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// The format in which backups hold the rows of tables without a leader: <c>(key length:u16, storage key, record
-/// length:u32, record) × n</c>.
+/// Writes and reads a list of rows of tables without a leader, as in a backup or a page that a replica returns:
+/// <c>(key length:u16, storage key, record length:u32, record) × n</c>, little-endian. It also imports a backup's rows.
 /// </summary>
 internal static class ReplicaDump
 {
@@ -34,18 +34,13 @@ internal static class ReplicaDump
     public static IEnumerable<StoredReplicaRow> Read(string path)
     {
         using var source = new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.Read, FileBufferBytes);
-        var head = new byte[RecordLengthBytes];
-        while (
-            source.ReadAtLeast(head.AsSpan(0, KeyLengthBytes), KeyLengthBytes, throwOnEndOfStream: false)
-            == KeyLengthBytes
-        )
+        var length = new byte[RecordLengthBytes];
+        while (TryReadKeyLength(source, length))
         {
-            var storageKey = ReadBytes(source, BinaryPrimitives.ReadUInt16LittleEndian(head));
-            source.ReadExactly(head);
-            yield return new StoredReplicaRow(
-                storageKey,
-                ReadBytes(source, BinaryPrimitives.ReadInt32LittleEndian(head))
-            );
+            var storageKey = ReadBytes(source, BinaryPrimitives.ReadUInt16LittleEndian(length));
+            source.ReadExactly(length);
+            var record = ReadBytes(source, BinaryPrimitives.ReadInt32LittleEndian(length));
+            yield return new StoredReplicaRow(storageKey, record);
         }
     }
 
@@ -53,11 +48,17 @@ internal static class ReplicaDump
     /// <returns>Null if the bytes are truncated or malformed.</returns>
     public static StoredReplicaRow? ReadNext(ref ReadOnlySpan<byte> bytes)
     {
-        // A valid key has at least a partition's id. If not even its length is there, 0 fails that check too.
-        var keyEnd =
-            bytes.Length < KeyLengthBytes ? 0 : KeyLengthBytes + BinaryPrimitives.ReadUInt16LittleEndian(bytes);
+        if (bytes.Length < KeyLengthBytes)
+        {
+            return null;
+        }
+
+        var keyLength = BinaryPrimitives.ReadUInt16LittleEndian(bytes);
+        var keyEnd = KeyLengthBytes + keyLength;
         var recordStart = keyEnd + RecordLengthBytes;
-        if (keyEnd < KeyLengthBytes + StorageKeys.PrefixLength || bytes.Length < recordStart)
+
+        // Every storage key starts with a partition's id, so a shorter one is malformed.
+        if (keyLength < StorageKeys.PrefixLength || bytes.Length < recordStart)
         {
             return null;
         }
@@ -77,7 +78,13 @@ internal static class ReplicaDump
         return row;
     }
 
-    /// <summary>Merges the rows of a file into a replica. Rows of tables that it does not store are skipped.</summary>
+    /// <summary>
+    /// Merges the rows of a backup's file into a replica, which ignores those of tables that it does not store. It
+    /// blocks until they are on disk, because it runs while the replica is opened, before any request is served.
+    /// </summary>
+    /// <param name="path">The file.</param>
+    /// <param name="replica">The replica.</param>
+    /// <param name="placed">The placed tables, whose rows need other keys in a replica than in a backup.</param>
     /// <exception cref="EndOfStreamException">The file ends within a row.</exception>
     public static void Import(string path, LocalReplica replica, IReadOnlyList<Table> placed)
     {
@@ -102,11 +109,19 @@ internal static class ReplicaDump
         replica.ApplyAsync(batch).GetAwaiter().GetResult();
     }
 
-    /// <summary>A backup stores all keys without a partition. This adds the partition for a placed table.</summary>
+    /// <summary>
+    /// Converts a backup's key to a replica's. In a backup, every key starts with its table's id. In a replica, the key
+    /// of a placed table starts with the id of the partition that the row's key hashes to.
+    /// </summary>
     private static byte[] StorageKeyIn(Dictionary<long, Table> placed, byte[] storageKey) =>
         placed.TryGetValue(StorageKeys.TableOf(storageKey), out var table)
             ? Partitions.StorageKeyOf(table, storageKey.AsSpan(StorageKeys.PrefixLength))
             : storageKey;
+
+    /// <summary>Reads a key's length into the start of a buffer; false at the end of the file.</summary>
+    private static bool TryReadKeyLength(FileStream source, byte[] buffer) =>
+        source.ReadAtLeast(buffer.AsSpan(0, KeyLengthBytes), KeyLengthBytes, throwOnEndOfStream: false)
+        == KeyLengthBytes;
 
     private static byte[] ReadBytes(Stream source, int length)
     {

@@ -5,10 +5,10 @@ using RaftCluster.Node.Platform.Configuration;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// The chain of histories from which a cluster was recovered; each recovery starts a new history. A replica's folder
-/// identifies a table by the revision that created it, and a recovered cluster reuses revisions. So a table in a folder
-/// from an earlier history belongs to this cluster only if it was created no later than the fork: the last revision
-/// that both histories share.
+/// The chain of histories from which a cluster was recovered. A history is the cluster's log during one epoch: each
+/// recovery starts a new one, with a new id. A replica's folder identifies a table by the revision that created it, and
+/// a recovered cluster reuses revisions. So a table in a folder from an earlier history belongs to this cluster only if
+/// it was created no later than the fork: the last revision that both histories share.
 /// </summary>
 /// <remarks>
 /// For example, a cluster is recovered from a node that had reached revision 100. Another node's folder has tables that
@@ -24,23 +24,26 @@ internal sealed record ReplicaLineage(ulong History, ImmutableArray<Ancestor> An
     /// <summary>The limit of ancestors, because every frame between replicas carries them.</summary>
     private const int MaxAncestors = 8;
 
-    /// <summary>Represents the histories before a recovery by an older version, which recorded no lineage.</summary>
+    /// <summary>The id that stands for all histories before a recovery by a release that recorded no lineage.</summary>
     private const ulong Unrecorded = ulong.MaxValue;
+
+    // The forks of a folder that keeps all of its tables, and of one that keeps none.
+    private const long SharesAll = long.MaxValue;
+    private const long SharesNothing = 0;
 
     /// <summary>
     /// The last revision that a folder has in common with this history; 0 for none, and <see cref="long.MaxValue"/> for
     /// all.
     /// </summary>
-    /// <param name="metadata">The folder's metadata.</param>
+    /// <param name="metadata">The folder's metadata, with the id of the history in which it last ran.</param>
     /// <param name="hasRunHere">
-    /// Whether a release before 0.4.0 may have used the folder on this node. It matters only for the folders of such
-    /// releases, whose history id is not reliable (see <see cref="InferFork"/>).
+    /// Whether the folder was used on this node, and not copied here. It matters only if release 0.3.0 wrote it.
     /// </param>
     public long LastSharedRevision(FolderMetadata metadata, bool hasRunHere)
     {
         if (metadata.History == History)
         {
-            return long.MaxValue;
+            return SharesAll;
         }
 
         // The index of the ancestor that the folder names; -1 for none.
@@ -51,70 +54,76 @@ internal sealed record ReplicaLineage(ulong History, ImmutableArray<Ancestor> An
             at = IndexOf(Unrecorded);
         }
 
-        if (metadata.IsHistoryReliable)
+        if (!metadata.IsHistoryReliable)
         {
-            return at < 0 ? 0 : Ancestors[at].Revision;
+            return InferForkOfOlderRelease(metadata, at, hasRunHere);
         }
 
-        // A folder that names no ancestor, and has never run on this node, is of another cluster.
-        if (at < 0 && !hasRunHere)
-        {
-            return 0;
-        }
-
-        // The folder may have run in the history that it names, or in any later one.
-        var possibleHistories = at < 0 ? Ancestors : Ancestors[..(at + 1)];
-        return InferFork(possibleHistories, metadata.GossipState.Members.Configuration, hasRunHere);
+        // A folder that names no ancestor is of another cluster, or from before a restore.
+        return at < 0 ? SharesNothing : Ancestors[at].Revision;
     }
 
     /// <summary>
-    /// Infers the fork of a folder that version 0.3.0 wrote. That version kept the former history's id after a
-    /// recovery, so the folder may have run in later histories than it names. Its stored configuration of members tells
-    /// how far it got.
+    /// Infers the fork of a folder that release 0.3.0 wrote. That release kept the former history's id after a
+    /// recovery, so the folder may have run in later histories than it names. But it also stores the list of members
+    /// (the configuration) with its log index, and each recovery writes a new list. So that index tells how far it got.
     /// </summary>
     /// <remarks>
     /// For example, two recoveries wrote their first configurations at the log indexes 200 and 500, and the folder's is
     /// at 300. So it has run after the first recovery but never saw the second, whose fork applies.
     /// </remarks>
-    /// <param name="possibleHistories">The ancestors in which the folder may have run, newest first.</param>
-    /// <param name="configuration">The log index of the folder's configuration.</param>
-    /// <param name="hasRunHere">Whether that version may have run the folder on this node.</param>
-    private long InferFork(ImmutableArray<Ancestor> possibleHistories, long configuration, bool hasRunHere)
+    /// <param name="metadata">The folder's metadata.</param>
+    /// <param name="at">The index of the ancestor that the folder names; -1 for none.</param>
+    /// <param name="hasRunHere">Whether that release may have run the folder on this node.</param>
+    private long InferForkOfOlderRelease(FolderMetadata metadata, int at, bool hasRunHere)
     {
-        var unseenForks = possibleHistories.Where(ancestor => ancestor.Index > configuration).ToList();
+        // A folder that names no ancestor, and has never run on this node, is of another cluster.
+        if (at < 0 && !hasRunHere)
+        {
+            return SharesNothing;
+        }
+
+        // The folder may have run in the history that it names, or in any later one. The newest comes first.
+        var possibleHistories = at < 0 ? Ancestors : Ancestors[..(at + 1)];
+        var configurationIndex = metadata.GossipState.Members.Configuration;
+        var unseenForks = possibleHistories.Where(ancestor => ancestor.Index > configurationIndex).ToList();
         if (unseenForks.Count > 0)
         {
+            // The folder left the cluster's path at the first recovery that it missed.
             var oldest = unseenForks[^1];
             return oldest.Revision;
         }
 
-        // The folder seems to have run in the current history. But the part of the former log that the recovery lost
-        // may have had a configuration with such an index too. So trust that only if the folder has run on this node,
-        // and otherwise use the latest fork.
-        return hasRunHere ? long.MaxValue : Ancestors[0].Revision;
+        // The folder seems to have seen every recovery. But the part of the former log that the last one lost may have
+        // had a configuration with such an index too. So trust that only if the folder has run on this node, and
+        // otherwise use the latest fork.
+        return hasRunHere ? SharesAll : Ancestors[0].Revision;
     }
 
-    /// <summary>Builds the lineage of a history that continues from a parent history.</summary>
+    /// <summary>Builds the lineage for a recovery, which continues a parent history as a new one.</summary>
     /// <param name="history">The new history.</param>
     /// <param name="parent">The parent history.</param>
     /// <param name="index">The log index of the new history's first configuration.</param>
     /// <param name="parentEpoch">The parent's epoch, which is 1 if it was never recovered itself.</param>
-    /// <param name="earlier">The lineage that the folder knows already.</param>
+    /// <param name="earlier">The lineage that the data folder had before; null for none.</param>
     public static ReplicaLineage Of(ulong history, ulong parent, long index, int parentEpoch, ReplicaLineage? earlier)
     {
-        // The caller sets the fork's revision with ForkedAt.
-        List<Ancestor> ancestors = [new Ancestor(parent, long.MaxValue, index)];
+        // The fork is known only once the recovery has applied the rest of the log. It then sets it with ForkedAt.
+        List<Ancestor> ancestors = [new Ancestor(parent, Revision: SharesAll, Index: index)];
         // If the parent was itself recovered and its lineage is unknown, one entry represents all its ancestors.
         if (parentEpoch > 1 && earlier?.History != parent)
         {
-            ancestors.Add(new Ancestor(Unrecorded, long.MaxValue, Index: 0));
+            ancestors.Add(new Ancestor(Unrecorded, Revision: SharesAll, Index: 0));
         }
 
         ancestors.AddRange(earlier?.Ancestors ?? []);
         return new ReplicaLineage(history, [.. ancestors.Take(MaxAncestors)]);
     }
 
-    /// <summary>Returns a copy in which no ancestor shares anything after a revision.</summary>
+    /// <summary>
+    /// Sets the fork of a recovery. That also caps the earlier forks: a cluster that was recovered at revision 100
+    /// shares nothing after 100 with any ancestor.
+    /// </summary>
     public ReplicaLineage ForkedAt(long revision) =>
         this with
         {
@@ -132,7 +141,7 @@ internal sealed record ReplicaLineage(ulong History, ImmutableArray<Ancestor> An
         }
         catch (Exception missing) when (missing is FileNotFoundException or InvalidDataException)
         {
-            // The other nodes will send it again.
+            // It is missing or damaged. The other nodes send theirs in every frame.
             return null;
         }
     }
@@ -178,6 +187,6 @@ internal sealed record ReplicaLineage(ulong History, ImmutableArray<Ancestor> An
 
 /// <summary>A history from which a cluster was recovered.</summary>
 /// <param name="History">Its id.</param>
-/// <param name="Revision">The last revision that the cluster has of it.</param>
-/// <param name="Index">The log index of the first configuration after it.</param>
+/// <param name="Revision">The fork: the last revision that the cluster shares with it.</param>
+/// <param name="Index">The log index of the first list of members (configuration) of the history after it.</param>
 internal readonly record struct Ancestor(ulong History, long Revision, long Index);

@@ -8,6 +8,16 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// and starts each job when it is due: comparisons, partition moves, tombstone sweeps and so on. Each job is a separate
 /// task, so a silent node blocks no other job. The loop sleeps until such a table exists.
 /// </summary>
+/// <param name="services">The shared services.</param>
+/// <param name="antiEntropy">Compares this replica with the others, and exchanges the rows that differ.</param>
+/// <param name="transition">Knows whether the leader is waiting to give this node a vote, or to remove it.</param>
+/// <param name="delivery">Sends a learner's rows to the voters, because it may have the only copy of a write.</param>
+/// <param name="sweep">Removes tombstones and expired rows.</param>
+/// <param name="reclaimer">Frees the disk space of removed rows.</param>
+/// <param name="mover">Moves the partitions of placed tables, on the leader.</param>
+/// <param name="hintedRows">Delivers the rows of partitions that this node does not own to their owners.</param>
+/// <param name="folderMerge">Merges the rows of a folder that was set aside back into the tables.</param>
+/// <param name="lostTables">Moves the rows of tables that a recovery has lost to files.</param>
 internal sealed class ReplicaMaintenance(
     LeaderlessServices services,
     AntiEntropy antiEntropy,
@@ -69,9 +79,9 @@ internal sealed class ReplicaMaintenance(
         {
             if (!await services.Guard.AdoptAsync().ConfigureAwait(false))
             {
-                // The folder is from before a recovery, and can't be used (adopted) until this node knows which of its
-                // tables still belong to the cluster. The other members say so in any frame, and the greeting exchanges
-                // one with them.
+                // The folder is from before a recovery, and no job may use it until this node knows which of its tables
+                // still belong to the cluster. Every frame from another member says so. The greeting fetches one, so
+                // that AdoptAsync can succeed in a later pass.
                 StartJobIfIdle("greeting", services.Witnesses.GreetAsync);
                 continue;
             }
@@ -97,7 +107,8 @@ internal sealed class ReplicaMaintenance(
 
         if (services.Abandoned.Pending.Any())
         {
-            // The replica loses its rows of those tables, so their finished comparisons must be forgotten.
+            // The replica loses its rows of those tables. Forget discards their finished comparisons, which would
+            // otherwise still count as proof that it has all rows.
             StartJobIfIdle("abandoned rows", token => services.Abandoned.HandlePendingAsync(antiEntropy.Forget, token));
         }
     }
@@ -107,15 +118,17 @@ internal sealed class ReplicaMaintenance(
     /// </summary>
     private void StartComparisons()
     {
-        // Its Nodes are only the voters, while Gossip.Members includes the learners.
+        // members.Nodes has only the voters, while Gossip.Members includes the learners.
         var members = services.Gossip.Membership;
         var isVoter = members.LocalIndex >= 0;
+        // Forget the comparisons of dropped tables and former members.
         antiEntropy.Prune();
         foreach (var node in services.Gossip.Members.Where(node => node != services.Options.Node))
         {
-            // Voters compare the tables that all voters store, and so does a learner that is about to get its vote.
-            // Placed tables may be on any member.
-            var includeVoterTables = (isVoter || transition.IsPending(members)) && members.Nodes.Contains(node);
+            // The tables that all voters store are compared only with voters. A learner does that too if it is about to
+            // get its vote, because it must fetch their rows first. Placed tables may be on any member.
+            var needsVoterTables = isVoter || transition.IsPending(members);
+            var includeVoterTables = needsVoterTables && members.Nodes.Contains(node);
             if (includeVoterTables || services.Tables.Placed.Count > 0)
             {
                 StartJobIfIdle(
@@ -174,14 +187,17 @@ internal sealed class ReplicaMaintenance(
             await services.Local.OpenAsync(table.Created).ConfigureAwait(false);
             if (Partitions.IsPlaced(table))
             {
+                // Store its newest layout, so that this node never reports an older one after a restart.
                 await services.Layouts.PersistAsync(table.Created).ConfigureAwait(false);
             }
             else
             {
+                // A replica that may have lost writes counts for reads again once enough comparisons have finished.
                 await antiEntropy.UpdateCompletenessAsync(table.Created).ConfigureAwait(false);
             }
         }
 
+        // The tables that the replica still stores, although the log has dropped them.
         foreach (var gone in replica.Tables.States.Keys.Where(services.Tables.IsGone))
         {
             // Writes that this node acknowledged without a majority may have followed the drop. So wait until the
@@ -191,9 +207,12 @@ internal sealed class ReplicaMaintenance(
             await replica.ChangeTablesAsync(tables => tables.Without(gone)).ConfigureAwait(false);
         }
 
+        // Forget what is cached about dropped tables.
         services.Layouts.Prune(services.Tables);
         replica.PruneWriteCounts(services.Tables.IsGone);
         delivery.Prune();
+
+        // Store the gossip state, how far the other members have written, and which tables have isolated writes.
         await services.Gossip.PersistAsync().ConfigureAwait(false);
         await services.Guard.PersistAsync().ConfigureAwait(false);
         await services.Isolated.PersistAsync().ConfigureAwait(false);
@@ -207,7 +226,7 @@ internal sealed class ReplicaMaintenance(
 
     /// <summary>
     /// Tells the witnesses, the members that would detect a rollback of this node's folder, how far its replica has
-    /// written.
+    /// written (its mark). After a start, requests wait for the first such exchange, the greeting.
     /// </summary>
     private void NotifyWitnesses()
     {
@@ -229,14 +248,17 @@ internal sealed class ReplicaMaintenance(
             );
         }
 
-        // In the first pass, the greeting already contacts all of them.
+        // Outdated witnesses lack the current mark. In the first pass, the greeting already contacts all of them.
         foreach (var node in isFirstPass ? [] : services.Witnesses.OutdatedWitnesses)
         {
             StartJobIfIdle($"mark {node}", token => services.Witnesses.ExchangeMarksAsync(node, token));
         }
     }
 
-    /// <summary>Fills the index of rows with several versions, for the tables that keep concurrent versions.</summary>
+    /// <summary>
+    /// Fills the index of rows with several versions, for the tables that keep concurrent versions. A partition that is
+    /// already indexed is skipped, so running this in every pass is cheap.
+    /// </summary>
     private async Task IndexConflictsAsync(CancellationToken stop)
     {
         foreach (

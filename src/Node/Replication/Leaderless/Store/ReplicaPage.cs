@@ -8,6 +8,11 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// All records that a replica has in a key range, few enough to fit in memory. Scans read replicas in such pages, and
 /// two replicas compare a page by its hash.
 /// </summary>
+/// <remarks>
+/// For example, A sends B the range and the hash of a page (<see cref="ToCompareRequest"/>). If B's rows of that range
+/// have another hash, B lists the key and the hash of each (<see cref="RespondToCompare"/>). From that list, A finds
+/// the rows to fetch and to send (<see cref="Diff"/>).
+/// </remarks>
 internal sealed record ReplicaPage(StorageKeyRange Range, IReadOnlyList<StoredReplicaRow> Rows)
 {
     /// <summary>The maximum number of rows in a page.</summary>
@@ -26,13 +31,10 @@ internal sealed record ReplicaPage(StorageKeyRange Range, IReadOnlyList<StoredRe
             range,
             range.IsEmpty ? [] : replica.Read(range.From, range.To, MaxRows, MaxBytes, range.Descending)
         );
-        // A full page covers the range only up to its last row.
-        return page.Rows.Count < MaxRows && page.Bytes < MaxBytes
-            ? page
-            : page with
-            {
-                Range = range.UpTo(page.Rows[^1].StorageKey),
-            };
+        var isFull = page.Rows.Count >= MaxRows || page.Bytes >= MaxBytes;
+
+        // More rows may follow a full page, so it covers the range only up to and including its last row.
+        return isFull ? page with { Range = range.UpTo(page.Rows[^1].StorageKey) } : page;
     }
 
     /// <summary>Reads all pages of a range lazily.</summary>
@@ -56,15 +58,16 @@ internal sealed record ReplicaPage(StorageKeyRange Range, IReadOnlyList<StoredRe
     /// </summary>
     public static ReplicaResponse RespondToCompare(LocalReplica replica, in ReplicaRequest request)
     {
-        // The request is one of ToCompareRequest: its record is the end of the range, and its argument the hash of the
-        // page.
+        // ToCompareRequest has put the range into StorageKey and Record, and the hash of its page into Argument.
         var range = new StorageKeyRange(
             request.StorageKey,
             request.Record.ToArray(),
             request.Kind == ReplicaRequestKind.CompareDescending
         );
         var page = Read(replica, range);
-        // The range may have more rows here than fit one page. Then only those of the first page are listed.
+
+        // This replica may have more rows in the range than fit a page, so that a part of the range remains after it.
+        // Then only the rows of this page are listed, and the response says that it is incomplete.
         var isComplete = range.After(page.Range).IsEmpty;
         return isComplete && page.Hash() == request.Argument
             ? ReplicaResponse.Same
@@ -110,10 +113,10 @@ internal sealed record ReplicaPage(StorageKeyRange Range, IReadOnlyList<StoredRe
         return (covered, differing, [.. local.Values]);
     }
 
-    /// <summary>The hash of a row's key and record.</summary>
+    /// <summary>The hash of a row's key and record. The record's hash is the seed for hashing the key.</summary>
     public static ulong HashOf(StoredReplicaRow row) =>
         XxHash3.HashToUInt64(row.StorageKey, (long)ReplicaRecord.HashOf(row.Record));
 
-    /// <summary>The hash of the page: the sum of its rows' hashes, which is the same in either order.</summary>
+    /// <summary>The hash of the page: the sum of its rows' hashes, the same in both scan directions.</summary>
     public ulong Hash() => Rows.Aggregate(0ul, static (sum, row) => unchecked(sum + HashOf(row)));
 }

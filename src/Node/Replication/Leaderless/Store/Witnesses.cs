@@ -7,8 +7,12 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// Detects a rollback of this node's folder with the help of a few other members, the witnesses. Each remembers how far
 /// this replica has written (its <see cref="FolderMark"/>), and sends that back in every frame (a batch of requests or
 /// responses), where <see cref="FolderGuard"/> checks it. The node contacts them after its start (the greeting), and
-/// keeps them informed of its writes.
+/// keeps them informed of its writes. They are unrelated to Raft's witnesses.
 /// </summary>
+/// <remarks>
+/// For example, n1 writes up to position 500 and reports that to n2. It is then restarted from a disk snapshot that
+/// ends at 400. The response to its greeting carries 500, so n1 learns of the loss before it serves a read.
+/// </remarks>
 internal sealed class Witnesses(
     string self,
     LocalReplicaManager local,
@@ -22,15 +26,18 @@ internal sealed class Witnesses(
     /// <summary>A node that reaches no witness serves its own rows after this long.</summary>
     private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(1);
 
+    /// <summary>Completes when requests no longer wait for the greeting.</summary>
     private readonly TaskCompletionSource _greeted = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>For each witness that has responded since the start, the last mark that it was sent.</summary>
     private readonly ConcurrentDictionary<string, FolderMark> _sentMarks = new(StringComparer.Ordinal);
+
+    /// <summary>Whether all witnesses have responded since the start. It stays true if the members change.</summary>
     private volatile bool _haveAllResponded;
 
     /// <summary>
-    /// Whether the folder is older than this process, and some witness has not responded since the start. That witness
-    /// may be the only one that knows of a write that the folder has lost.
+    /// Whether the folder existed before this process (<c>WasStored</c>), and some witness has not responded since the
+    /// start. That witness may be the only one that knows of a write that the folder has lost.
     /// </summary>
     public bool MayBeRolledBack
     {
@@ -45,7 +52,9 @@ internal sealed class Witnesses(
         }
     }
 
-    /// <summary>The witnesses that may not know this replica's current mark.</summary>
+    /// <summary>
+    /// The witnesses that may not know this replica's current mark. A background job exchanges marks with them.
+    /// </summary>
     public IEnumerable<string> OutdatedWitnesses =>
         WitnessNodes.Where(node => _sentMarks.GetValueOrDefault(node) != local.Open().Mark);
 
@@ -53,18 +62,24 @@ internal sealed class Witnesses(
     private IEnumerable<string> WitnessNodes => gossip.Members.Where(node => node != self).Take(MaxWitnesses);
 
     /// <summary>
-    /// Delays a request until a folder from before the start was checked by a witness, or none is reachable.
+    /// Whether the folder can't be trusted before another member has responded. <c>IsUnconfirmed</c>: it is older than
+    /// this process, and no frame has arrived yet. <c>FormerHistory</c>: it is from before a recovery of the cluster,
+    /// and only another member can say which of its tables remain.
+    /// </summary>
+    private bool NeedsGreeting => gossip.IsUnconfirmed || gossip.FormerHistory is not null;
+
+    /// <summary>
+    /// Delays a request after the start, until a witness has had the chance to reveal a rollback, or none is reachable.
     /// </summary>
     public async ValueTask WaitForGreetingAsync(CancellationToken cancellation)
     {
-        // Unconfirmed: no other replica's frame has arrived since the start. Former history: the folder is from before
-        // a recovery, and only another member can say which of its tables remain.
-        if (!_greeted.Task.IsCompleted && (gossip.IsUnconfirmed || gossip.FormerHistory is not null))
+        if (!_greeted.Task.IsCompleted && NeedsGreeting)
         {
             await _greeted
                 .Task.WaitAsync(_timeout, time, cancellation)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            // After one timeout, later requests don't wait again.
+
+            // After one timeout, later requests don't wait again. A cancelled request may not have waited that long.
             if (!cancellation.IsCancellationRequested)
             {
                 _greeted.TrySetResult();
@@ -89,8 +104,8 @@ internal sealed class Witnesses(
             }
         }
 
-        // A folder from before a recovery must first be adopted, which drops the tables that the recovered cluster
-        // lacks. Requests keep waiting until the greeting that follows that.
+        // A folder from before a recovery is not usable until FolderGuard has dropped the tables that the recovered
+        // cluster lacks. ReplicaMaintenance then calls this again, and that call releases the requests.
         if (gossip.FormerHistory is null)
         {
             _greeted.TrySetResult();
@@ -101,9 +116,11 @@ internal sealed class Witnesses(
     /// <returns>Whether it has responded.</returns>
     public async Task<bool> ExchangeMarksAsync(string node, CancellationToken stop)
     {
-        // The request is only a pretext for exchanging a frame, whose prefix carries the marks. No table has the id 0,
-        // so nodes of every version reject the read at once.
+        // The mark is read first, so the frame carries this one or a later one.
         var mark = local.Open().Mark;
+
+        // Every frame carries the marks, so any request will do. No table has the id 0, so the witness rejects this
+        // read at once. That rejection counts as a response.
         var response = await peers
             .RequestAsync(node, ReplicaRequest.ForTable(ReplicaRequestKind.Read, table: 0), PeerChannel.CopyComparisons)
             .WaitAsync(stop)
