@@ -62,6 +62,7 @@ internal static class Measures
             unitBefore = unit;
         }
 
+        // If no unit was read, the text was empty.
         if (unitBefore == decimal.MaxValue || ticks > TimeSpan.MaxValue.Ticks)
         {
             return false;
@@ -86,6 +87,7 @@ internal static class Measures
             || text.Length > 0
             || BytesPerUnit(word) is not { } unit
             || number * unit > long.MaxValue
+            // 1.5 KiB is a size, but 1.5 bytes is not.
             || (unit == 1 && number != decimal.Truncate(number))
         )
         {
@@ -132,6 +134,7 @@ internal static class Measures
         digits = digits < 0 ? text.Length : digits;
         number = 0;
         word = default;
+        // With at most 15 digits, no product with a unit overflows a decimal. The point needs a digit on each side.
         if (
             digits is 0 or > 15
             || text[0] == '.'
@@ -159,9 +162,10 @@ internal static class Measures
     {
         if (word is "M")
         {
-            return null; // A month, to some.
+            return null; // Ambiguous: it may mean months or minutes.
         }
 
+        // The buffer fits the longest unit. For a longer word, ToLowerInvariant returns -1.
         Span<char> lowercase = stackalloc char[12];
         return word.ToLowerInvariant(lowercase) is var length and > 0
             ? lowercase[..length] switch
@@ -179,6 +183,7 @@ internal static class Measures
 
     private static decimal? BytesPerUnit(ReadOnlySpan<char> word)
     {
+        // For a word that is longer than the buffer, and so than any unit, ToLowerInvariant returns -1.
         Span<char> lowercase = stackalloc char[8];
         return word.ToLowerInvariant(lowercase) is var length and >= 0
             ? lowercase[..length] switch

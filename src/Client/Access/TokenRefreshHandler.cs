@@ -14,6 +14,7 @@ internal sealed class TokenRefreshHandler(HttpMessageHandler inner, TokenSource 
         CancellationToken cancellationToken
     )
     {
+        // The first argument is the token that a node has rejected, which makes the source fetch a new one.
         var token = await tokens.GetAsync(null, cancellationToken);
         var response = await SendWithAsync(request, token, cancellationToken);
         if (response.StatusCode is not HttpStatusCode.Unauthorized)
@@ -24,6 +25,7 @@ internal sealed class TokenRefreshHandler(HttpMessageHandler inner, TokenSource 
         string? reloaded;
         try
         {
+            // Null would mean that nothing was rejected, so a missing token is passed as an empty one.
             reloaded = await tokens.GetAsync(token ?? "", cancellationToken);
         }
         catch
@@ -48,11 +50,13 @@ internal sealed class TokenRefreshHandler(HttpMessageHandler inner, TokenSource 
     )
     {
         _ = request.Headers.Remove("Authorization");
+        // OrNone returns null for a blank token, and throws for characters that a header can't carry.
         if (HeaderText.OrNone(token, "The token") is { } validToken)
         {
             request.Headers.Put("Authorization", $"Bearer {validToken}");
         }
 
+        // A request that waits for a lock is resent when its token is replaced, so it must know which one it had.
         if (request.Options.TryGetValue(TokenWatch.Key, out var watch))
         {
             watch.Record(token);

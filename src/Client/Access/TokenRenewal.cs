@@ -36,8 +36,9 @@ internal sealed class TokenRenewal(Func<string?, CancellationToken, ValueTask<st
             var now = time.GetUtcNow();
             if (_cached is { } cached && cached.Token != rejected && now < cached.ExpiresAt)
             {
-                // A callback that is slow or fails delays no request while the token lasts.
-                _ = now < cached.RenewAt ? null : JoinOrStart(null, now);
+                // A renewal that is due runs in the background. So a callback that is slow or fails delays no request
+                // while the token lasts.
+                _ = now < cached.RenewAt ? null : JoinOrStart(rejected: null, now);
                 return cached.Token;
             }
 
@@ -47,7 +48,8 @@ internal sealed class TokenRenewal(Func<string?, CancellationToken, ValueTask<st
                 throw new RenewalException(failure);
             }
 
-            // A renewal that did not know of the rejection may have taken the token from a cache.
+            // A renewal that was not told of the rejection may have returned the rejected token from the callback's own
+            // cache. In that case loop, and start one that is told.
             if (_cached!.Token is var token && (token != rejected || renewal.Rejected == rejected))
             {
                 return token;
@@ -59,11 +61,14 @@ internal sealed class TokenRenewal(Func<string?, CancellationToken, ValueTask<st
     internal string? Peek()
     {
         var now = time.GetUtcNow();
-        _ = now >= _cached?.RenewAt ? JoinOrStart(null, now) : null;
+        _ = now >= _cached?.RenewAt ? JoinOrStart(rejected: null, now) : null;
         return _cached?.Token;
     }
 
-    /// <summary>A JWT's lifetime, by its issuer's clock if it has <c>iat</c>.</summary>
+    /// <summary>
+    /// A JWT's lifetime: from <c>iat</c> to <c>exp</c>, so that a wrong local clock does not matter, or from now if it
+    /// has no <c>iat</c>. Any other token, and a JWT without a usable <c>exp</c>, is used until a node rejects it.
+    /// </summary>
     private static TimeSpan LifetimeOf(string token, DateTimeOffset now)
     {
         if (token.Split('.') is not [_, var payload, _])
@@ -91,7 +96,9 @@ internal sealed class TokenRenewal(Func<string?, CancellationToken, ValueTask<st
         Renewal renewal;
         lock (_gate)
         {
-            // A recent renewal also stands for this one, so that no retry loop floods the identity provider.
+            // Share the last renewal while it runs. Share it too if it started within the pause, and has failed or was
+            // for the same rejected token, so that no retry loop floods the identity provider. Duration() is the
+            // absolute value, because the wall clock may jump back.
             if (
                 _last is { Failure.Task: var task } last
                 && (
@@ -120,6 +127,7 @@ internal sealed class TokenRenewal(Func<string?, CancellationToken, ValueTask<st
             using var timeout = new CancellationTokenSource(_timeout, time);
             var renewed = await renew(renewal.Rejected, timeout.Token).AsTask().WaitAsync(timeout.Token);
             var token = HeaderText.Of(renewed, "The token");
+            // The same token keeps its times, or each renewal would extend its lifetime.
             if (token != _cached?.Token)
             {
                 var startedAt = renewal.StartedAt;

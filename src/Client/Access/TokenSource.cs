@@ -22,7 +22,7 @@ internal sealed record TokenSource(
 
         if (options.TokenProvider is { } provider)
         {
-            return new((_, cancellation) => provider(cancellation));
+            return new(GetAsync: (_, cancellation) => provider(cancellation));
         }
 
         if (options.TokenFile is not { } path)
@@ -31,10 +31,11 @@ internal sealed record TokenSource(
         }
 
         var file = new TokenFile(path, options.Time);
+        // Read the file now, so that a wrong path fails when the client is created, not at its first call.
         _ = file.Newest(forceReload: true);
         return new(
-            (rejected, _) => ValueTask.FromResult<string?>(file.Newest(forceReload: rejected is not null)),
-            () => file.Newest(forceReload: false)
+            GetAsync: (rejected, _) => ValueTask.FromResult<string?>(file.Newest(forceReload: rejected is not null)),
+            Peek: () => file.Newest(forceReload: false)
         );
     }
 }

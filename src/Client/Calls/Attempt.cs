@@ -25,6 +25,7 @@ internal abstract record Attempt
         /// <summary>The number of attempts that the call took, including this one.</summary>
         internal int Attempts { get; init; } = 1;
 
+        /// <summary>The node's error, or one made from the status if the response had none, as from a proxy.</summary>
         internal Problem Failure => Problem ?? new Problem { Status = (int)Status, Title = Status.ToString() };
     }
 
@@ -67,11 +68,12 @@ internal sealed record ResponseHeaders(
     /// <summary>For a table without a leader: how many replicas have the write on disk.</summary>
     internal CopyCount? Copies { get; init; }
 
-    /// <summary>The context of the row's only version.</summary>
+    /// <summary>The token for the row's only version. A write sends it back to replace that version.</summary>
     internal string? Context { get; init; }
 
-    /// <summary>How many other versions of the row are open.</summary>
+    /// <summary>How many other versions the row has, from concurrent writes that are not resolved yet.</summary>
     internal int Conflicts { get; init; }
 
+    /// <summary>Which node responded, and how current its data was.</summary>
     internal Source Source => new(Node, Leader, Revision, Term, Staleness);
 }

@@ -11,7 +11,8 @@ internal readonly record struct AttemptLimits(TimeSpan Idle, TimeSpan Total, boo
 
 /// <summary>
 /// Cancels an attempt that exceeds its <see cref="AttemptLimits"/> or whose node has gone silent. The idle limit
-/// measures inactivity, so a slow transfer that makes progress does not trip it.
+/// measures inactivity, so a slow transfer that makes progress does not trip it. A node is silent if it does not
+/// respond to the probes of <see cref="NodeMonitor"/> while another node does.
 /// </summary>
 internal sealed class AttemptTimer : IDisposable
 {
@@ -31,6 +32,8 @@ internal sealed class AttemptTimer : IDisposable
     private readonly CancellationTokenRegistration _caller;
     private readonly ITimer _timer;
     private long _lastProgressAt;
+
+    // The length in bytes of the long body that is being sent; 0 before its first chunk, and once a response arrives.
     private long _uploadLength;
     private long _longestPauseTicks;
     private volatile bool _isDisposed;
@@ -50,6 +53,7 @@ internal sealed class AttemptTimer : IDisposable
         Token = _end.Token;
         _lastProgressAt = StartedAt = Time.GetTimestamp();
         _caller = cancellation.UnsafeRegister(static timer => ((AttemptTimer)timer!).End(), this);
+        // The timer is started only after it is assigned, because Tick uses the field.
         _timer = Time.CreateTimer(
             static timer => ((AttemptTimer)timer!).Tick(),
             this,
@@ -62,6 +66,7 @@ internal sealed class AttemptTimer : IDisposable
     /// <summary>Cancelled when the attempt times out or the caller cancels.</summary>
     internal CancellationToken Token { get; }
 
+    /// <summary>When the attempt started, as a <see cref="TimeProvider.GetTimestamp"/> value.</summary>
     internal long StartedAt { get; }
 
     /// <summary>Why the timer ended the attempt.</summary>
@@ -134,7 +139,9 @@ internal sealed class AttemptTimer : IDisposable
         }
 
         // Probe the node once the attempt has been quiet for an interval, and abandon the attempt if the node turns out
-        // to be silent.
+        // to be silent. Probes help only if there is another node to go to, or as the signs of life of an upload. Check
+        // sends the probe and returns whether the node is silent, so it also runs for an attempt that may not be
+        // abandoned.
         var isWatched = mayBeUploading || _monitor.HasAlternative(_endpoint);
         var isQuiet = Time.GetElapsedTime(lastProgressAt) >= _monitor.Interval;
         var isOverdue = Time.GetElapsedTime(lastProgressAt) >= usualPause * PausesUntilQuiet;
@@ -145,6 +152,7 @@ internal sealed class AttemptTimer : IDisposable
             return;
         }
 
+        // With neither a node nor a token to watch, only the limits matter, and rare ticks are enough.
         var period = isWatched || TokenWatch is not null ? Period : Period * 10;
         _ = _timer.Change(Shorter(left, period), Timeout.InfiniteTimeSpan);
     }

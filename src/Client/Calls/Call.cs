@@ -21,6 +21,7 @@ internal sealed record Call(HttpMethod Method, string Target)
 
     internal (string Name, string Value)[] Headers { get; init; } = [];
 
+    /// <summary>The session token to send as <c>Raft-Session</c>; null for none.</summary>
     internal string? Session { get; init; }
 
     /// <summary>Whether <see cref="Session"/> is the client's own session, which is reset after a restore.</summary>
@@ -32,9 +33,13 @@ internal sealed record Call(HttpMethod Method, string Target)
     /// <summary>Whether sending the call to the leader saves a hop.</summary>
     internal bool PrefersLeader { get; init; }
 
-    /// <summary>Whether the response is at least as new as everything this client has seen.</summary>
+    /// <summary>
+    /// Whether the response is at least as new as everything this client has seen. Its session token may then replace
+    /// one whose revision is unknown, such as a token that was adopted from another client.
+    /// </summary>
     internal bool AdvancesSession { get; init; }
 
+    /// <summary>The time limit of the call with all its retries; null for the client's default.</summary>
     internal TimeSpan? Timeout { get; init; }
 
     /// <summary>Whether a transfer that is making progress may continue past an explicitly specified timeout.</summary>
@@ -60,7 +65,10 @@ internal sealed record Call(HttpMethod Method, string Target)
     /// </summary>
     internal long? FirstTriedAt { get; init; }
 
-    /// <summary>Whether another call, under another key, may have tried the same write.</summary>
+    /// <summary>
+    /// Whether another call, under another idempotency key, may have tried the same write. A retry then does not tell
+    /// the node that all attempts had the same key.
+    /// </summary>
     internal bool RepeatsOtherCall { get; init; }
 
     /// <summary>Whether the call is idempotent even without a key, as a lease renewal is.</summary>

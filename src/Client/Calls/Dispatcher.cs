@@ -16,6 +16,7 @@ internal sealed class Dispatcher(
     SessionTracker session
 )
 {
+    // The longest that one attempt asks a node to wait for a leader, a commit or fresh data (Raft-Wait).
     private static readonly TimeSpan _maxWait = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan _minAttemptTime = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan _reserveForOtherNodes = TimeSpan.FromSeconds(10);
@@ -85,6 +86,7 @@ internal sealed class Dispatcher(
         var failures = new Failures();
         var pauses = 0;
         var isUnbatched = call.BatchItem is null || BlockingCalls.IsEnabled;
+        // A transfer that makes progress may continue past the default timeout, but normally not past an explicit one.
         var mayOutlastTimeout = call.OutlastsTimeout || (call.Timeout ?? options.SpecifiedTimeout) is null;
         if (call.PrefersLeader && _selector.TakeUnresolvedLeader())
         {
@@ -115,6 +117,7 @@ internal sealed class Dispatcher(
             // 1. Send one attempt, in a batch if possible.
             var limit = IdleLimit(call, endpoint, timeout, remaining);
             var limits = LimitsOf(call, limit, mayOutlastTimeout ? Timeouts.Endless : remaining);
+            // The batcher returns null if it has applied nothing, and the write must be sent on its own.
             var batched = isUnbatched ? null : await GetBatcher().TryAsync(call, endpoint, limit, cancellation);
             // An idempotency key is bound to one form of the write, batched or single. Once the key may have been used,
             // the node would take the other form for a different write.
@@ -130,6 +133,7 @@ internal sealed class Dispatcher(
             }
             else
             {
+                // An earlier batch may have applied the write, so it must stay batched. Retry it as a batch item.
                 attempt = new Attempt.NotSent(
                     "it rejected the batch that contained this request",
                     new InvalidOperationException("the key may be of a batch's item")
@@ -156,6 +160,7 @@ internal sealed class Dispatcher(
                     return Accept(call, (Attempt.Responded)attempt with { Attempts = attempts }, endpoint);
                 case Verdict.Fail when IsOutcomeKnown(attempt):
                     throw Failed(call, (Attempt.Responded)attempt, endpoint);
+                // The response is final for this attempt, but does not tell what became of an earlier one.
                 case Verdict.Done or Verdict.Fail:
                     throw new OutcomeUnknownException(
                         $"An earlier attempt may have been applied, and now the write is rejected: "
@@ -169,6 +174,7 @@ internal sealed class Dispatcher(
 
             // 4. Record the failure, switch to another node, and back off.
             failures.Record(endpoint, attempt, RetryPolicy.MayHaveApplied(call.Kind, attempt));
+            // Mark the later attempts as retries, so that a table without a leader does not apply the write twice.
             call = failures.MayBeApplied && call.IsRepeat != true ? call with { IsRepeat = true } : call;
             if (attempt is Attempt.Lost { HasOldToken: true })
             {
@@ -176,6 +182,7 @@ internal sealed class Dispatcher(
                 continue;
             }
 
+            // A node that limits the caller's rate is healthy, so the client stays with it.
             if (!RetryPolicy.IsRateLimited(attempt))
             {
                 _selector.Avoid(endpoint);
@@ -252,6 +259,7 @@ internal sealed class Dispatcher(
         }
         else if (attempt is Attempt.Responded { Status: HttpStatusCode.Forbidden })
         {
+            // The token may not list the members, so asking again would be useless.
             _selector.StopResolvingLeaders();
         }
     }
@@ -271,6 +279,7 @@ internal sealed class Dispatcher(
 
     private async Task<Attempt> TryAsync(Call call, Uri endpoint, AttemptLimits limits, CancellationToken cancellation)
     {
+        // A call with TargetWithin waits at the node, as for a lock, and is resent when its token is renewed.
         var tokenWatch = call.TargetWithin is null ? null : transport.WatchToken();
         using var timer = new AttemptTimer(monitor, endpoint, limits, cancellation, tokenWatch);
         var body = call.Body is { } bytes ? new TrackedContent(bytes, timer) : null;
@@ -359,14 +368,15 @@ internal sealed class Dispatcher(
     /// <summary>How long an attempt may go without moving bytes, at a node that is not silent.</summary>
     private TimeSpan IdleLimit(Call call, Uri endpoint, TimeSpan timeout, TimeSpan remaining)
     {
-        // Such a call subtracts the time already waited from its next request, which must still have time for a
-        // response.
+        // A call that waits at its only endpoint is resent periodically, but not in the last two periods. It subtracts
+        // the time already waited from its next request, which must still have time for a response.
         if (call.TargetWithin is not null && remaining > _maxUnwatchedWait * 2 && !monitor.HasAlternative(endpoint))
         {
             return _maxUnwatchedWait;
         }
 
-        // Abandoning a non-retryable write early would make its outcome unknown. Other calls can move to another node.
+        // Stay with this node if leaving early would make a write's outcome unknown, if the call is meant to wait there
+        // (it specifies its own wait), or if there is no other node.
         if (call.Kind is CallKind.Write || !call.SendsWaitHeader || _selector.Endpoints.Length == 1)
         {
             return remaining;
@@ -414,6 +424,7 @@ internal sealed class Dispatcher(
             );
     }
 
+    /// <summary>Takes the session token and the leader from a response, for later calls.</summary>
     private void Learn(Call call, Attempt attempt)
     {
         if (attempt is Attempt.Responded response)
@@ -439,6 +450,7 @@ internal sealed class Dispatcher(
             problem = problem with { Outcome = Outcome.NotApplied };
         }
 
+        // A fence's session token is rejected only by another history, where the lock is not held. Report that.
         if (call.IsFenced && SessionTracker.IsRejected(problem))
         {
             problem = problem with

@@ -67,7 +67,7 @@ public sealed record Change(ChangeKind Kind, string Table, string Key, RowValue?
     /// <summary>The lease that the row is attached to, or was when it was deleted; null for none.</summary>
     public long? Lease { get; init; }
 
-    /// <summary>The site that wrote the change; null unless the table is shared, and in a snapshot.</summary>
+    /// <summary>The site that wrote the change. It is null in a snapshot, and if the table is not shared.</summary>
     public string? Site { get; init; }
 
     /// <summary>

@@ -22,6 +22,8 @@ public class ChangeFeed : IAsyncEnumerable<ChangeEvent>
 
     private readonly Dispatcher _dispatcher;
     private readonly FeedQuery _query;
+
+    // A session token of the history that is being followed. A cluster that was restored since then rejects it.
     private string? _history;
 
     /// <summary>Creates an instance for mocking. A test double must override the members that the test calls.</summary>
@@ -36,6 +38,7 @@ public class ChangeFeed : IAsyncEnumerable<ChangeEvent>
         _dispatcher = dispatcher;
         _query = query;
         _history = query.Cursor?.History ?? dispatcher.SessionToken;
+        // From 0 requests a snapshot, and null the changes from now on. Neither names a revision to resume at.
         Next = query.Cursor?.Next ?? (query.From is > 0 ? query.From : null);
     }
 
@@ -58,6 +61,7 @@ public class ChangeFeed : IAsyncEnumerable<ChangeEvent>
     public virtual async IAsyncEnumerator<ChangeEvent> GetAsyncEnumerator(CancellationToken cancellationToken = default)
     {
         var outage = new FeedOutage(_dispatcher, _query.Patience);
+        // Whether the feed is bound to its history: a node has served it, or it has already switched once.
         var hasStarted = false;
         // The position of the snapshot's last delivered row, after which the next connection continues.
         string? resume = null;
@@ -66,6 +70,7 @@ public class ChangeFeed : IAsyncEnumerable<ChangeEvent>
         {
             cancellationToken.ThrowIfCancellationRequested();
             var endpoint = _dispatcher.Selector.Choose(prefersLeader: false);
+            // Once Next is set, the snapshot is complete, and there is nothing of it to resume.
             resume = Next is null ? resume : null;
             var (feed, failed) = await FeedConnection.OpenAsync(
                 _dispatcher,
@@ -114,6 +119,7 @@ public class ChangeFeed : IAsyncEnumerable<ChangeEvent>
                         else if (
                             _query.WithProgress
                             && line is FeedLine.Progress { Revision: var reached }
+                            // Not the progress of a node that is behind the cursor.
                             && reached + 1 == Next
                         )
                         {
@@ -123,6 +129,7 @@ public class ChangeFeed : IAsyncEnumerable<ChangeEvent>
                 }
             }
 
+            // TryResetSession is true if a restored cluster has rejected the token, and the client has a new one.
             if (_dispatcher.TryResetSession(_history, failed) && Next is null && !hasStarted)
             {
                 // Nothing from the old history was requested or delivered, so it is safe to switch.
@@ -165,6 +172,7 @@ public class ChangeFeed : IAsyncEnumerable<ChangeEvent>
     {
         if (change.IsSnapshot)
         {
+            // Next is set once the snapshot is complete, so any later rows of one would be duplicates.
             return Next is null;
         }
 
@@ -188,6 +196,7 @@ public class ChangeFeed : IAsyncEnumerable<ChangeEvent>
                 return false;
             case FeedLine.Closed closed:
                 Advance(closed.Next);
+                // A slow reader or an expired token is not the node's fault, so the feed reconnects to the same node.
                 if (closed.Reason is not ("slow" or "unauthenticated"))
                 {
                     _dispatcher.Selector.Avoid(endpoint);
@@ -203,7 +212,8 @@ public class ChangeFeed : IAsyncEnumerable<ChangeEvent>
 
     private void Advance(long next)
     {
-        // A node that is behind the cursor reports its own revision. Never move backwards.
+        // A node that is behind the cursor reports its own revision. Never move backwards. A node reports 0 if it
+        // closes the feed during the snapshot.
         if (next > 0 && (Next is null || next > Next))
         {
             Next = next;

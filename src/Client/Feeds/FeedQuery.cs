@@ -38,6 +38,9 @@ public sealed record FeedQuery
     /// </summary>
     public bool WithProgress { get; init; }
 
+    /// <summary>Builds the path and query for one connection.</summary>
+    /// <param name="from">Replaces <see cref="From"/>, because a feed that reconnects starts later.</param>
+    /// <param name="resume">The row after which an interrupted snapshot continues, escaped; null for none.</param>
     internal string Target(long? from, string? resume = null)
     {
         var parameters = new List<string>();

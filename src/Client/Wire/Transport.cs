@@ -5,7 +5,10 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace RaftCluster.Client;
 
-/// <summary>A client's connections: those of asynchronous calls, and those of <see cref="BlockingCalls"/>.</summary>
+/// <summary>
+/// A client's connections: those of asynchronous calls, and those of <see cref="BlockingCalls"/>, which run on the
+/// caller's thread and need no thread pool.
+/// </summary>
 internal sealed class Transport : IDisposable
 {
     /// <summary>
@@ -16,8 +19,10 @@ internal sealed class Transport : IDisposable
     /// <summary>Linux's <c>TCP_NOTSENT_LOWAT</c>.</summary>
     private const int UnsentLimitOption = 25;
 
+    /// <summary>How many bytes that are not sent yet the kernel may buffer for a socket.</summary>
     private const int UnsentLimit = 64 << 10;
 
+    // Null with HTTP/2 or the user's own handler. Blocking calls then use the asynchronous connections.
     private readonly HttpMessageInvoker? _blocking;
     private readonly TokenSource? _tokens;
     private volatile bool _hasBlocked;
@@ -45,7 +50,8 @@ internal sealed class Transport : IDisposable
     internal HttpMessageInvoker Http { get; }
 
     /// <summary>
-    /// Whether any request has used a blocking connection, which means that a caller may depend on them.
+    /// Whether any request has used a blocking connection. Probes of nodes then get their own threads, because such a
+    /// caller must not depend on the thread pool.
     /// </summary>
     internal bool HasBlocked => _hasBlocked;
 
@@ -60,7 +66,8 @@ internal sealed class Transport : IDisposable
             request.Options.Set(TokenWatch.Key, watch);
         }
 
-        // Blocking connections can't go through a proxy. The hint is empty unless one applies.
+        // IsEnabled is true on a thread that is inside a blocking call. Blocking connections can't go through a proxy,
+        // and ErrorHint is empty unless a proxy applies.
         if (!BlockingCalls.IsEnabled || _blocking is null || OutsideProxy.ErrorHint(endpoint).Length > 0)
         {
             return Http.SendAsync(request, timer.Token);
@@ -84,7 +91,7 @@ internal sealed class Transport : IDisposable
         try
         {
             // A firewall may drop the idle connection of a long poll while the node still responds to probes on another
-            // one.
+            // one. TCP's keep-alive detects that: it starts after 10 idle seconds, and repeats every 2 seconds.
             socket.SetSocketOption(SocketOptionLevel.Socket, SocketOptionName.KeepAlive, true);
             socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveTime, 10);
             socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveInterval, 2);
@@ -119,6 +126,10 @@ internal sealed class Transport : IDisposable
         }
     }
 
+    /// <summary>
+    /// Returns a function for the current CAs to trust; null for the system's. A file is read once now, so that a wrong
+    /// path fails when the client is created.
+    /// </summary>
     /// <exception cref="IOException">The file of the CAs can't be read, or holds none.</exception>
     private static Func<X509Certificate2Collection>? Authorities(RaftClusterOptions options)
     {
@@ -132,6 +143,7 @@ internal sealed class Transport : IDisposable
         return file.Newest;
     }
 
+    /// <summary>The same for the client's own certificate; null if it has none.</summary>
     /// <exception cref="IOException">The files of the client's certificate can't be read, or hold none.</exception>
     private static Func<X509Certificate2>? Certificate(RaftClusterOptions options)
     {

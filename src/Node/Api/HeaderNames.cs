@@ -1,10 +1,11 @@
 namespace RaftCluster.Node.Api;
 
-/// <summary>The names of this API's own headers.</summary>
+/// <summary>The names of this API's own headers. docs/reference/api.md explains those that clients use.</summary>
 internal static class HeaderNames
 {
     public const string Prefix = "Raft-";
 
+    // Headers of requests. R and W are the read and write quorums of a table without a leader.
     public const string Consistency = "Raft-Consistency";
     public const string Durability = "Raft-Durability";
     public const string Fallback = "Raft-Fallback";
@@ -24,6 +25,7 @@ internal static class HeaderNames
     public const string W = "Raft-W";
     public const string Wait = "Raft-Wait";
 
+    // Headers of responses.
     public const string Conflicts = "Raft-Conflicts";
     public const string Context = "Raft-Context";
 

@@ -46,7 +46,10 @@ internal abstract class RequestContext : IRowMeter
     /// </summary>
     public long AllowedLease { get; set; }
 
-    /// <summary>The <see cref="TransactionWork"/> of its write in bytes to commit, if that was measured.</summary>
+    /// <summary>
+    /// How long applying its write will take, as the number of bytes that could be committed in that time; 0 if it was
+    /// not measured. The write throttle adds it to the write's size.
+    /// </summary>
     public long Work { get; set; }
 
     /// <summary>Whether <see cref="WriteWorkLimits"/> has charged the caller for the rows of its write.</summary>
@@ -112,13 +115,15 @@ internal abstract class RequestContext : IRowMeter
     public abstract ValueTask RespondAsync(Result result);
 
     /// <summary>
-    /// Starts a read that may take long. Such reads are queued by caller, so that callers share the threads fairly.
+    /// Starts a read that may take long. Such reads are queued by caller, so that callers share the threads fairly. A
+    /// read that checks a write has its own queue, so that it does not wait for the caller's other reads.
     /// </summary>
     public Pace BeginRead(bool checksWrite = false) => new(Node.LongReads, new ReadLane(Caller?.Name, checksWrite));
 
     /// <summary>
-    /// Slows a long request: if its caller's balance of a rate is negative, it waits for a second at most. So a feed
-    /// can check its token and send notices between the pauses. The request must hold no view of the rows.
+    /// Slows a long request whose caller has exceeded a rate limit, so that its balance is negative. It waits for a
+    /// second at most, so that a feed can check its token and send notices between the pauses. The request must hold no
+    /// view of the rows.
     /// </summary>
     /// <returns>Whether it has waited, and should ask again before it goes on.</returns>
     public ValueTask<bool> PauseAsync(Limit rate)
@@ -128,12 +133,14 @@ internal abstract class RequestContext : IRowMeter
             return new(false);
         }
 
+        // An administrator may change the limits while the request runs, so they are looked up once a second.
         if (account.TryBeginRefresh() && CurrentCaller is { } caller)
         {
             account.Apply(caller.Limits);
         }
 
-        // A node that stops lets its requests finish at full speed.
+        // The debt is the time until the balance is zero again. A node that stops lets its requests finish at full
+        // speed.
         var debt = account.DebtOf(rate);
         return debt > TimeSpan.Zero && !Node.Health.Ending.IsCancellationRequested ? DelayAsync(debt) : new(false);
     }
@@ -190,7 +197,7 @@ internal abstract class RequestContext : IRowMeter
 
     private async ValueTask<bool> DelayAsync(TimeSpan debt)
     {
-        // A timer takes less than a millisecond for no time at all.
+        // Round up, because a delay of less than a millisecond ends at once, and the caller would spin.
         var milliseconds = Math.Min(
             Math.Ceiling(debt.TotalMilliseconds),
             CallerAccount.RefreshInterval.TotalMilliseconds

@@ -21,6 +21,7 @@ internal sealed class WriteThrottle
     /// </summary>
     private const int Large = 128 << 10;
 
+    /// <summary>How long a write that may be waiting for a node that is down keeps its share of the capacity.</summary>
     private static readonly TimeSpan _maximumWaitForVoters = TimeSpan.FromMilliseconds(500);
 
     private readonly FairQueue<(string? Token, bool IsLarge, bool WaitsForAll)> _queue = new(Capacity);
@@ -94,7 +95,8 @@ internal sealed class WriteThrottle
         {
             proposing = propose();
 
-            // A write that waits for a voter which is down was committed long ago, and must not block others.
+            // A write that waits for a voter which is down was committed long ago, and must not block others. So it
+            // releases its capacity after a while. Its result or exception is awaited below.
             Task holdingPermit =
                 MayWaitForReplicas || waitsForAll
                     ? proposing.WaitAsync(_maximumWaitForVoters, request.Node.Time, CancellationToken.None)
@@ -130,7 +132,7 @@ internal sealed class WriteThrottle
             request,
             transaction.Length,
             () => request.Node.Consensus.ProposeAsync(transaction, request.Options.Durability, deadline.Token).AsTask(),
-            static () => new Proposal.Overloaded(),
+            timedOut: static () => new Proposal.Overloaded(),
             deadline
         );
 
@@ -148,7 +150,7 @@ internal sealed class WriteThrottle
                 request
                     .Node.Consensus.ProposeToAsync(leader, transactions, deadline.RemainingForLeader, deadline.Token)
                     .AsTask(),
-            () => [.. transactions.Select(static _ => new Proposal.Overloaded())],
+            timedOut: () => [.. transactions.Select(static _ => new Proposal.Overloaded())],
             deadline
         );
 }

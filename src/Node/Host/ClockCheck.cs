@@ -39,6 +39,8 @@ internal static partial class ClockCheck
         {
             for (var polls = 0; history - time.GetUtcNow() > options.MaxClockSkew; polls++)
             {
+                // Continue if the operator says that the clock is right (--accept-history-time), or if a majority of
+                // the members has about the same time as this machine.
                 if (
                     options.AcceptHistoryTime
                     || (

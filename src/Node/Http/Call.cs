@@ -118,6 +118,7 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
             api.Diagnosis.Load.Add(
                 method.IsWrite,
                 elapsed,
+                // gRPC responds with HTTP 200 even on a failure, so its own status tells whether the node failed.
                 code is StatusCode.Unavailable or StatusCode.Unknown
                     ? StatusCodes.Status503ServiceUnavailable
                     : Response.StatusCode
@@ -146,10 +147,11 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
     public override ValueTask<Forwarded> ForwardAsync(Member to, ReadOnlyMemory<byte> body, Deadline deadline) =>
         api.Forwarder.SendAsync(this, to, body, deadline);
 
-    /// <inheritdoc/>
+    /// <summary>Computes the hash that tells this request from another one with the same idempotency key.</summary>
     /// <remarks>
-    /// Only another site may specify the hash. A client could otherwise get the stored outcome of a request that it may
-    /// not make, by sending one that it may.
+    /// A site that forwards a changed request to its rows' home sends the original's hash. That is trusted only from a
+    /// site, an administrator, or where no tokens are required. A client could otherwise get the stored outcome of a
+    /// request that it may not make, by sending one that it may.
     /// </remarks>
     public override Hash128 HashOf(ReadOnlySpan<byte> body) =>
         Options.From?.Hash is { } hash && Caller is null or { Right: Right.Admin } or { IsSite: true }
@@ -179,8 +181,8 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
 
         if (IsWrite && options.IfNoneMatch is { MatchNothing: true })
         {
-            // A read may send foreign tags, but a write would be applied unconditionally although it was meant to be
-            // guarded.
+            // No row ever has these tags, so the condition always holds. That is harmless for a read, but a write would
+            // be applied unconditionally although it was meant to be guarded.
             return Problem.Malformed(
                 HeaderNames.IfNoneMatch,
                 "If-None-Match names no tag that a row can have, so it would guard nothing: "
@@ -237,6 +239,7 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
             return api.WebSockets.RejectAsync(this, problem);
         }
 
+        // An etcd client gets the error in its own protocol's format.
         if (api.Etcd.TryReject(http, problem))
         {
             return default;
@@ -287,7 +290,7 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
             headers.Allow = problem.Allow;
         }
 
-        var body = new ArrayBufferWriter<byte>(512);
+        var body = new ArrayBufferWriter<byte>(initialCapacity: 512);
         using (var json = new Utf8JsonWriter(body, JsonText.Options))
         {
             WriteProblem(json, problem, status, revision);
@@ -366,6 +369,7 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
         json.WritePropertyName("leader");
         WriteLeader(json, api.Consensus.Leadership.Leader);
         json.WriteNumber("revision", revision);
+        // Who holds the lock that the request wanted.
         if (problem.Holder is { } holder)
         {
             json.WriteString("holder", holder.Owner);
@@ -378,6 +382,7 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
             json.WriteNumber("oldestRevision", oldest);
         }
 
+        // For a device that is out of step: its last upload that the cluster has applied.
         if (problem.LastUpload is var (number, hash))
         {
             json.WriteNumber("number", number);

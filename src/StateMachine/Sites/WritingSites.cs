@@ -14,8 +14,11 @@ namespace RaftCluster.StateMachine.Sites;
 /// <param name="rows">The view.</param>
 internal sealed class WritingSites(IRowReader rows)
 {
+    // Whether this cluster has its own row in $sites. If not, it shares no table.
     private readonly bool _isSite =
         rows.Get(SystemTables.Sites, SharedRows.LocalSiteKey, rows.Position.Revision) is not null;
+
+    // For each table, what maps the origin of a write to the name of its site.
     private readonly Dictionary<string, SiteNames> _names = new(StringComparer.Ordinal);
 
     /// <summary>The site whose write changed a row in a revision; null when its table was not shared then.</summary>
@@ -42,6 +45,7 @@ internal sealed class WritingSites(IRowReader rows)
         }
 
         var after = SharedRecord.Read(stored.Value);
+        // The earlier record is null if the row had none, or if the revision before is compacted.
         var earlier = revision > rows.OldestRevision ? rows.Get(SystemTables.Versions, recordKey, revision - 1) : null;
         return earlier is null
             ? names.Of(OriginOfFirstRecord(after, names))
@@ -56,6 +60,7 @@ internal sealed class WritingSites(IRowReader rows)
     {
         var before = earlier.Versions;
         var after = record.Versions;
+        // A row that is not merged by columns keeps its concurrent versions, so they can be compared one by one.
         if (after.Merged is null)
         {
             if (after.Versions.FirstOrDefault(version => !before.Seen.Has(version.Stamp)) is { } arrived)
@@ -75,7 +80,8 @@ internal sealed class WritingSites(IRowReader rows)
         }
         else if (record.Expiries.IsExpiredVersion(after.Newest!))
         {
-            // Each site expires a merged row with its own delete, and all must report the same site.
+            // A merged row has expired. Each site writes its own delete for that, but all must report the same site. So
+            // report the writer of the row's last version.
             return before.Newest!.Stamp.Origin;
         }
 
@@ -111,6 +117,7 @@ internal sealed class WritingSites(IRowReader rows)
         return (arrived ?? after.Newest!).Stamp.Origin;
     }
 
+    /// <summary>The latest write of each origin in a version vector.</summary>
     private static IEnumerable<Stamp> StampsIn(VersionVector seen) =>
         seen.Origins.Select(static one => Stamp.At(one.Number, one.Origin));
 }

@@ -50,8 +50,9 @@ internal sealed record Caller(string Name, Right Right, ImmutableArray<Scope> On
     public Caller? WithoutRoles { get; init; }
 
     /// <summary>
-    /// The caller with the rows that its roles let it read. <see cref="On"/> has only the rows that it may both read
-    /// and write, so a check that forgets to use this grants too little, never too much.
+    /// The caller with the rows that its roles let it read; null if this caller serves for reads too. <see cref="On"/>
+    /// has only the rows that it may both read and write, so a check that forgets to use this grants too little, never
+    /// too much.
     /// </summary>
     public Caller? Reader { get; init; }
 
@@ -88,6 +89,7 @@ internal sealed record Caller(string Name, Right Right, ImmutableArray<Scope> On
             return null;
         }
 
+        // The rest only chooses the most helpful message.
         if (RuleNotes?.WhyNoRights is { } reason)
         {
             return new Problem(ProblemCode.Forbidden, $"'{Name}' has no rights: {reason}");
@@ -183,6 +185,7 @@ internal sealed record Caller(string Name, Right Right, ImmutableArray<Scope> On
 
         // A token that may write only through its roles has no scopes to go by, so its name is used.
         var tokenNamespace = OutcomeOwner is null && token.Right < Right.Write ? $"\n{Name}" : OutcomeOwner;
+        // A token without scopes has the empty namespace, which all such tokens share. Its keys are stored unchanged.
         var keyNamespace = tokenNamespace ?? string.Join('\n', token.On);
         return keyNamespace.Length == 0
             ? key

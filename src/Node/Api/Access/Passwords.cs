@@ -24,7 +24,10 @@ internal sealed class Passwords
     /// </summary>
     public const int MaximumAttempts = 8;
 
-    /// <summary>The higher limit for an attempt from an address that has none waiting.</summary>
+    /// <summary>
+    /// The higher limit for an attempt from an address that has none waiting, so that a few addresses that guess
+    /// passwords can't lock the user out.
+    /// </summary>
     private const int MaximumWithNewAddresses = 128;
 
     private const int Rounds = 200_000;
@@ -36,7 +39,11 @@ internal sealed class Passwords
     // One hash at a time, so that logins take one processor at most.
     private readonly FairQueue<string> _hashQueue = new(capacity: 1);
     private readonly Lock _gate = new();
+
+    // For each user, the attempts that are waiting or running. Guarded by _gate.
     private readonly Dictionary<string, List<Attempt>> _attempts = new(StringComparer.Ordinal);
+
+    // For each user, a quick hash of the last correct password, and its secret. The next login needs no derivation.
     private readonly ConcurrentDictionary<string, (byte[] Digest, string Secret)> _verified = new(
         StringComparer.Ordinal
     );
@@ -50,7 +57,10 @@ internal sealed class Passwords
         && !password.AsSpan().ContainsAnyExceptInRange('!', '~')
         && !password.Contains('.', StringComparison.Ordinal);
 
-    /// <summary>Computes the hash and the salt to store for a new password.</summary>
+    /// <summary>
+    /// Computes the hash and the salt to store for a new password. The salt is null if the password is the secret
+    /// itself.
+    /// </summary>
     public async ValueTask<(byte[] Hash, PasswordSalt? Salt)> HashAsync(string password, CancellationToken cancellation)
     {
         if (IsSecret(password))
@@ -97,8 +107,10 @@ internal sealed class Passwords
     }
 
     /// <summary>
-    /// Clients that send the same password, as all do after a rotation, share one derivation and one slot.
+    /// Starts a derivation, or joins one. Clients that send the same password, as all do after a rotation, share one
+    /// derivation and one slot.
     /// </summary>
+    /// <returns>The derived secret; null if too many attempts are waiting, or this one has waited too long.</returns>
     private Task<string?> JoinAsync(string name, Attempt attempt, string password, PasswordSalt salt)
     {
         lock (_gate)
@@ -125,7 +137,7 @@ internal sealed class Passwords
         BackgroundTasks.StartJob(
             "password check",
             () => CheckAsync(name, attempt, password, salt),
-            () => Complete(name, attempt, null)
+            failed: () => Complete(name, attempt, secret: null)
         );
         return attempt.Task;
     }
@@ -175,7 +187,7 @@ internal sealed class Passwords
                             Convert.FromHexString(salt.Salt),
                             salt.Rounds,
                             HashAlgorithmName.SHA256,
-                            32
+                            outputLength: 32
                         )
                     ),
                 CancellationToken.None,

@@ -24,8 +24,11 @@ internal static class SiteRights
             .SharedTables(rows, request.Node.Definitions)
             .Where(table => table.Definition.Sites.Contains(site.Name))
             .ToList();
+        // SiteRow.Read is null for a site that this cluster does not know, as after its removal. Idempotency keys
+        // normally have a namespace for each set of scopes. Here OutcomeOwner fixes it, because another table may be
+        // shared between a write and its retry.
         return shared.Count > 0 && SiteRow.Read(rows, site.Name) is not null
-            ? site.LimitedTo(Right.Write, [.. shared.Select(static table => new Scope(table.Name, ""))]) with
+            ? site.LimitedTo(Right.Write, [.. shared.Select(static table => new Scope(table.Name, Prefix: ""))]) with
             {
                 OutcomeOwner = $"$site {site.Name}",
                 IsSite = true,
@@ -41,7 +44,7 @@ internal static class SiteRights
             request.Node.Definitions.Find(rows, table, rows.Position.Revision)?.Definition.Sites.Contains(site.Name)
                 == true
             && SiteRow.Read(rows, site.Name) is not null
-            ? site.LimitedTo(Right.Write, [new Scope(table, "")]) with
+            ? site.LimitedTo(Right.Write, [new Scope(table, Prefix: "")]) with
             {
                 IsSite = true,
             }

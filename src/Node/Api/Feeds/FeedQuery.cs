@@ -16,7 +16,7 @@ internal sealed record FeedQuery(long? From, string FromField, ChangeFilter Filt
     /// <summary>Where the initial rows continue; null if they start from the first.</summary>
     public SnapshotPosition? ResumeAt { get; init; }
 
-    /// <summary>Checks that this node has the changes.</summary>
+    /// <summary>Checks that the caller may follow these changes, and that this node has them.</summary>
     /// <param name="request">The request.</param>
     /// <param name="revision">The node's newest revision.</param>
     /// <returns>Why they can't be followed here; null when they can.</returns>
@@ -33,6 +33,7 @@ internal sealed record FeedQuery(long? From, string FromField, ChangeFilter Filt
         }
 
         var node = request.Node;
+        // A table without a leader bypasses the log, so it has no change feed.
         if (Filter.TableName is { } table && RequestRouter.Leaderless(node, table) is not null)
         {
             return TableChecks.NeedsLeader(table, "table");
@@ -49,6 +50,8 @@ internal sealed record FeedQuery(long? From, string FromField, ChangeFilter Filt
             };
         }
 
+        // The client has sent a session token. SessionOrigin, which tells this cluster's tokens from those of another,
+        // is null until the node has received its first write.
         if (request.Options.SeenRevision > 0 && node.Consensus.SessionOrigin is null)
         {
             const string Why = "this node has no write yet, so it can't tell whether the session is of this cluster";
@@ -63,6 +66,7 @@ internal sealed record FeedQuery(long? From, string FromField, ChangeFilter Filt
             return new Problem(ProblemCode.NotCaughtUp, Behind) { Retryable = true };
         }
 
+        // From 0 and null start at the newest revision, which is never compacted.
         return (ResumeAt?.Revision ?? From) is > 0 and var from && from < view.OldestRevision
             ? Compacted(from, view.OldestRevision, FromField) with
             {
@@ -88,6 +92,7 @@ internal sealed record FeedQuery(long? From, string FromField, ChangeFilter Filt
             return null;
         }
 
+        // ConfirmAsync catches up with the leader. If that fails, the reader's claim can't be disproved.
         if (await node.Gate.ConfirmAsync(deadline.Token) != ReadGateResult.Open || node.Store.Applied.Revision >= seen)
         {
             return null;
@@ -120,6 +125,7 @@ internal sealed record FeedQuery(long? From, string FromField, ChangeFilter Filt
     /// </summary>
     private long FirstRevision(IStateMachine store, long revision)
     {
+        // Only a number beyond the next revision, in the table of locks, can be such a fence.
         if (From is not { } from || from <= revision + 1 || Filter.TableName != SystemTables.Locks)
         {
             return From ?? revision + 1;

@@ -6,8 +6,8 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// Keeps the stored keys of the issuers up to date. Only the leader fetches them, and it writes a row only when the
-/// result differs.
+/// Keeps the stored public keys of the issuers (identity providers whose JWTs are accepted) up to date. Only the leader
+/// fetches them, and it writes a row only when the result differs.
 /// </summary>
 /// <param name="consensus">The consensus layer.</param>
 /// <param name="gate">Waits until the local rows are up to date.</param>
@@ -34,6 +34,7 @@ internal sealed class IssuerKeys(
 
     private static readonly TimeSpan _throttledTimeout = KeyFetcher.Timeout + TimeSpan.FromSeconds(2);
 
+    // The lock guards the last throttled attempt of each issuer, which is kept until its pause has passed.
     private readonly Lock _gate = new();
     private readonly Dictionary<string, Attempt> _throttled = [];
 
@@ -51,6 +52,7 @@ internal sealed class IssuerKeys(
     /// <returns>The issuer, or why it could not be refreshed; null if this node does not lead.</returns>
     public async ValueTask<Result?> RefreshAsync(string name, TimeSpan timeout, CancellationToken cancellation)
     {
+        // Each round first catches up with the committed rows, so that it fetches for the issuer's newest definition.
         while (await gate.ConfirmAsync(cancellation) == ReadGateResult.Open)
         {
             if (issuers.Current.Named(name) is not { } issuer)
@@ -59,6 +61,8 @@ internal sealed class IssuerKeys(
             }
 
             var fetched = await fetcher.FetchAsync(issuer.Definition, timeout, cancellation);
+            // After a failed fetch, next has the known keys and the error. EncodePut writes only if the row is
+            // unchanged.
             var next = issuer.After(fetched);
             if (!cancellation.IsCancellationRequested && !next.ToJson().AsSpan().SequenceEqual(issuer.ToJson()))
             {
@@ -108,7 +112,8 @@ internal sealed class IssuerKeys(
                 return recent.Result;
             }
 
-            // The provider may have added the key since an attempt that is over.
+            // No new fetch is allowed during the pause. A finished attempt counts as a failure even if it succeeded:
+            // the provider may have added the key since then, so the caller must not reject the JWT for good.
             return recent.Result.IsCompleted ? Task.FromResult(false) : recent.Result;
         }
     }
@@ -122,8 +127,11 @@ internal sealed class IssuerKeys(
         CancellationToken deadline
     )
     {
+        // A follower's request for an unknown key is throttled, and an administrator's is not. An unknown issuer needs
+        // no throttle, because RefreshAsync rejects it without a fetch.
         if (!isThrottled || issuers.Current.Named(name) is null)
         {
+            // The provider gets half of the request's time, which leaves the rest for storing the result.
             return await RefreshAsync(name, request.Options.Wait / 2, deadline);
         }
 
@@ -134,7 +142,7 @@ internal sealed class IssuerKeys(
 
     private async Task<bool> TryRefreshAsync(string name, bool leads)
     {
-        // The caller holds the lock.
+        // The caller holds the lock. Yield, so that the refresh does not run inside it.
         await Task.Yield();
         using var limit = new TimeLimit(_throttledTimeout, time, stopping);
         try

@@ -41,7 +41,10 @@ internal sealed class JwtCallers(IssuerDirectory issuers, IClusterStatus cluster
     private int _cachedCount;
     private long _cachedBytes;
 
-    /// <summary>A rejected request is checked several times on its way, and should cost one verification.</summary>
+    /// <summary>
+    /// The last rejection, with the log index of the issuers that caused it. A rejected request is checked several
+    /// times on its way, and should cost only one verification.
+    /// </summary>
     private volatile Rejected? _lastRejected;
 
     /// <summary>Checks a token that <see cref="Jwt.LooksLikeOne"/>.</summary>
@@ -56,6 +59,7 @@ internal sealed class JwtCallers(IssuerDirectory issuers, IClusterStatus cluster
 
         var digest = Digest.Of(token);
         var snapshot = issuers.Current;
+        // Verify the JWT unless it is cached, and its issuer's row has not changed since.
         if (
             !_cache.TryGetValue(digest, out var known)
             || snapshot.Named(known.Caller.Issuer!)?.Revision != known.Revision
@@ -95,7 +99,8 @@ internal sealed class JwtCallers(IssuerDirectory issuers, IClusterStatus cluster
             );
         }
 
-        // Quotas, limits, subscriptions and the audit log know a caller only by its name.
+        // Quotas, limits, subscriptions and the audit log know a caller only by its name. So a JWT must not share its
+        // name, ISSUER:SUBJECT, with a token.
         return snapshot.TokenNames.Contains(caller.Name)
             ? Reject($"a token is called '{caller.Name}', so the issuer's subject of that name can't sign in")
             : new(caller, null);
@@ -105,6 +110,7 @@ internal sealed class JwtCallers(IssuerDirectory issuers, IClusterStatus cluster
     private static JwtVerdict? Verify(string token, IssuerSnapshot snapshot, out Verified verified)
     {
         verified = null!;
+        // The header crit lists extensions that a verifier must understand, and none is supported.
         if (Jwt.Parse(token) is not { } jwt || jwt.Header.Member("crit") is not null)
         {
             return RejectFinally("the JWT is malformed or has the header crit, so its signature can't be checked");
@@ -122,7 +128,8 @@ internal sealed class JwtCallers(IssuerDirectory issuers, IClusterStatus cluster
             return Reject($"the JWT's issuer {Jwt.Quote(jwt.Claims.Text("iss"))} is not defined in this cluster");
         }
 
-        // The times come first, because the library reports one that it can't read like a wrong signature.
+        // Each check returns its rejection, or null. The times come first, because the JWT library reports an
+        // unreadable time as a wrong signature.
         if ((CheckTimes(jwt) ?? CheckSignature(jwt, algorithm, issuer) ?? CheckClaims(jwt, issuer)) is { } rejection)
         {
             return rejection;
@@ -145,6 +152,7 @@ internal sealed class JwtCallers(IssuerDirectory issuers, IClusterStatus cluster
     private static JwtVerdict? CheckSignature(Jwt jwt, string algorithm, Issuer issuer)
     {
         var id = jwt.Header.Text("kid");
+        // The header kid names the signing key. If the JWT or a key has no kid, that key is a candidate too.
         var named = issuer.Keys.Keys.Where(key => id is null || key.Id is null || key.Id == id).ToList();
         var fitting = named.FindAll(key => key.Algorithms.Contains(algorithm));
         if (fitting.Count > 0 && jwt.IsSignedBy(fitting))
@@ -161,7 +169,8 @@ internal sealed class JwtCallers(IssuerDirectory issuers, IClusterStatus cluster
             }
         );
 
-        // Without kids, only a wrong signature shows that the provider has a new key.
+        // Fetching the keys again can help if they come from the provider (the definition lists none), and no known key
+        // has this kid. Without a kid, only a wrong signature shows that the provider has a new key.
         var mayBeNew = issuer.Definition.Keys is null && (id is null || !named.Exists(key => key.Id == id));
         return rejection with { IssuerToRefresh = mayBeNew ? issuer.Name : null };
     }
@@ -190,7 +199,7 @@ internal sealed class JwtCallers(IssuerDirectory issuers, IClusterStatus cluster
         {
             if (_cachedCount >= MaxCached || _cachedBytes + bytes > MaxCachedBytes)
             {
-                // A JWT that is still in use is verified once more.
+                // Clearing all is simple and costs little: a JWT that is still in use is verified once more.
                 _cache.Clear();
                 _cachedCount = 0;
                 _cachedBytes = 0;
@@ -210,6 +219,9 @@ internal sealed class JwtCallers(IssuerDirectory issuers, IClusterStatus cluster
     /// <summary>A JWT that the given revision of its issuer accepts.</summary>
     private sealed record Verified(long Revision, Caller Caller, DateTimeOffset? NotBefore)
     {
+        /// <summary>
+        /// Roughly its memory: a fixed part, plus its scopes and its notes, whose number the JWT's claims decide.
+        /// </summary>
         public long EstimateBytes() =>
             1024
             + Caller.On.Concat(Caller.Reader?.On ?? []).Sum(static scope => 256L + (4 * scope.Prefix.Length))
@@ -221,6 +233,7 @@ internal sealed class JwtCallers(IssuerDirectory issuers, IClusterStatus cluster
     /// <summary>The SHA-256 of a JWT, so that the cache holds no credentials.</summary>
     private readonly record struct Digest(long A, long B, long C, long D)
     {
+        /// <summary>A JWT of up to this many bytes is encoded on the stack.</summary>
         private const int UsualLength = 2048;
 
         public static Digest Of(ReadOnlySpan<char> token)

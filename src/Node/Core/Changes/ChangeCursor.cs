@@ -34,12 +34,20 @@ internal sealed class ChangeCursor : IDisposable
 
     private readonly ChangeHub _hub;
     private readonly Subscriber _subscriber;
+
+    // The marked revisions that this slice reads. Empty if they were too many to list.
     private readonly List<long> _marked = new(Subscriber.MaxExactMarks);
+
+    // Where the next slice continues inside a transaction; default between transactions.
     private ChangePosition _resumeAt;
     private long _scanBudget = MaxScanCost;
+
+    // Whether it is subscribed to the hub. It becomes live only when it has scanned up to the hub's first revision.
     private bool _hasJoined;
     private bool _hasBeenLive;
     private bool _hasUnreadMarks;
+
+    // Whether the last slice ended with AtEnd, and no new one has started.
     private volatile bool _isAtEnd;
 
     /// <param name="hub">The node's changes.</param>
@@ -58,7 +66,7 @@ internal sealed class ChangeCursor : IDisposable
     /// <summary>The range of keys that its reader can want. The other keys of a deleted range are skipped.</summary>
     public KeyRange Keys { get; init; }
 
-    /// <summary>The caller in whose turns it scans the change log; null for none.</summary>
+    /// <summary>The caller that it reads for; null for none. Callers take turns at scanning the change log.</summary>
     public string? Owner { get; init; }
 
     /// <summary>The first revision that was not yielded completely.</summary>
@@ -87,7 +95,8 @@ internal sealed class ChangeCursor : IDisposable
     /// <summary>Whether it has yielded all up to a revision that the hub has reached. Safe from any thread.</summary>
     public bool HasPassed(long reached)
     {
-        // Read the marks before the flag, because a slice clears the flag before it takes the marks.
+        // Read the marks before the flag, because a slice clears the flag before it takes the marks. A cursor at the
+        // end is not woken for irrelevant revisions, so Next may be old: it has passed all that the hub has not marked.
         var first = _subscriber.First;
         return _isAtEnd ? (first == 0 || first > reached) && !_subscriber.IsReset : Next > reached;
     }
@@ -161,7 +170,8 @@ internal sealed class ChangeCursor : IDisposable
 
         if (!_hasJoined)
         {
-            // Revisions applied since that view must still be read from the log. The hub marks the later ones.
+            // Revisions applied since that view must still be read from the log. The hub marks the later ones. From now
+            // on, Dropped briefly retains compacted history that this cursor has not read.
             _hub.Dropped.Add(this);
             _hub.Subscribe(_subscriber, Next);
             _hasJoined = _hasBeenLive = true;
@@ -175,6 +185,7 @@ internal sealed class ChangeCursor : IDisposable
     {
         // Read this first: every relevant revision up to it is already marked.
         var reached = _hub.Reached;
+        // The hub has dropped its readers, because it missed revisions, as after a snapshot. Return to scanning.
         if (_subscriber.IsReset)
         {
             LeaveHub();
@@ -236,6 +247,7 @@ internal sealed class ChangeCursor : IDisposable
                 continue;
             }
 #endif
+            // The event is null if no reader wanted that revision. Receive returns false if it lacks memory.
             if (rendered is { IsTooLarge: false } && !receiver.Receive(rendered))
             {
                 _hasUnreadMarks = true;
@@ -346,6 +358,7 @@ internal sealed class ChangeCursor : IDisposable
     /// </returns>
     private bool YieldTransaction(IChangeIterator iterator, IChangeReceiver receiver)
     {
+        // A new transaction starts at -1, so that its first change has position 0.
         Position = IsInsideTransaction ? Position : -1;
         var resumeAt = IsInsideTransaction ? _resumeAt : iterator.Position;
         while (iterator.NextChange())
@@ -363,6 +376,7 @@ internal sealed class ChangeCursor : IDisposable
 
             resumeAt = iterator.Position;
             _scanBudget -= CostOfChange;
+            // End the slice here if it is full, unless this was the transaction's last change.
             if ((!takesMore || _scanBudget <= 0) && resumeAt.Offset < iterator.Length)
             {
                 _resumeAt = resumeAt;

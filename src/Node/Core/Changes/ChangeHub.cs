@@ -22,12 +22,16 @@ internal sealed partial class ChangeHub : IAsyncDisposable
     private readonly IConsensus _consensus;
     private readonly CancellationTokenSource _stop = new();
     private readonly Lock _gate = new();
+
+    // The subscribed readers, indexed by what they want, and those of them that the current transaction concerns.
     private readonly Interests _interests = new();
     private readonly List<Subscriber> _found = [];
     private readonly List<Subscriber> _toWake = [];
     private readonly RenderedEvent.Renderer _renderer;
     private readonly FairQueue<string> _readPermits = new(Math.Max(1, Environment.ProcessorCount / 2));
     private readonly Task _running;
+
+    // Completes when a reader joins the idle hub.
     private TaskCompletionSource _joined = New();
 
     // Whether the hub is idle, without readers. The next reader then restarts it at the current revision.
@@ -37,6 +41,9 @@ internal sealed partial class ChangeHub : IAsyncDisposable
     // The hub's task reads both without the lock, because only it writes them unless it is idle.
     private long _lastMarked;
     private long _reached;
+
+    // These counters replace sets of readers. A reader whose Batch equals _batch is in _toWake already, and one whose
+    // Pass equals _pass was already seen by the running Deduplicate.
     private long _batch = 1;
     private long _pass;
 
@@ -90,7 +97,7 @@ internal sealed partial class ChangeHub : IAsyncDisposable
     /// <summary>The newest events.</summary>
     public RecentEvents Recent { get; }
 
-    /// <summary>History that was dropped a moment ago, for readers that kept up.</summary>
+    /// <summary>Retains compacted history for a few seconds, so that readers that kept up can still read it.</summary>
     public DroppedHistory Dropped { get; }
 
     /// <summary>The revision up to which the hub has marked all interested readers. It never decreases.</summary>
@@ -197,8 +204,10 @@ internal sealed partial class ChangeHub : IAsyncDisposable
                     hasMore = ReadBatch();
                 }
 
-                // Do not pause while there is more to read, because that would delay the readers that keep up.
                 WakeTouched();
+
+                // On a busy node, pause in proportion to this round's duration, so that changes accumulate and writers
+                // get the processors. Do not pause while there is more to read, which would delay the readers.
                 var delay = hasMore
                     ? TimeSpan.Zero
                     : coalescing.Next(Time.GetElapsedTime(started), Time.GetElapsedTime(ended, started));
@@ -244,6 +253,7 @@ internal sealed partial class ChangeHub : IAsyncDisposable
         bool hasMore;
         using (var view = Dropped.Read(_lastMarked + 1))
         {
+            // If the hub had to restart at a later revision, the caller reads again from there.
             if (!CheckContinuity(view))
             {
                 return true;
@@ -300,6 +310,8 @@ internal sealed partial class ChangeHub : IAsyncDisposable
         return false;
     }
 
+    /// <summary>Marks the readers of one batch of transactions, and caches the events that they need.</summary>
+    /// <returns>True if the batch is full, so that there may be more; false at the end of the change log.</returns>
     private bool Read(IRowReader view)
     {
         using var iterator = view.Changes(new ChangePosition(_lastMarked + 1));
@@ -315,6 +327,7 @@ internal sealed partial class ChangeHub : IAsyncDisposable
             if (MarkReaders(iterator))
             {
                 iterator.Rewind();
+                // Render returns null for an event that is too large to cache. Its readers get it from the store.
                 rendered = _renderer.Render(iterator) ?? RenderedEvent.TooLarge(_found);
                 bytes += rendered.Length;
             }
@@ -342,6 +355,7 @@ internal sealed partial class ChangeHub : IAsyncDisposable
                 {
                     // A range of many rows finds the same readers again and again.
                     Deduplicate();
+                    // All readers are found, so the remaining changes can't add any.
                     if (_found.Count == _interests.Count)
                     {
                         break;
@@ -362,6 +376,7 @@ internal sealed partial class ChangeHub : IAsyncDisposable
             }
         }
 
+        // A reader with ReadsRows gets its changes from the store.
         return _found.Exists(static reader => !reader.ReadsRows);
     }
 

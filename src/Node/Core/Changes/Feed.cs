@@ -22,6 +22,8 @@ internal sealed class Feed : IDisposable
     private readonly ChangeHub _hub;
     private readonly ChangeCursor _cursor;
     private readonly IFeedEvents _events;
+
+    // The initial rows; null if none were requested, or once all are sent.
     private SnapshotRows? _rows;
     private long _oldestOfRows;
 
@@ -35,6 +37,8 @@ internal sealed class Feed : IDisposable
         SnapshotPosition? resumeAt = null
     )
     {
+        // The shaper gives rows the columns that their table had at their revision. With an envelope, each change is an
+        // event in Debezium's format. Otherwise each transaction is one event.
         var shaper = new RowShaper(hub.Tables);
         var enveloped = envelope is null ? null : new DebeziumEvents(filter, envelope, shaper);
         _hub = hub;
@@ -53,7 +57,7 @@ internal sealed class Feed : IDisposable
     /// <summary>Whether an event is partly written. Nothing else may be written in its middle.</summary>
     public bool IsInsideTransaction => _events.IsInsideTransaction;
 
-    /// <inheritdoc cref="ChangeCursor.ScanCost"/>
+    /// <summary>What the last read's scan of the change log cost, in bytes, even if it wrote no event.</summary>
     public long ScanCost => _cursor.ScanCost;
 
     /// <summary>Its phase, for metrics. Any thread may read it, and may see a slightly old value.</summary>
@@ -82,6 +86,7 @@ internal sealed class Feed : IDisposable
         Phase switch
         {
             FeedPhase.InRows => applied + 1, // The rows are as new as their view; later changes follow them.
+            // FirstMarked is the first unread revision that the hub has found relevant; 0 for none.
             FeedPhase.AtEnd when _cursor.FirstMarked is not 0 and var first => Math.Min(first, applied + 1),
             FeedPhase.AtEnd => applied + 1,
             _ => Math.Min(Next, applied + 1),
@@ -111,7 +116,9 @@ internal sealed class Feed : IDisposable
         SnapshotPosition? resumeAt = null
     ) => new(hub, owner, filter, next: 0, withRows: true, envelope, resumeAt);
 
-    /// <summary>Writes some events.</summary>
+    /// <summary>
+    /// Writes a slice of the initial rows or of the events, and returns what the caller must do next.
+    /// </summary>
     /// <param name="output">The output.</param>
     /// <param name="cancellation">Cancelled when the reader is gone.</param>
     public ValueTask<FeedStep> ReadAsync(IFeedOutput output, CancellationToken cancellation)
@@ -141,9 +148,12 @@ internal sealed class Feed : IDisposable
         CancellationToken cancellation
     )
     {
+        // Continue on a fresh thread of the pool, because the current one may have other readers to wake. The permit
+        // limits how many readers scan the store at once.
         await Task.Yield();
         using var permit = await _hub.AcquirePermitAsync(_cursor.Owner, cancellation);
         using var view = _hub.Store.Read();
+        // All slices read the rows at one revision. Begin returns false if that was compacted meanwhile.
         if (!rows.Begin(view))
         {
             _oldestOfRows = view.OldestRevision;
@@ -152,6 +162,7 @@ internal sealed class Feed : IDisposable
 
         if (rows.Write(output, view, FeedEvents.SliceBytes))
         {
+            // That was the last slice of rows. The changes follow from the next revision on.
             _cursor.MoveTo(rows.Revision + 1);
             rows.Dispose();
             _rows = null;

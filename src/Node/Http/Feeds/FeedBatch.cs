@@ -6,8 +6,9 @@ namespace RaftCluster.Node.Http.Feeds;
 
 /// <summary>
 /// Serves the change feed as a long poll: one JSON batch with the events that exist, or the first that arrive within
-/// the wait. If all rows were requested first, they form one batch. A scan that exhausts its caller's limit ends the
-/// batch even without an event, so that the reader keeps its progress although its token or its timeout may end.
+/// the wait. If all rows were requested first, they form one batch. A scan that exceeds its caller's limit on read
+/// bytes ends the batch even without an event. The reader so learns how far the scan came, before its token or its
+/// timeout can expire during the pause.
 /// </summary>
 internal sealed class FeedBatch(Call call, Feed feed, FeedWriter writer, string fromField)
 {
@@ -25,7 +26,7 @@ internal sealed class FeedBatch(Call call, Feed feed, FeedWriter writer, string 
         await using var onTimeout = deadline.Token.UnsafeRegister(static state => ((Feed)state!).Wake(), feed);
         await using var onDisconnect = call.Aborted.UnsafeRegister(static state => ((Feed)state!).Wake(), feed);
 
-        // The token is checked after each wait, so this ends the poll soon after its token.
+        // The access token is checked after each wait. Waking periodically ends the poll soon after it becomes invalid.
         var interval = _hub.Limits.ProgressInterval;
         await using var tokenTimer = _hub.Time.CreateTimer(
             static state => ((Feed)state!).Wake(),
@@ -41,6 +42,7 @@ internal sealed class FeedBatch(Call call, Feed feed, FeedWriter writer, string 
         {
             var written = writer.Written;
             var step = await feed.ReadAsync(writer, call.Aborted);
+            // A filter may skip most changes, so the scan counts if it cost more than the bytes that were written.
             call.Account?.Charge(Limit.ReadBytes, Math.Max(writer.Written - written, feed.ScanCost));
             if (step == FeedStep.Compacted && writer.Written == 0)
             {
@@ -56,7 +58,8 @@ internal sealed class FeedBatch(Call call, Feed feed, FeedWriter writer, string 
             }
 
             // A batch can end only between events. The initial rows are a complete batch, even if there are none; any
-            // other batch needs an event, or a scan that has advanced and would now have to wait.
+            // other batch needs an event, or a scan that has advanced and would now have to wait. A caller is in debt
+            // while it is over its limit on read bytes.
             var isInDebt = call.Account?.DebtOf(Limit.ReadBytes) > TimeSpan.Zero;
             var isScanSlowed = isInDebt && step == FeedStep.More && feed.Next > first;
             var isAtEventBoundary = !feed.IsInsideTransaction && feed.Next > 0;
@@ -106,6 +109,7 @@ internal sealed class FeedBatch(Call call, Feed feed, FeedWriter writer, string 
     /// <returns>Whether the batch continues.</returns>
     private async ValueTask<bool> ContinueAsync(Deadline deadline)
     {
+        // When memory is short, send whatever is unsent, because that releases its memory.
         if (writer.Unsent >= (writer.LacksMemory ? 1 : MaxUnsentBytes) && !await SendAsync())
         {
             return false;
@@ -163,6 +167,7 @@ internal sealed class FeedBatch(Call call, Feed feed, FeedWriter writer, string 
             return true;
         }
 
+        // Once a part of the batch is written, an error can only be signalled by closing the connection.
         if (writer.Written > 0)
         {
             call.Abort();
@@ -178,6 +183,7 @@ internal sealed class FeedBatch(Call call, Feed feed, FeedWriter writer, string 
     /// <summary>Responds that no event arrived. A header still says where to continue.</summary>
     private void EndEmpty()
     {
+        // The feed may start in the future, but the response must not name a revision that this node lacks.
         call.SetHeaders(StatusCodes.Status204NoContent, Math.Min(feed.Next - 1, _hub.Store.Applied.Revision));
         call.Response.ContentType = null;
         call.Response.Headers[HeaderNames.Next] = feed.Next.ToString(System.Globalization.CultureInfo.InvariantCulture);

@@ -13,6 +13,7 @@ internal static class ReadChanges
     public static ValueTask RespondAsync(Call call)
     {
         var problem = FeedParameters.Read(in call.Query, call.Request.Headers, call.Api.History, out var query);
+        // Condition is the name of the If-Match or If-None-Match header, if the request has one.
         problem ??= call.Options.Condition is { } header
             ? Problem.Malformed(header, $"{header} is about one row; a feed has no entity tag")
             : null;
@@ -21,6 +22,8 @@ internal static class ReadChanges
             return call.RejectAsync(problem!);
         }
 
+        // The parameter from may name a future revision. But Last-Event-ID, which is next - 1, names one that the
+        // reader has seen, so the cluster must have reached it.
         return
             query is { FromField: HeaderNames.LastEventId, From: { } next }
             && next - 1 > call.Api.Store.Applied.Revision
@@ -54,6 +57,7 @@ internal static class ReadChanges
             return default;
         }
 
+        // Enter takes one of the node's slots for readers, which FollowAsync releases. It fails if none is free.
         return FeedQuery.Enter(api.Feeds) is { } full
             ? call.RejectAsync(full)
             : FollowAsync(call, query, form, revision);
@@ -69,6 +73,7 @@ internal static class ReadChanges
             using var budget = new ResponseSlice(call.Api.Budgets.FeedEvents, call.BudgetOwner);
             var writer = new FeedWriter(call.Response.BodyWriter, form, hub.CursorSuffix, budget)
             {
+                // Readers of Debezium lines pass each one on to a topic or a table, so they get no notices.
                 HasChangesOnly = query.IsDebezium && form == FeedForm.Lines,
             };
             if (form == FeedForm.Batch)

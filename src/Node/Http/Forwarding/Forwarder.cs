@@ -24,6 +24,7 @@ internal sealed class Forwarder : IDisposable
 
     private const int RelayChunkBytes = 32 << 10;
 
+    /// <summary>Leaves the path as the client sent it, because it may contain a key with dots or escapes.</summary>
     private static readonly UriCreationOptions _verbatim = new()
     {
         DangerousDisablePathAndQueryCanonicalization = true,
@@ -36,7 +37,7 @@ internal sealed class Forwarder : IDisposable
 
     private static readonly TimeSpan _probeInterval = TimeSpan.FromSeconds(2);
 
-    /// <summary>Longer than the pings need to detect a dead connection.</summary>
+    /// <summary>Longer than the keep-alive pings of HTTP/2 need to detect a dead connection.</summary>
     private static readonly TimeSpan _probeTimeout = TimeSpan.FromSeconds(15);
 
     private readonly CancellationTokenSource _stopping = new();
@@ -50,6 +51,7 @@ internal sealed class Forwarder : IDisposable
         _security = options.Security;
         _time = time;
         _http = new HttpMessageInvoker(
+            // Network replaces the sockets in a simulation.
             options.Network
                 ?? _security.Secure(
                     new SocketsHttpHandler
@@ -91,6 +93,7 @@ internal sealed class Forwarder : IDisposable
         Deadline deadline
     )
     {
+        // The body records when its sending starts. Until then, a failure has certainly changed nothing.
         using var content = call.IsWrite ? new ForwardedBody(body) : null;
         using var request = new HttpRequestMessage(
             new HttpMethod(call.Method),
@@ -105,7 +108,8 @@ internal sealed class Forwarder : IDisposable
         NodeTrace.Propagate(request, call.Request.Headers);
         HttpResponseMessage response;
         byte[]? buffered = null;
-        // A write continues even if its client disconnects. A request that only waits is cancelled with its client.
+        // A write continues even if its client disconnects. An idempotent request can simply run again, so it ends with
+        // its client, or when this node is about to exit.
         using var linked = call.IsIdempotent
             ? CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, call.Aborted, call.Api.Health.Ending)
             : null;
@@ -113,6 +117,7 @@ internal sealed class Forwarder : IDisposable
         try
         {
             response = await _http.SendAsync(request, limit);
+            // That node no longer leads, and has done nothing.
             if (response.Headers.Contains(HeaderNames.ForwardRejected))
             {
                 response.Dispose();
@@ -147,8 +152,8 @@ internal sealed class Forwarder : IDisposable
         {
             if (call.AwaitsLocalApply && response.IsSuccessStatusCode)
             {
-                // The write is applied either way, so its response is relayed even if this wait times out. A later
-                // leader can confirm it too.
+                // ConfirmAsync waits until this node has applied the write, so that the client's next request here sees
+                // it. The write is committed either way, so its response is relayed even if this times out.
                 using var applyWait = Deadline.Start(deadline.Remaining, call.Node.Time);
                 _ = await call.Node.Gate.ConfirmAsync(applyWait.Token);
             }
@@ -250,6 +255,7 @@ internal sealed class Forwarder : IDisposable
         try
         {
             using var deadline = call.StartDeadline();
+            // http becomes ws, and https becomes wss.
             var address = new Uri($"ws{template.RequestUri!.OriginalString["http".Length..]}", _verbatim);
             await socket.ConnectAsync(address, _http, deadline.Token);
             return (socket, null);
@@ -362,6 +368,8 @@ internal sealed class Forwarder : IDisposable
     {
         foreach (var (name, values) in call.Request.Headers)
         {
+            // Copy the API's own headers. Wait and ForwardedBy are set below, and OfAnswers stands for the response
+            // headers that a client has echoed.
             if (
                 RequestOptionNames.Headers.TryGetValue(name, out var option)
                 && option is not (RequestOption.Wait or RequestOption.ForwardedBy or RequestOption.OfAnswers)
@@ -402,6 +410,7 @@ internal sealed class Forwarder : IDisposable
 
         // With this proof the leader does not charge the caller again, and its audit log names this node.
         _security.AuthorizeAsProxy(request);
+        // The leader's audit log records the client's program. Requests for rows save those bytes.
         if (!call.IsRowRequest && call.Request.Headers.UserAgent is { Count: > 0 } agent)
         {
             request.Headers.TryAddWithoutValidation("User-Agent", (IEnumerable<string?>)agent);
@@ -411,6 +420,7 @@ internal sealed class Forwarder : IDisposable
     /// <summary>Names a caller that authenticated with a client certificate, which only this node can see.</summary>
     private void AddCallerHeader(HttpRequestMessage request, in Credentials credentials)
     {
+        // Admins is null if the cluster requires no tokens, and then the caller does not matter.
         if (credentials.Name is { } name && _security.Admins is not null)
         {
             request.Headers.TryAddWithoutValidation(HeaderNames.Caller, name);
@@ -438,6 +448,7 @@ internal sealed class Forwarder : IDisposable
             headers[name] = values.Count == 1 ? values.ToString() : new StringValues([.. values]);
         }
 
+        // The leader has replayed the outcome of this node's own earlier attempt. For the client that is no replay.
         if (call.HasOutcomeFromEarlierAttempt)
         {
             headers.Remove(HeaderNames.Replayed);
@@ -459,6 +470,7 @@ internal sealed class Forwarder : IDisposable
             var buffer = new byte[RelayChunkBytes].AsMemory();
             while (await stream.ReadAsync(buffer, call.Aborted) is > 0 and var length)
             {
+                // Pause while the caller is over its limit on read bytes.
                 _ = await call.WaitForBalanceAsync(Limit.ReadBytes);
                 // A response of known length is charged when it ends.
                 call.ChargeResponse(call.Response.ContentLength is null ? length : 0);

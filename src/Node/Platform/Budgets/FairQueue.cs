@@ -117,7 +117,8 @@ internal sealed class FairQueue<TLane>(long capacity)
     }
 
     /// <summary>
-    /// The waiting lane with the earliest virtual start time. A tie goes to the latest arrival, which has no backlog.
+    /// The waiting lane with the earliest virtual start time; null if none waits. A tie goes to the lane whose first
+    /// waiter arrived last, so that a newcomer overtakes a backlog. It also removes idle lanes.
     /// </summary>
     private Lane? FindNext()
     {

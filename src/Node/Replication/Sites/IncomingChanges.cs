@@ -14,7 +14,7 @@ internal static class IncomingChanges
 {
     /// <summary>
     /// How far another site's clock may be ahead, because its writes would win all conflicts for that long. The same
-    /// limit applies to the times of its writes, until all sites accept future times.
+    /// limit applies to the times of its writes, until all sites have state version 6 and so accept future times.
     /// </summary>
     public static readonly TimeSpan MaxClockLead = TimeSpan.FromSeconds(60);
 
@@ -68,13 +68,15 @@ internal static class IncomingChanges
     /// </summary>
     public static SiteChange? ForgottenTombstonesChange(LocalSite local, Table table, PageHead firstPageHead)
     {
-        // Version 1 of the merge rules (Rules is null) has no such change.
+        // The other site sends that vector in the head of the copy's first page, encoded as a record. Version 1 of the
+        // merge rules (Rules is null) has no such change.
         if (firstPageHead.Forgotten is not { } encoded || local.Rules is null)
         {
             return null;
         }
 
         using var rows = local.Store.Read();
+        // Seen is a record's version vector.
         var seen = Parse(encoded, SharedRecord.Read).Versions.Seen;
 
         // A vector with future times is unusable: it would push the stamps of later local writes beyond them. One with
@@ -116,6 +118,7 @@ internal static class IncomingChanges
             rows.Position.Revision,
             table.Definition.Sharing.Base
         );
+        // Lacks tells whether merging the incoming record would add anything to the stored one.
         return stored.Expiries.IsEmpty && !stored.Lacks(incoming with { Expiries = Expiries.None });
     }
 

@@ -28,7 +28,10 @@ internal sealed record LocalSite(
     Func<byte[], long, string?> CheckDiskSpace
 )
 {
-    /// <summary>A longer list of copied tables moves out of the site's row.</summary>
+    /// <summary>
+    /// The site's row is what this cluster stores about another site: the link's position, and the tables whose initial
+    /// copy is complete. A longer list of those tables than this moves to a separate row.
+    /// </summary>
     private const int MaxCopiedTablesInRow = 4;
 
     /// <summary>The version of the merge rules that adds deadlines. The next one adds clients' leases.</summary>
@@ -37,7 +40,7 @@ internal sealed record LocalSite(
     /// <summary>The format of log entries that only nodes which know the merge rules with deadlines accept.</summary>
     private const byte FormatOfRulesWithDeadlines = EntryFormats.OfSharedExpiry;
 
-    /// <summary>The same for the merge rules with clients' leases.</summary>
+    /// <summary>The format that only nodes which know the merge rules with clients' leases accept.</summary>
     private const byte FormatOfRulesWithLeases = EntryFormats.OfHeldVersions;
 
     private static readonly TimeSpan _proposalTimeout = TimeSpan.FromSeconds(60);
@@ -118,6 +121,7 @@ internal sealed record LocalSite(
 
         // The puts write the site's row, and its list of copied tables if that has a row of its own.
         (site, var puts) = site.ToPuts(MayStoreCopiedSeparately(site));
+        // The merge finds the staged chunks under this key prefix. An empty one means that there are none.
         var prefix = staged.Count > 0 ? StagedChunks.PrefixOf(site.Name) : [];
 
         // One transaction: if the tables and the site's row are unchanged, merge the changes and write the row. A
@@ -153,6 +157,7 @@ internal sealed record LocalSite(
     {
         while (changes.Length > StagedChunks.MaxChunkBytes)
         {
+            // This transaction stores the next chunk, and gives the site's row a new revision.
             var next = staged.StageNext(site, changes[..StagedChunks.MaxChunkBytes]);
             staged = staged with { Count = staged.Count + 1 };
             var needed = Math.Max(staged.Weight, _maxTriedWeight.GetValueOrDefault(site.Name));
@@ -232,6 +237,7 @@ internal sealed record LocalSite(
         var changesRows = weight > 0 || transaction.Then is [Operation.MergeChanges { Changes.IsEmpty: false }, ..];
         if (changesRows && CheckDiskSpace(encoded, weight) is { } spaceProblem)
         {
+            // The reason Here means that the link is stalled by this cluster, not by the other site.
             throw new LinkException(LinkReason.Here, spaceProblem);
         }
 

@@ -22,14 +22,14 @@ internal sealed class TableAdmission(LocalSite local)
     /// <param name="self">This site's name.</param>
     public string? Reject(TablePair pair, string self)
     {
-        // Only a table's first join is checked.
+        // Only a table's first join is checked. IsSameTable means that the two already have a sharing in common.
         if (!pair.LocalLineage.IsNew || pair.LocalLineage.IsSameTable(pair.RemoteLineage))
         {
             return null;
         }
 
-        // Follows is the local sharing that the other site has copied; 0 for none. If it is the current one, the two
-        // tables are joined already, and blocking would come too late.
+        // Follows is the id of the local sharing that the other site has copied; 0 for none. If it is the current one
+        // (Base), the two tables are joined already, and blocking would come too late.
         var isAlreadyCopied = pair.Advertised.Follows != 0 && pair.Advertised.Follows == pair.LocalLineage.Base;
         return isAlreadyCopied ? null : RejectOldRows(pair, self) ?? RejectIfPossiblyDropped(pair, self);
     }
@@ -76,6 +76,8 @@ internal sealed class TableAdmission(LocalSite local)
     /// </summary>
     private static bool HasOldRows(TableLineage table, string site, TableLineage other)
     {
+        // Merged and Left list sharings by their ids. An id shows which site started that sharing, and whether its
+        // table had rows then.
         var knownToOther = other.Merged.Concat(other.Left.Select(static left => left.Base));
         return SiteIds.StartedWithRows(table.Base)
             && (!table.Left.IsEmpty || knownToOther.Any(origin => IsOfSite(origin, site)));
@@ -99,6 +101,7 @@ internal sealed class TableAdmission(LocalSite local)
             // AdvertisedBy is null until that site has responded.
             if (local.AdvertisedBy(site) is not { } tables)
             {
+                // MayJoin is the operator's override.
                 if (replacesLostSite && !pair.LocalLineage.MayJoin)
                 {
                     return ShareAdvice.OfUnreachedSite(table, site);

@@ -4,8 +4,9 @@ using RaftCluster.StateMachine.Storage;
 namespace RaftCluster.Node.Features.Documents;
 
 /// <summary>
-/// Runs a <see cref="Room"/> on the leader: it feeds the room the document's committed changes and the time, and
-/// proposes the room's writes. It ends with its last editor, or with the node's term.
+/// Runs a <see cref="Room"/>, the logic of one open Yjs document, on the leader: it feeds the room the document's
+/// committed changes and the time, and proposes the room's writes. It ends with its last editor, or with the node's
+/// term. The room is not thread-safe, so every call to it holds the lock.
 /// </summary>
 internal sealed class OpenRoom
 {
@@ -18,6 +19,8 @@ internal sealed class OpenRoom
     private readonly Room _room;
     private readonly RoomMemory _memory;
     private readonly long _term;
+
+    // The caller that opened the room. Its memory and its scans count against that caller's share.
     private readonly string? _owner;
 
     /// <summary>Editors that wait until the room has read all that was committed before they connected.</summary>
@@ -27,6 +30,8 @@ internal sealed class OpenRoom
     private Task _writing = Task.CompletedTask;
     private bool _isWriting;
     private volatile bool _isTickDue;
+
+    // Why the room has ended; null while it is open.
     private CloseReason? _end;
 
     public OpenRoom(Rooms rooms, DocumentName name, long term, string? owner)
@@ -36,6 +41,7 @@ internal sealed class OpenRoom
         _term = term;
         _owner = owner;
         _memory = new RoomMemory(rooms.Budgets.DocumentRooms.Open(owner), rooms.Budgets.EditorMessages);
+        // Each room folds a random number of updates early, so that documents that grow in step don't fold together.
         _room = new Room(rooms.Meters, foldsEarly: Random.Shared.Next(FoldScheduler.MaxEarly + 1), _memory);
     }
 
@@ -74,6 +80,9 @@ internal sealed class OpenRoom
         Wake();
     }
 
+    /// <summary>
+    /// Hands an editor's message to the room, and starts the writing job if it is needed and not running.
+    /// </summary>
     public void Receive(Editor editor, EditorMessage message)
     {
         var writing = default(TaskCompletionSource);
@@ -93,7 +102,7 @@ internal sealed class OpenRoom
             BackgroundTasks.StartJob(
                 "document write",
                 () => WriteAsync(writing),
-                () =>
+                failed: () =>
                 {
                     End(CloseReason.Failed);
                     writing.SetResult();
@@ -106,6 +115,7 @@ internal sealed class OpenRoom
     public List<DocumentUpdate>? Read(StoredRow row, long revision)
     {
         using var view = Hub.Store.Read();
+        // If the revision is compacted, the oldest one that is left may still have the row.
         return view.Get(Name.Table, Name.KeyOf(row.Id), Math.Max(revision, view.OldestRevision)) is { } stored
             ? DocumentRow.Read(stored.Value)
             : null;
@@ -208,6 +218,10 @@ internal sealed class OpenRoom
         Wake();
     }
 
+    /// <summary>Gives the room the time since it was opened, and periodically checks the editors' tokens.</summary>
+    /// <returns>
+    /// Why the room must end: the node no longer leads, or the table no longer holds documents. Otherwise null.
+    /// </returns>
     private CloseReason? Tick(TimeSpan now, int number)
     {
         _isTickDue = false;
@@ -265,9 +279,10 @@ internal sealed class OpenRoom
     {
         try
         {
-            var write = NextWrite(null, null);
+            var write = NextWrite(last: null, rejection: null);
             while (write is not null)
             {
+                // WriteAsync returns null if the write was committed. One that changes no row needs no proposal.
                 var rejection = write.IsEmpty ? null : await _rooms.Host.WriteAsync(Name, write);
                 write = NextWrite(write, rejection);
             }

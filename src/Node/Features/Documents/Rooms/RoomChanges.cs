@@ -21,11 +21,13 @@ internal sealed class RoomChanges(ChangeHub hub, DocumentName name, Action<long,
     private readonly byte[] _prefix = name.Prefix();
     private readonly List<RowChange> _changes = [];
     private long _revision;
+
+    // The bytes of keys and values in the current slice.
     private long _read;
 
     public ChangeFilter Filter => new(name.Table, _prefix);
 
-    /// <inheritdoc/>
+    /// <summary>Whether the slice has enough bytes. The cursor checks this between two transactions.</summary>
     public bool IsFull => _read >= SliceBytes;
 
     /// <summary>Begins a slice.</summary>
@@ -42,6 +44,7 @@ internal sealed class RoomChanges(ChangeHub hub, DocumentName name, Action<long,
         var rest = KeyRange.Prefix(_prefix);
         do
         {
+            // Release the thread before each slice, so that a large document delays no other work.
             await Task.Yield();
             using var permit = await hub.AcquirePermitAsync(owner, cancellation);
             using var view = hub.Store.Read();
@@ -54,13 +57,18 @@ internal sealed class RoomChanges(ChangeHub hub, DocumentName name, Action<long,
             foreach (var row in view.Range(name.Table, rest, revision).TakeWhile(_ => !IsFull))
             {
                 apply(row.Revision, [Read(row.Key.Span, row)]);
-                rest = rest with { Start = (byte[])[.. row.Key.Span, 0] };
+                // The next slice starts at the smallest key after this row: its key with a zero byte appended.
+                rest = rest with
+                {
+                    Start = (byte[])[.. row.Key.Span, 0],
+                };
             }
         } while (IsFull);
         return true;
     }
 
-    /// <inheritdoc/>
+    /// <summary>Collects a change of the current transaction.</summary>
+    /// <returns>Always true, so that a slice never ends inside a transaction.</returns>
     public bool Receive(IChangeIterator change)
     {
         _revision = change.Revision;
@@ -68,7 +76,7 @@ internal sealed class RoomChanges(ChangeHub hub, DocumentName name, Action<long,
         return true;
     }
 
-    /// <inheritdoc/>
+    /// <summary>Passes on the transaction's changes of this document, if it has any.</summary>
     public void EndTransaction()
     {
         if (_changes.Count > 0)

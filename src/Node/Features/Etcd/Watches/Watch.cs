@@ -20,6 +20,8 @@ internal sealed class Watch : IDisposable
     /// </summary>
     private const int CopiesOfKey = 4;
 
+    // Whether the client has excluded both puts and deletes. Wants must check that itself, because a ChangeFilter with
+    // no operations lets all pass.
     private readonly bool _filtersAll;
     private int _isDue;
 
@@ -28,7 +30,7 @@ internal sealed class Watch : IDisposable
     /// <param name="request">What is watched.</param>
     /// <param name="start">The first revision that is of interest.</param>
     /// <param name="wake">Called when there are changes for it.</param>
-    /// <param name="owner">The caller in whose turns it scans the history; null for an internal watch.</param>
+    /// <param name="owner">Its caller (callers take turns at scanning the history); null for an internal watch.</param>
     public Watch(
         ChangeHub hub,
         long id,
@@ -119,11 +121,14 @@ internal sealed class Watch : IDisposable
     private static byte[] PrefixOf(KeyRange keys)
     {
         var start = keys.Start.Span;
+        // An empty end means no upper bound, so the keys share no prefix.
         if (keys.End.IsEmpty)
         {
             return [];
         }
 
+        // Two kinds of ranges have their whole start as the prefix: a prefix's range, such as from "ab" to "ac", and a
+        // single key, whose range ends at that key with a zero byte appended.
         var isPrefix = KeyRange.Prefix(keys.Start).End.Span.SequenceEqual(keys.End.Span);
         var isSingleKey =
             keys.End.Length == start.Length + 1 && keys.End.Span.StartsWith(start) && keys.End.Span[^1] == 0;

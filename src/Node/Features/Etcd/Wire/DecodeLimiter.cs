@@ -17,7 +17,7 @@ internal sealed class DecodeLimiter
     /// <summary>The cost of a compressed byte: Deflate's highest ratio.</summary>
     public const long CompressedByteCost = 1032;
 
-    /// <summary>The cost of a byte of JSON.</summary>
+    /// <summary>The cost of a byte of JSON, which is slower to decode than protobuf.</summary>
     public const long JsonByteCost = 8;
 
     private readonly FairQueue<string> _queue = new(GrpcFrames.MaxMessageLength);
@@ -32,7 +32,7 @@ internal sealed class DecodeLimiter
     {
         using var permit = await _queue.AcquireAsync(caller, Math.Min(cost, GrpcFrames.MaxMessageLength), stop);
 
-        // The thread that has received the message also serves other connections.
+        // Decode on another thread, because the one that has received the message also serves other connections.
         await Task.Yield();
         return decode();
     }

@@ -37,10 +37,13 @@ internal sealed class EventReader : IChangeReceiver, IDisposable
     private readonly IEventSink _sink;
     private readonly EventSelector _selector;
     private readonly ChangeCursor _cursor;
+
+    // Opens a view on first use. ReadAsync closes it at the end of the slice.
     private readonly Func<IRowReader> _openView;
     private IRowReader? _view;
 
-    // The last slice ended before a change that the filter can't evaluate. The subscription pauses until it is changed.
+    // The last slice ended before a change that the filter can't evaluate, because the table has lost a column that it
+    // names. The subscription pauses until it is changed.
     private bool _isBlocked;
 
     // While the initial rows are read: the next row's position, and the remaining tables and keys.
@@ -49,7 +52,7 @@ internal sealed class EventReader : IChangeReceiver, IDisposable
     private KeyRange _remainingKeys;
 
     /// <param name="definition">The subscription.</param>
-    /// <param name="owner">The owner in whose turns it scans the history.</param>
+    /// <param name="owner">Whom it reads for. Owners take turns at scanning the history.</param>
     /// <param name="saved">Its saved progress.</param>
     /// <param name="node">The node's changes and definitions.</param>
     /// <param name="sink">Receives the events.</param>
@@ -72,7 +75,7 @@ internal sealed class EventReader : IChangeReceiver, IDisposable
         _remainingKeys = KeyRange.Prefix(definition.PrefixBytes());
         // RowsAt is the revision whose rows are delivered first. Progress that still stands there has not finished
         // them.
-        _nextInitialRow = saved.Next == saved.RowsAt ? new EventPosition(saved.RowsAt, 0) : null;
+        _nextInitialRow = saved.Next == saved.RowsAt ? new EventPosition(saved.RowsAt, Position: 0) : null;
         var filter = new ChangeFilter(definition.Table, definition.PrefixBytes(), definition.On.AsSpan());
         _cursor = new ChangeCursor(hub, filter, _nextInitialRow is null ? saved.Next : saved.Next + 1, wake: wake)
         {
@@ -124,6 +127,7 @@ internal sealed class EventReader : IChangeReceiver, IDisposable
     /// <inheritdoc/>
     public void Dispose() => _cursor.Dispose();
 
+    // Passes a change to the sink, unless the sink has it or the filter drops it. Returns false to end the slice.
     bool IChangeReceiver.Receive(IChangeIterator change)
     {
         var position = new EventPosition(change.Revision, _cursor.Position);
@@ -216,7 +220,7 @@ internal sealed class EventReader : IChangeReceiver, IDisposable
         }
 
         _nextInitialRow = null;
-        _sink.ReadUpTo(new EventPosition(revision + 1, 0));
+        _sink.ReadUpTo(new EventPosition(revision + 1, Position: 0));
         return true;
     }
 }

@@ -41,17 +41,19 @@ internal sealed class LaneRefill(Subscription subscription, SubscriptionServices
                 return false;
             }
 
+            // This progress is never saved. It only tells the reader where to start, so it needs no cluster id.
             _reader = new EventReader(
                 subscription.Definition,
                 subscription.BudgetOwner,
-                new SubscriptionProgress(0, from),
+                new SubscriptionProgress(Cluster: 0, Reached: from),
                 services,
                 this,
                 wake
             );
         }
 
-        // When this refill has ended, other lanes may wait for the next one.
+        // The refill must get as far as the first reader, so it awaits the last revision that this has completed. When
+        // this refill has ended, other lanes may wait for the next one, which also counts as more to read.
         return await _reader!.ReadAsync(awaited: firstReader - 1, cancellation) || !IsRefilling();
     }
 
@@ -66,7 +68,7 @@ internal sealed class LaneRefill(Subscription subscription, SubscriptionServices
         subscription.WithLedger(ledger =>
         {
             ledger.Window.Refill(position, facts);
-            return true;
+            return true; // WithLedger needs a result, which is ignored.
         });
 
     void IEventSink.ReadUpTo(EventPosition position) =>

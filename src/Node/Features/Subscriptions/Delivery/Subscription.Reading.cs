@@ -6,7 +6,10 @@ using RaftCluster.StateMachine.Subscriptions;
 
 namespace RaftCluster.Node.Features.Subscriptions;
 
-/// <content>Filling the window from the change log, and telling how far that has come.</content>
+/// <content>
+/// Fills the window from the change log, and reports the subscription's status. The window is the unfinished events
+/// that are in memory. It belongs to the ledger, which records their claims and attempts.
+/// </content>
 internal sealed partial class Subscription : IEventSink
 {
     /// <summary>How long a request waits for the reader to skip a backlog of irrelevant changes.</summary>
@@ -15,7 +18,7 @@ internal sealed partial class Subscription : IEventSink
     // The highest revision that a request has waited for in CatchUpAsync.
     private long _awaited;
 
-    // The last revision that the reader had read when it last went to sleep.
+    // The last revision that the reader had read when it last went to sleep; -1 before the first time.
     private long _caughtUp = -1;
 
     // Whether the reader stopped because the window was full.
@@ -85,6 +88,7 @@ internal sealed partial class Subscription : IEventSink
         while (true)
         {
             Stopped.ThrowIfCancellationRequested();
+            // Take the signal's task before reading, so that a wake-up during the read is not lost.
             var needed = _readNeeded.Next;
             var awaited = Volatile.Read(ref _awaited);
 
@@ -138,6 +142,8 @@ internal sealed partial class Subscription : IEventSink
 
     private SubscriptionStatus StatusOf(Ledger ledger, IRowReader rows)
     {
+        // The oldest revision that is not finished. Delivering it needs the rows before it too, so the history is held
+        // from next - 1.
         var next = ledger.Window.Next;
         var events = ledger.Window.Events;
         var behind = Math.Max(0, rows.Position.Revision - next + 1);
@@ -148,6 +154,7 @@ internal sealed partial class Subscription : IEventSink
         var since = oldest?.Metadata?.Time ?? (behind > 0 && !isLost ? ChangeTimes.Of(rows, next) : null);
         var now = _services.Consensus.Clock.GetUtcNow();
         var seconds = since is { } time ? SecondsOf(now - UnixTime.FromMicroseconds(time)) : 0;
+        // FailingSince is when the current series of failures began; 0 if the last attempt succeeded.
         var failing = now - DateTimeOffset.FromUnixTimeMilliseconds(ledger.FailingSince);
         var status = new SubscriptionStatus
         {
@@ -160,6 +167,7 @@ internal sealed partial class Subscription : IEventSink
             Next = next,
             Lag = new SubscriptionLag(behind, seconds),
             Open = events.Count(),
+            // Claim is 0 for an event that no worker or webhook request has.
             Claimed = events.Count(static one => one.Claim != 0),
             Retrying = events.Count(static one => one.HasFailed),
             Dead = _storedLetters.Count,

@@ -38,7 +38,7 @@ internal sealed record SubscriptionServices(
 /// <summary>
 /// A running subscription on the leader, for one revision of its definition and one Raft term. It reads events from the
 /// change log into its <see cref="Ledger"/>, hands them to workers or to a push (a webhook), and saves its progress in
-/// the log. Thread-safe.
+/// the log. The ledger has the unfinished events (its window), with their claims and attempts. Thread-safe.
 /// </summary>
 /// <remarks>
 /// This part loads the subscription and hands events out. Subscription.Reading.cs fills the window and reports the
@@ -87,6 +87,7 @@ internal sealed partial class Subscription : IDeliveries
         _secrets = PushSecrets.Read(rows, row.Name);
         Owner = SubscriptionOwner.Read(rows, Name);
         var history = services.Consensus.HistoryId;
+        // A subscription from before state version 6 keeps the shared form of event ids, which its receivers know.
         Ids = Owner.HasOwnIds ? EventIds.Unique(history, Name) : EventIds.Shared(history);
         _start = PauseIfRestored(row.ReadProgress(rows), services.Cluster);
         _savedPosition = (_start.Reached, _start.Next);
@@ -106,8 +107,12 @@ internal sealed partial class Subscription : IDeliveries
         };
         LoadLetters(rows);
         services.LetterQuota.Track(Name, _letters);
-        // A replayed letter without metadata is no longer stored, so it is finished.
-        _ledger.Window.Letters.Where(static letter => letter.Metadata is null).ToList().ForEach(_ledger.Window.Finish);
+        // The window's letters are dead letters that are being replayed. LoadLetters has given metadata to those that
+        // are still stored. The others were deleted, so they are finished.
+        _ledger
+            .Window.Letters.Where(static letter => letter.Metadata is null)
+            .ToList()
+            .ForEach(_ledger.Window.Finish);
         PauseIfInvalid(rows);
     }
 
@@ -173,6 +178,7 @@ internal sealed partial class Subscription : IDeliveries
     /// </summary>
     public Delivery? Claim(int maxCount)
     {
+        // A lost subscription hands out nothing.
         var (claim, events) = Change(ledger => _isLost ? (0, []) : ledger.Claim(maxCount));
         if (events.Count == 0)
         {
@@ -185,6 +191,7 @@ internal sealed partial class Subscription : IDeliveries
         using var renderer = new EventRenderer(Name, Ids, rows, _services.Tables, memory);
         try
         {
+            // Render reads an event's rows from the history. It returns null if they are gone, or memory is short.
             while (
                 rendered.Count < events.Count
                 && renderer.Bytes < BatchBytes
@@ -225,6 +232,7 @@ internal sealed partial class Subscription : IDeliveries
     {
         lock (_gate)
         {
+            // Ends the claims that have expired, and makes the retries ready that are due.
             _ledger.Advance();
             var result = change(_ledger);
             if (_ledger.HasReady)
@@ -277,18 +285,19 @@ internal sealed partial class Subscription : IDeliveries
             : null;
     }
 
-    /// <inheritdoc/>
+    /// <summary>Waits until <see cref="TryNext"/> may have events for a webhook.</summary>
+    /// <returns>False when the wait was cancelled, or the subscription is no longer served.</returns>
     public ValueTask<bool> WaitForNextAsync(CancellationToken cancellation) =>
         WaitToClaimAsync(() => _ledger.HasReady && !_isLost && HasCapacityToPush, cancellation);
 
-    /// <inheritdoc/>
+    /// <summary>Records the outcome of a webhook request, whose bytes then no longer count as open.</summary>
     public void Report(Delivery delivery, DeliveryOutcome outcome)
     {
         _ = Interlocked.Add(ref _pushedBytes, -delivery.Bytes);
         Change(ledger => ledger.Report(delivery.Claim, outcome));
     }
 
-    /// <inheritdoc/>
+    /// <summary>Claims the events of one webhook request; null if none is ready, or too many bytes are open.</summary>
     public Delivery? TryNext()
     {
         lock (_claiming)
@@ -378,8 +387,8 @@ internal sealed partial class Subscription : IDeliveries
         await BackgroundTasks.RunAsync($"subscription {Name}", OnFailure.Log, RunAsync, Stopped);
         if (!isDone && !Stopped.IsCancellationRequested)
         {
-            // End this instance, so that it is loaded again. No stored row may end the node, or stop the deliveries for
-            // lack of memory.
+            // The task has failed. End this instance, so that it is loaded again, after a pause that avoids a tight
+            // loop. A bad stored row must not end the node, and a lack of memory must not stop the deliveries for good.
             await Task.Delay(TimeSpan.FromSeconds(1), Stopped).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             End();
         }

@@ -36,7 +36,7 @@ internal static class PartitionList
         return new ReplicaRequest(
             ReplicaRequestKind.List,
             first,
-            Argument: 0,
+            Argument: 0, // Unused for this kind of request.
             Record: (byte[])[range.Descending ? (byte)1 : (byte)0, .. bitmap, .. range.To]
         );
     }
@@ -53,6 +53,7 @@ internal static class PartitionList
             To: payload[(BitmapOffset + BitmapLength)..],
             Descending: payload[0] == 1
         );
+        // The same key range in each requested partition. ReadByKey merges them in the order of the rows' keys.
         var ranges = Enumerable
             .Range(0, range.IsEmpty ? 0 : StorageKeys.MaxPartitions)
             .Where(IsRequested)
@@ -90,8 +91,9 @@ internal static class PartitionList
     }
 
     /// <summary>
-    /// Serves <see cref="ReplicaRequestKind.Conflicts"/> for all partitions of a table: returns the first keys whose
-    /// rows have several versions.
+    /// Serves <see cref="ReplicaRequestKind.Conflicts"/> for all partitions of a table: returns the first keys, from a
+    /// storage key on, whose rows have several versions. Any partition may have all of them, so it takes a full page
+    /// from each, and keeps the smallest keys.
     /// </summary>
     public static IEnumerable<byte[]> FindConflicts(LocalReplica replica, byte[] from, int partitions)
     {

@@ -49,7 +49,8 @@ internal sealed class SpaceReclaimer
         _services.Time.GetElapsedTime(_checkedAt) >= (_services.Options.IsDiskLow() ? _intervalWhenLow : _interval);
 
     /// <summary>
-    /// Reclaims space if enough was removed since the last time. It may take as long as rewriting all rows.
+    /// Reclaims space if enough was removed since the last time. It may take as long as rewriting all rows. It does
+    /// nothing while the node's other store is reclaiming, because each assumes that it may use all free space.
     /// </summary>
     public void Reclaim(CancellationToken stop) =>
         _ = _services.Options.Budget.TryReclaim(() =>
@@ -76,6 +77,7 @@ internal sealed class SpaceReclaimer
             return true;
         }
 
+        // A flush that hits a full disk is fatal to the store.
         if (!replica.FileStore.CanFlush(options.FreeBytes()))
         {
             return false;
@@ -106,6 +108,7 @@ internal sealed class SpaceReclaimer
         var gainBytes = isLow
             ? garbage.Replaced - _garbageAtLastReclaim.Replaced
             : garbage.Shrunk - _garbageAtLastReclaim.Shrunk;
+        // RawBytes is the size of the store before compression, like the counters.
         var divisor = isLow ? GainDivisorWhenLow : GainDivisor;
         return gainBytes >= MinGarbageBytes && gainBytes >= replica.FileStore.RawBytes / divisor;
     }
