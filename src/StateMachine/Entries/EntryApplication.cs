@@ -331,11 +331,7 @@ internal sealed partial class EntryApplication
         var hasRevision = overlay.Raises;
         if (hasRevision)
         {
-            // BeginRevision takes the number after the position.
-            position = position with
-            {
-                Revision = overlay.Revision - 1,
-            };
+            position = position with { Revision = overlay.Revision - 1 };
             BeginRevision(position);
             _changes.MarkRaised();
         }
