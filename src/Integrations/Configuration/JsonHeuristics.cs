@@ -69,7 +69,6 @@ internal static partial class JsonHeuristics
     [GeneratedRegex("""^\{ \s* ( ["'\u201c\u201d\u201e\u2018\u2019] | // | /\* | \#\s | , | \z )""", Options)]
     private static partial Regex QuotedName();
 
-    /// <summary>Matches an unquoted property name, but not a format item or route constraint.</summary>
     /// <summary>
     /// Matches an unquoted property name, as in <c>{Port:25}</c> or <c>{Host:"x"}</c>, but not a format item or route
     /// constraint, as in <c>{Sum:0.00}</c> or <c>{id:int}</c>.

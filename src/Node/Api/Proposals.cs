@@ -103,13 +103,13 @@ internal static class Proposals
             var proposal = isLarge
                 ? await node.WriteMemoryLimits.ProposeLargeRemovalAsync(node, transaction, key, options, deadline.Token)
                 : await ProposeAsync(request, change, Frame(key, options, transaction), deferred, deadline);
-            // Some member can't apply the entry's format. Prepare it again in an older one, if there is one.
             if (key is not null && proposal is Proposal.Done { Outcome: Outcome.Transacted transacted })
             {
                 // Every node stores the outcome under its key, with the rows that it returns.
                 request.ChargeRows(read: 0, TransactionResults.BytesOfRows(transacted));
             }
 
+            // Some member can't apply the entry's format. Prepare it again in an older one, if there is one.
             if (proposal is Proposal.TooNew && change.TryUseOlderFormat())
             {
                 deferred = false;

@@ -60,7 +60,6 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
         // The pace makes a long scan yield its thread to other reads now and then.
         var pace = request.BeginRead();
         var count = 0L;
-        // The meter charges the bytes that are read to the caller's limits.
         using (view)
         {
             // The cheapest way that works is used: the count index, counting keys in steps, or reading each row for the

@@ -55,7 +55,6 @@ internal static class TransactionQuery
         }
 
         var read = new ReadTransaction(transaction, request.Options.Fences, view);
-        // The meter charges the bytes to the caller's limits, even if the client leaves before the end.
         foreach (var _ in read.Steps())
         {
             // This read has used up its time slice.

@@ -29,7 +29,6 @@ internal static class PostBatch
                 problem = Rejections.OfInput(fault);
             }
 
-            // Each operation counts as a request against the caller's rate limit, and each item as at least one.
             if (problem is null && Array.Exists(items, static item => item.Input.HasReads))
             {
                 problem = call.RejectIfExpired();
@@ -40,6 +39,7 @@ internal static class PostBatch
                 problem = call.AdmitRead();
             }
 
+            // Each operation counts as a request against the caller's rate limit, and each item as at least one.
             call.Account?.ChargeOperations(
                 problem is null ? items.Sum(static item => Math.Max(1, item.Input.OperationCount)) : 0
             );

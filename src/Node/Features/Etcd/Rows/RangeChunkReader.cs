@@ -52,7 +52,6 @@ internal sealed class RangeChunkReader : IDisposable
     public async ValueTask<EtcdStatus?> ReadAsync(RangeResponse chunk, long maxBytes, EtcdCall call, Pace pace)
     {
         var bytes = 0L;
-        // Charges the bytes that are read to the caller's rate limit.
         while (!_request.CountOnly && _iterator.MoveNext())
         {
             _seen++;

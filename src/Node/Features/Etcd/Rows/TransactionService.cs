@@ -140,7 +140,7 @@ internal sealed class TransactionService(
 
         using var rows = call.ReadRows();
 
-        // The pace gives a long read time slices, and the meter charges the bytes that it reads to the caller.
+        // The pace gives a long read time slices.
         var pace = call.BeginRead();
 
         // The path is the operations that would run, given how the comparisons evaluate on these rows.
