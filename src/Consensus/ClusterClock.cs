@@ -43,25 +43,27 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
     private readonly Dictionary<string, Sample> _others = new(StringComparer.Ordinal);
     private readonly long _limit = limit.Ticks;
 
-    // The offset of cluster time, and the monotonic time at which it was last chosen.
+    // Cluster time is the monotonic time plus this offset. The fields below only serve to choose it and report changes.
     private long _offset = WallOffset(local, out _);
-    private long _readAt = MonotonicTicks(local);
+
+    // The monotonic time at which _offset was last chosen. The time since then limits a gradual correction.
+    private long _offsetChosenAt = MonotonicTicks(local);
 
     // A jump that is not followed yet: the offset that it leads to, and when it was first seen.
-    private (long Offset, long Since)? _jump;
+    private (long Offset, long Since)? _pendingJump;
 
     // The value of Slept when it last explained a jump, so that one suspension explains only one jump.
-    private long _slept;
+    private long _explainedSleepTicks;
 
     // The lowest offset since the event Advanced last fired. Measuring from it lets many small steps add up.
-    private long _lowest = long.MaxValue;
+    private long _lowestOffset = long.MaxValue;
 
     // Whether two wall clocks have ever agreed with cluster time. Until then, it may have been wrong from the start.
     private bool _isConfirmed;
 
     // The confirmed time that another node reported last. It breaks a tie between two clocks, which is usual on a
     // follower: that has a sample of the leader only, while the leader has samples of all nodes.
-    private Sample? _reported;
+    private Sample? _reportedConfirmed;
 
     /// <summary>
     /// Raised when the time has moved forward by more than a second, so that timers set for a time of day are late.
@@ -108,11 +110,11 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
         bool hasAdvanced;
         lock (_gate)
         {
-            _lowest = Math.Min(_lowest, _offset);
+            _lowestOffset = Math.Min(_lowestOffset, _offset);
             offset = _offset = ChooseOffset(wall, now);
-            _readAt = Math.Max(_readAt, now);
-            hasAdvanced = offset - _lowest > TimeSpan.TicksPerSecond;
-            _lowest = hasAdvanced ? offset : _lowest;
+            _offsetChosenAt = Math.Max(_offsetChosenAt, now);
+            hasAdvanced = offset - _lowestOffset > TimeSpan.TicksPerSecond;
+            _lowestOffset = hasAdvanced ? offset : _lowestOffset;
         }
 
         if (hasAdvanced)
@@ -143,7 +145,7 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
             var sample = _others[node] = ToSample(clock);
             if (confirmed is { } time)
             {
-                _reported = ToSample(time);
+                _reportedConfirmed = ToSample(time);
             }
 
             if (!_isConfirmed)
@@ -211,11 +213,13 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
                 ? medianOffset
                 : wall;
 
-        // A small difference is corrected at once if that moves toward the median, and gradually otherwise.
+        // A small difference is corrected at once if that moves toward the median: the other nodes then show that
+        // cluster time is off, and the step is within the limit by which clocks may differ anyway. Otherwise only this
+        // machine's clock asks for the change. That is followed gradually, so that cluster time does not step back.
         if (Distance(target, _offset) <= _limit)
         {
-            _jump = null;
-            return median is { } near && Distance(target, near) < Distance(_offset, near)
+            _pendingJump = null;
+            return median is { } middle && Distance(target, middle) < Distance(_offset, middle)
                 ? target
                 : _offset + Math.Clamp(target - _offset, -MaxSlew(now), MaxSlew(now));
         }
@@ -229,9 +233,9 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
 
         // Any other jump is followed only after it has lasted for JumpHoldTime. A jump to another time restarts the
         // wait.
-        if (_jump is not { } jump || Distance(target, jump.Offset) > _limit)
+        if (_pendingJump is not { } jump || Distance(target, jump.Offset) > _limit)
         {
-            _jump = jump = (target, now);
+            _pendingJump = jump = (target, now);
         }
 
         return now - jump.Since < JumpHoldTime.Ticks ? _offset : target;
@@ -245,9 +249,10 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
     {
         // The log shows that the other nodes ran while this one stood still. For example, cluster time is 12:00, the
         // newest entry is from 12:59, and the target is 13:00.
-        var history = History().UtcTicks - now;
-        var isHistoryAhead = history - _offset > _limit;
-        var targetReachesHistory = target - history > -_limit;
+        var historyOffset = History().UtcTicks - now;
+        var isHistoryAhead = historyOffset - _offset > _limit;
+        // The target must be after the newest entry, or less than the limit before it.
+        var targetReachesHistory = historyOffset - target < _limit;
         if (isHistoryAhead && targetReachesHistory)
         {
             return true;
@@ -255,17 +260,17 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
 
         // Otherwise the jump must match the new suspension time that the operating system reports.
         var slept = Slept().Ticks;
-        if (Distance(target - _offset, slept - _slept) > _limit)
+        if (Distance(target - _offset, slept - _explainedSleepTicks) > _limit)
         {
             return false;
         }
 
-        _slept = slept;
+        _explainedSleepTicks = slept;
         return true;
     }
 
     /// <summary>How far a gradual correction may move the offset, for the time since it was last chosen.</summary>
-    private long MaxSlew(long now) => Math.Max(0, now - _readAt) / SlewFactor;
+    private long MaxSlew(long now) => Math.Max(0, now - _offsetChosenAt) / SlewFactor;
 
     /// <summary>The median offset of the nodes' wall clocks; null when there is no recent sample.</summary>
     private long? MedianOffset(long wall, long now)
@@ -304,7 +309,9 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
     /// </summary>
     private long BreakTie(long earlier, long later, long now)
     {
-        if (_reported is { } reported && (reported.IsRecent(now) || !_isConfirmed))
+        // An old report may have drifted, so a node whose own time is confirmed ignores it. A node without a confirmed
+        // time has nothing better, and uses a report of any age.
+        if (_reportedConfirmed is { } reported && (reported.IsRecent(now) || !_isConfirmed))
         {
             return reported.Offset;
         }

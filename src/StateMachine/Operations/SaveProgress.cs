@@ -14,7 +14,8 @@ public abstract partial record Operation
     /// <param name="Content">The record's content; empty to remove the record. Log dumps never show it.</param>
     /// <param name="Term">The leader's term: in an entry of another term the transaction fails. 0 for any.</param>
     /// <param name="Definition">
-    /// The revision that the subscription's row must have, or the transaction fails; 0 for no row.
+    /// The revision that the subscription's row must have, or the transaction fails. Unlike for the term, 0 is checked
+    /// too: it requires that there is no row. <see cref="AnyDefinition"/> skips the check.
     /// </param>
     public sealed record SaveProgress(
         string Name,
@@ -33,6 +34,7 @@ public abstract partial record Operation
 
         internal override byte Format => EntryFormats.OfSubscriptions;
 
+        /// <summary>Its record is outside the rows, so a full disk does not reject it like a put.</summary>
         internal override bool Grows => false;
 
         /// <summary>It touches no rows, so there are no keys to check against token scopes or lock guards.</summary>
@@ -77,6 +79,7 @@ public abstract partial record Operation
                 (context.Rows.Progress ??= []).Add((Name, Part, record));
             }
 
+            // Nothing is merged here. That result is reused because its only content is whether something has changed.
             return new OperationResult.Merged(Changed: Part != ProgressPart.None);
         }
 

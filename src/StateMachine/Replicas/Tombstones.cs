@@ -10,11 +10,18 @@ namespace RaftCluster.StateMachine.Replicas;
 public static class Tombstones
 {
     /// <summary>
-    /// The value that replaces the JSON of an expired version, to free its space. The stamp stays, and of two contents
-    /// with one stamp the greater bytes win. These bytes beat any row: the closing brace sorts after the quote that
-    /// starts a first member, and the trailing space beats an empty object. A delete can't be used instead, because it
-    /// would also win over a later expiry that another replica has for that version.
+    /// The value that replaces the JSON of an expired version, to free its space.
     /// </summary>
+    /// <remarks>
+    /// The version keeps its stamp, so another replica may still have the full JSON under the same stamp. A merge then
+    /// keeps the greater bytes, and these are greater than any row's:
+    /// <code>
+    /// {"a":1}   is less, because the quote sorts before the closing brace
+    /// {}        is less, because it lacks the trailing space
+    /// </code>
+    /// Turning the version into a delete would free the space too. But another replica may have a later expiry for the
+    /// version, and a delete would override that.
+    /// </remarks>
     private static readonly byte[] _noValue = "{} "u8.ToArray();
 
     /// <summary>Whether a version is neither a delete nor expired.</summary>
@@ -69,15 +76,19 @@ public static class Tombstones
     public static byte[]? WithoutColumns(ReadOnlyMemory<byte> record) =>
         ReplicaRecord.Read(record).Merged switch
         {
-            // The row has expired, but still has its branches (one for each concurrent write) with their columns.
-            // WithHeads removes each branch for which the callback returns null.
+            // An expired row in the form with branches, where each concurrent write has a branch with its own columns.
+            // Exists only says that no delete has removed those writes, and ignores their expiry. WithHeads removes
+            // each branch for which the callback returns null, so here all. Unlike the next case, it keeps this form
+            // and the state of the sums, which a write that recreates the row needs to cancel the old amounts.
             { IsBranched: true, Exists: true } row => ReplicaRecord.Encode(
                 RowVersions.Of(row.WithHeads(static (_, _) => null))
             ),
-            // Any other row that still has columns: keep only its version vector and the stamp of its last write.
+            // A row in the older form without branches, which keeps its columns even after a delete. Keep only its
+            // version vector and the stamp of its last write.
             { Columns.IsEmpty: false } row => ReplicaRecord.Encode(
                 RowVersions.Of(new MergedRow(row.Seen, writes: [], row.Last, head: default, MergedRow.None.Columns))
             ),
+            // The row is not a merged one, or has no columns left.
             _ => null,
         };
 }

@@ -68,7 +68,8 @@ internal sealed class CountRunWriter(Database database, CountRun run) : IDisposa
         var complete = run with { Keys = _keys, Sum = _sum, Bytes = _bytes };
         if (complete.Start == 0)
         {
-            // Cleared ranges only hide the keys of earlier runs, and this run has none before it.
+            // A run also lists the key ranges that its revisions deleted at once (Clears), so that a count ignores the
+            // earlier runs' keys in them. A run that starts at revision 0 has no earlier runs, and needs no such list.
             complete = complete with
             {
                 Clears = [],

@@ -33,13 +33,19 @@ internal static class LeaderCalls
     /// </param>
     public static async ValueTask<Reply> RunOnLeaderAsync(EtcdCall call, Func<ValueTask<Reply>> handleLocally)
     {
+        // LeaderPath runs the local function below if this node leads, and otherwise forwards the call. MayChange is
+        // true for a method that is not IsRepeatable, which must not be forwarded again after an unknown outcome.
         Reply? localReply = null;
-        await LeaderPath.RunAsync(call, DecideAsync, isIdempotent: !call.MayChange);
-        // Without a local reply, the result is a rejection, or stands for the status that the leader has returned.
+        await LeaderPath.RunAsync(call, TryHandleLocallyAsync, isIdempotent: !call.MayChange);
+
+        // Without a local reply, call.Result says how the forwarding ended. EtcdRejections converts each such result to
+        // a reply: both a rejection by this node, and the leader's response, even a successful one.
         return localReply ?? EtcdRejections.Of(call, call.Result);
 
-        // Null makes LeaderPath forward the call. RespondedElsewhere only ends its loop: the reply is in localReply.
-        async ValueTask<Result?> DecideAsync(RequestContext request, CancellationToken cancellation)
+        // A Result can't carry etcd's reply, so that is left in localReply. The return value only steers LeaderPath:
+        // - Null means that this node no longer leads, so the call must be forwarded.
+        // - RespondedElsewhere means that the call is done, and that code outside LeaderPath sends the response.
+        async ValueTask<Result?> TryHandleLocallyAsync(RequestContext request, CancellationToken cancellation)
         {
             var reply = await handleLocally();
             localReply = ReferenceEquals(reply.Status, ForwardToLeader) ? default(Reply?) : reply;
@@ -104,6 +110,7 @@ internal static class LeaderCalls
         {
             // The prefix is a compression flag (one byte) and the message's length.
             var length = BinaryPrimitives.ReadUInt32BigEndian(prefix.AsSpan(1));
+            // A long response needs memory from the call's budget. Charge returns a rejection, or null if it grants it.
             if (length > ResponseMeter.Small && call.Budget.Charge(length) is not null)
             {
                 // The budget has no memory for this long response. The leader has already run the call, so this must be

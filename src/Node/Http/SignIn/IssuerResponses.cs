@@ -3,7 +3,10 @@ using RaftCluster.Node.Api;
 
 namespace RaftCluster.Node.Http.SignIn;
 
-/// <summary>Writes the responses about issuers.</summary>
+/// <summary>
+/// Writes the responses about issuers: the identity providers whose JWTs the cluster accepts. <c>keyIds</c> lists the
+/// keys that verify an issuer's JWTs.
+/// </summary>
 internal static class IssuerResponses
 {
     public static ValueTask WriteAsync(Call call, Result.IssuerFound found)

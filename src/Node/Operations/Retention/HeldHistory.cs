@@ -6,8 +6,8 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Operations.Retention;
 
 /// <summary>
-/// How far a compaction may go while subscriptions or other sites still need history. Every compaction passes this
-/// check.
+/// How far a compaction may go while subscriptions or other sites still need history. The automatic compaction respects
+/// both. One that a client requests respects only subscriptions, and a forced one neither.
 /// </summary>
 /// <param name="Floor">The oldest revision that stays readable.</param>
 /// <param name="HeldBy">The subscriptions that keep the floor below the requested one.</param>

@@ -4,6 +4,10 @@ namespace RaftCluster.Node.Replication.Sites;
 /// Reacts to what a page's head reveals about the two sites, before any of its changes is applied. A site takes a new
 /// id when it is restored, or notices that it was rolled back. Its old revision numbers mean nothing under the new id,
 /// so the links at the other sites then start over.
+/// <para>
+/// This site appears as <c>self</c> (its stored identity) and <c>local</c> (its store, and the means to write to it).
+/// The other site appears as <c>storedOther</c> (what is stored about it here) and <c>head.Site</c> (what it reports).
+/// </para>
 /// </content>
 internal sealed partial class SiteLink
 {
@@ -11,14 +15,14 @@ internal sealed partial class SiteLink
 
     /// <summary>Handles a rollback, a departure from a table, a restore, a compaction or an upgrade.</summary>
     /// <param name="self">This site.</param>
-    /// <param name="site">What this site has stored about the other one.</param>
+    /// <param name="storedOther">What this site has stored about the other one.</param>
     /// <param name="head">What the other site reports now.</param>
     /// <param name="stop">Cancels the writes.</param>
     /// <returns>
     /// Whether it has written something. The link must then drop this page, and continue from the new state.
     /// </returns>
     /// <exception cref="LinkException">The other site was rolled back, and has not taken a new id yet.</exception>
-    private async Task<bool> HandleHeadAsync(OwnSite self, SiteRow site, PageHead head, CancellationToken stop)
+    private async Task<bool> HandleHeadAsync(OwnSite self, SiteRow storedOther, PageHead head, CancellationToken stop)
     {
         // If the other site has confirmed a transaction that this site no longer has, this site was rolled back.
         // RecoverAsync then gives it a new id, and returns true.
@@ -28,32 +32,35 @@ internal sealed partial class SiteLink
             return true;
         }
 
-        ThrowIfIdIsRetired(site, head);
+        ThrowIfIdIsRetired(storedOther, head);
         // _cursor is the link's position in memory. Its Mark and head.Before both give the time of the other site's
         // last transaction before this page. If they differ, that site was rolled back and has reused the revision.
+        // The last branch rejects such a page. It is last because a site that already has a new id needs a restart of
+        // the link instead.
         var hasOtherHistory = HistoryMark.Differ(_cursor.Mark, head.Before);
         // Departures stops following the tables that the head no longer lists, and returns true if it did. That is
         // skipped for a site that was rolled back, because it may have lost a table instead of leaving it.
-        if (!hasOtherHistory && await new Departures(local).HandleAsync(self, site, head, stop))
+        if (!hasOtherHistory && await new Departures(local).HandleAsync(self, storedOther, head, stop))
         {
             return true;
         }
 
         // The other site has a new id, or has compacted the revisions that the link requested.
-        if (head.Site.Id != site.Id || head.Next == PageHead.Compacted)
+        if (head.Site.Id != storedOther.Id || head.Next == PageHead.Compacted)
         {
-            await RestartAsync(site, head, stop);
+            await RestartAsync(storedOther, head, stop);
             return true;
         }
 
-        // Format is the newest page format that a site accepts. It changes with an upgrade.
-        if (head.Site.Format != site.Format)
+        // Format is the newest page format that a site accepts. It changes with an upgrade. This branch and the next
+        // apply no changes and keep the link's position, so they may run before a rollback is rejected.
+        if (head.Site.Format != storedOther.Format)
         {
-            _ = await StoreRemoteFormatAsync(self, site, head, stop);
+            _ = await StoreRemoteFormatAsync(self, storedOther, head, stop);
             return true;
         }
 
-        if (ShouldAdoptNewerRules(self, site, head))
+        if (ShouldAdoptNewerRules(self, storedOther, head))
         {
             await local.AdoptRulesAsync(rules: self.Format, stop);
             return true;
@@ -62,9 +69,11 @@ internal sealed partial class SiteLink
         var lastRevisionRead = _cursor.Next - 1;
         if (head.Revision < lastRevisionRead || hasOtherHistory)
         {
-            // The other site was rolled back, and has not noticed it. Clearing the cursor makes the retry start at the
-            // stored position, which may be older. If that site still has this position, the link continues from there.
-            // If not, it notices its rollback, because this site's pages report the stored position to it.
+            // The other site was rolled back, and has not noticed. Clearing the cursor makes the retry start at the
+            // stored position, which may be older than the cursor. There are two cases:
+            // - The other site's history still includes the stored position. The link then continues from there.
+            // - The rollback went further back. This site's pages confirm the stored position to the other site, which
+            //   so learns that it has lost revisions, and takes a new id.
             _cursor = default;
             throw LostRevisionError(lastRevisionRead);
         }
@@ -73,9 +82,9 @@ internal sealed partial class SiteLink
     }
 
     /// <summary>Stalls the link while the other site responds under an id that it had already replaced.</summary>
-    private static void ThrowIfIdIsRetired(SiteRow site, PageHead head)
+    private static void ThrowIfIdIsRetired(SiteRow storedOther, PageHead head)
     {
-        if (ReplacesRetiredId(head) && site.HasRetired(head.Site.Id))
+        if (IsAbleToReplaceRetiredId(head) && storedOther.HasRetired(head.Site.Id))
         {
             throw new LinkException(
                 LinkReason.OtherSite,
@@ -89,7 +98,7 @@ internal sealed partial class SiteLink
     /// Whether the other site takes a new id once it learns that its id is retired. A release before 0.4.0 does not, so
     /// waiting for it would not help. Such a release is recognized by not sending <c>IsIdRetired</c> itself.
     /// </summary>
-    private static bool ReplacesRetiredId(PageHead head) => head.IsIdRetired is not null;
+    private static bool IsAbleToReplaceRetiredId(PageHead head) => head.IsIdRetired is not null;
 
     private static LinkException LostRevisionError(long revision) =>
         new(
@@ -104,35 +113,40 @@ internal sealed partial class SiteLink
     /// of the rules, and format 3 version 3. The switch prevents a downgrade to 0.2.0, so it waits until it is useful:
     /// until a site with a later release shares a table with this one.
     /// </summary>
-    private static bool ShouldAdoptNewerRules(OwnSite self, SiteRow site, PageHead head)
+    private static bool ShouldAdoptNewerRules(OwnSite self, SiteRow storedOther, PageHead head)
     {
         // Rules is null for version 1. A site of release 0.2.0 accepts only the first page format.
         var currentRules = self.Rules ?? 1;
-        var sharesWithLaterRelease = site.Format >= PageFormats.Second && !head.Tables.IsEmpty;
+        var sharesWithLaterRelease = storedOther.Format >= PageFormats.Second && !head.Tables.IsEmpty;
         return self.Format > currentRules && sharesWithLaterRelease;
     }
 
     /// <summary>Records that the other site now accepts another page format, as after an upgrade.</summary>
-    private Task<SiteRow> StoreRemoteFormatAsync(OwnSite self, SiteRow site, PageHead head, CancellationToken stop)
+    private Task<SiteRow> StoreRemoteFormatAsync(
+        OwnSite self,
+        SiteRow storedOther,
+        PageHead head,
+        CancellationToken stop
+    )
     {
         // Pages in the older formats don't say which rows are on clients' leases. So once both sites accept the third,
         // a comparison fetches that for the tables which are already copied. Comparisons are numbered (Round), and
         // storing a number that neither site has used starts one.
         var bothAcceptClientLeases = Math.Min(self.Format, head.Site.Format) >= PageFormats.Third;
-        var startsComparison = !site.Copied.IsEmpty && bothAcceptClientLeases;
-        var round = startsComparison ? Math.Max(site.Round, head.Round) + 1 : site.Round;
-        return local.StoreRowAsync(site with { Format = head.Site.Format, Round = round }, stop);
+        var startsComparison = !storedOther.Copied.IsEmpty && bothAcceptClientLeases;
+        var round = startsComparison ? Math.Max(storedOther.Round, head.Round) + 1 : storedOther.Round;
+        return local.StoreRowAsync(storedOther with { Format = head.Site.Format, Round = round }, stop);
     }
 
     /// <summary>
     /// Restarts the link, because the site is new, was restored, or has compacted history that is missing here. All
     /// tables are then copied again.
     /// </summary>
-    private async Task RestartAsync(SiteRow site, PageHead head, CancellationToken stop)
+    private async Task RestartAsync(SiteRow storedOther, PageHead head, CancellationToken stop)
     {
         // With the same id, the cause is the compaction. A new site has no copied tables, and nothing to report.
-        var hasSameId = head.Site.Id == site.Id;
-        var hasCopiedTables = !site.Copied.IsEmpty;
+        var hasSameId = head.Site.Id == storedOther.Id;
+        var hasCopiedTables = !storedOther.Copied.IsEmpty;
         if (hasCopiedTables)
         {
             LogCompares(log, name, hasSameId ? "has dropped changes that are missing here" : "was restored");
@@ -142,7 +156,7 @@ internal sealed partial class SiteLink
         // that change back. GapTime makes SiteWarnings report this risk.
         if (hasSameId && hasCopiedTables && SharedLeases.HasDeadlines(local))
         {
-            site = site with { GapTime = local.Now };
+            storedOther = storedOther with { GapTime = local.Now };
         }
 
         // Tell the leader's other jobs, which read State, that the link is no longer caught up.
@@ -151,7 +165,7 @@ internal sealed partial class SiteLink
             CaughtUpHead = null,
         };
         // Continue at the newest revision. With Copied empty, the next step copies every table again.
-        var restarted = site.WithId(head.Site.Id) with
+        var restarted = storedOther.WithId(head.Site.Id) with
         {
             Lineage = head.Site.Lineage,
             Position = head.Revision,

@@ -123,9 +123,10 @@ internal sealed partial class SitePageBuilder
 
     /// <summary>Adds the iterator's current transaction, or as much of it as fits into one chunk.</summary>
     /// <remarks>
-    /// The first pass over it sends its writes. If it also removes lost versions, a second pass may send those
-    /// removals. It does so only if the transaction writes a row, which is known only after the first pass. Without a
-    /// write they were removed for their age or number, and each site does that by itself.
+    /// The first pass over it sends its writes. A transaction can also drop lost versions, for one of two reasons. If
+    /// it writes a row, that write has replaced them, and a second pass tells the site to drop them too. If it writes
+    /// no row, it is a cleanup of too old or too many lost versions. That is not sent, because each site runs its own.
+    /// Only the complete first pass shows which case applies.
     /// </remarks>
     /// <returns>Where to continue; null when the transaction is complete.</returns>
     private Progress? AddTransaction(IChangeIterator iterator, Progress progress)
@@ -232,19 +233,24 @@ internal sealed partial class SitePageBuilder
         if (AcceptsLostVersionUpdates)
         {
             // Agreed lists the versions that were dropped because a concurrent, later one has the same value, which is
-            // no conflict. The site may have got the writes in another order, and stored such a version as lost.
+            // no conflict. The site may have got the writes in another order, and stored such a version as lost. So
+            // tell it to drop each of them.
             foreach (var agreed in record.Agreed)
             {
-                AddReplaced(table, record.Key, agreed);
+                AddDropOfLostVersion(table, record.Key, agreed);
             }
         }
     }
 
     private void AddLostVersion(Table table, ReadOnlyMemory<byte> stored)
     {
-        // A site skips a plain Lost from the log if its row has already replaced that version. That would usually hit
-        // one which came here in a third site's table copy, because a copy sends the rows first. CopiedLost is stored
-        // anyway. Sender names the source of that copy (0 for none), and is not forwarded.
+        // The kind decides whether the requesting site stores this lost version:
+        // - Lost is skipped if the row there has already replaced the version, so that a dropped one does not return.
+        // - CopiedLost is stored without that check.
+        // CopiedLost is for a version that this site got in a table copy from a third site. A copy has the rows before
+        // the lost versions, and this page forwards them in that order. So the row would arrive first, and the check
+        // would skip a version that the requesting site has never had.
+        // Sender is the site from which the copy came, or 0 if the version came in no copy. It is not forwarded.
         var lost = ConflictRecord.Read(stored);
         var isCopiedFromThirdSite = lost.Sender != 0 && lost.Sender != _requesterId;
         var kind = isCopiedFromThirdSite && AcceptsLostVersionUpdates ? SiteChangeKind.CopiedLost : SiteChangeKind.Lost;
@@ -261,15 +267,15 @@ internal sealed partial class SitePageBuilder
         )
         {
             var lost = ConflictRecord.Read(dropped.Value);
-            AddReplaced(table, lost.Key, lost.Versions.Newest!.Stamp);
+            AddDropOfLostVersion(table, lost.Key, lost.Versions.Newest!.Stamp);
         }
     }
 
     /// <summary>
-    /// Adds a change that tells the site to drop the lost version with this stamp. A change always carries a record, so
-    /// the stamp is wrapped in an otherwise empty one.
+    /// Adds a change of the kind <c>Replaced</c>, which tells the site to drop the lost version with this stamp. A
+    /// change always carries a record, so the stamp is wrapped in an otherwise empty one.
     /// </summary>
-    private void AddReplaced(Table table, ReadOnlyMemory<byte> key, Stamp stamp)
+    private void AddDropOfLostVersion(Table table, ReadOnlyMemory<byte> key, Stamp stamp)
     {
         var version = new RowVersion(stamp, IsDelete: true, Content: default);
         Add(SiteChangeKind.Replaced, table, new SharedRecord(key, RowVersions.Of(VersionVector.Empty, [version])));
@@ -279,7 +285,7 @@ internal sealed partial class SitePageBuilder
     private Table? SharedTableOf(ReadOnlySpan<byte> key) =>
         _tables.GetValueOrDefault(Encoding.UTF8.GetString(key[..key.IndexOf((byte)0)]));
 
-    /// <summary>Whether a change removes a lost version. <c>$conflicts</c> also lists open conflicts.</summary>
+    /// <summary>Whether a change drops a lost version. <c>$conflicts</c> also lists open conflicts.</summary>
     private static bool DropsLostVersion(IChangeIterator iterator) =>
         iterator.Kind == ChangeOperation.Delete
         && iterator.Table.SequenceEqual("$conflicts"u8)
@@ -288,8 +294,8 @@ internal sealed partial class SitePageBuilder
     /// <summary>How far <see cref="AddTransaction"/> has got with a transaction.</summary>
     /// <param name="Position">Where the previous chunk ended; the default in the first chunk.</param>
     /// <param name="WritesRecords">Whether the first pass has met a change of a row's record.</param>
-    /// <param name="DropsLostVersion">Whether the first pass has met the removal of a lost version.</param>
-    /// <param name="IsSecondPass">Whether it is being read again, to send those removals.</param>
+    /// <param name="DropsLostVersion">Whether the first pass has met a change that drops a lost version.</param>
+    /// <param name="IsSecondPass">Whether it is being read again, to send those drops.</param>
     private record struct Progress(
         ChangePosition Position,
         bool WritesRecords,
@@ -300,7 +306,7 @@ internal sealed partial class SitePageBuilder
         /// <summary>Whether an earlier chunk has sent a part of the transaction.</summary>
         public readonly bool IsResumed => Position.Revision != 0;
 
-        /// <summary>Whether a write has removed lost versions, and those removals are still to be sent.</summary>
+        /// <summary>Whether a write has dropped lost versions, and those drops are still to be sent.</summary>
         public readonly bool NeedsSecondPass => WritesRecords && DropsLostVersion && !IsSecondPass;
     }
 }

@@ -105,7 +105,8 @@ internal sealed partial class SiteService
             StartLink(site, leadershipEnded);
         }
 
-        // Once the links have caught up, writes to this site's homes are unblocked, and the spare origin is released.
+        // After a restore or a rollback, this site blocks writes to the rows whose home it is, because other sites may
+        // have newer versions. Once the links have caught up, that block is lifted, and the spare origin is released.
         await _homes.UpdateAsync(leadershipEnded);
         await _origin.ReleaseAsync(CaughtUpHeadOf, leadershipEnded);
         Warnings.LogNew();

@@ -123,18 +123,19 @@ internal sealed record TableLineage(
     /// The base origin of this site's sharing that the other site has copied; 0 if it has copied none.
     /// </param>
     /// <remarks>
-    /// Example: site B ends its sharing B1 at edition 3, and starts B2. The owner A removes B in edition 4, and adds it
-    /// again in edition 5. But two changes of columns would also give edition 5, without A having noticed anything. A
-    /// would then still follow B1. So B counts as having left until A advertises edition 5 and no longer follows B1.
+    /// Example: this site leaves the table at edition 3, and starts a new sharing. The other site, the owner, removes
+    /// this one in edition 4, and adds it again in edition 5. The edition alone does not prove that, because two
+    /// changes of columns would also give 5. In that case the other site has not noticed the departure, and its copy is
+    /// still of the ended sharing. So being added again takes both: edition 5, and no copy of an ended sharing.
     /// </remarks>
     public bool HasLeft(TableLineage other, ulong copiedByOther)
     {
         var otherSharings = other.Sharings().ToHashSet();
-        var followsEndedSharing = copiedByOther != 0 && copiedByOther != Base;
+        var otherFollowsNoEndedSharing = copiedByOther == 0 || copiedByOther == Base;
         return Left.Any(left => otherSharings.Contains(left.Base) && !WasAddedAgain(left));
 
         bool WasAddedAgain(OtherSharing left) =>
-            !followsEndedSharing && other.Edition >= left.Edition + EditionsToReturn;
+            otherFollowsNoEndedSharing && other.Edition >= left.Edition + EditionsToReturn;
     }
 
     /// <summary>

@@ -93,6 +93,8 @@ internal sealed class EditorSocket : IDisposable
         // A browser fails the connection if it offered subprotocols and none is chosen.
         var offered = call.Http.WebSockets.WebSocketRequestedProtocols;
         var chosen = offered.Contains(Protocol) ? Protocol : offered.FirstOrDefault();
+        // This adds the headers that every response carries. Accepting the socket then sets the handshake's status: 101
+        // on HTTP/1.1, and 200 on HTTP/2.
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
         return new EditorSocket(call, await call.Http.WebSockets.AcceptWebSocketAsync(chosen));
     }

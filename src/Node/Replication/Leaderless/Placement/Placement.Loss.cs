@@ -5,7 +5,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
 /// <c>--accept-loss</c> for a placed table: an operator lets it continue without disks that are gone. A table's id is
-/// <c>table.Created</c>, the revision that created it.
+/// <c>table.Created</c>, the revision that created it. <c>disks</c> is the monitor that polls the members for their
+/// disks. A partition's <c>Owners</c> store it now, and <c>All</c> adds the disks to which it is moving.
 /// </content>
 internal sealed partial class Placement
 {
@@ -21,34 +22,38 @@ internal sealed partial class Placement
     public async Task<bool> AcceptLossAsync(Table table, CancellationToken stop)
     {
         // The lost disks may return with rows that no replica knows. Announce that before the table takes writes again:
-        // for a while, a delete then leaves a tombstone even if it finds no row.
-        services.Gossip.ExpectReturningRows();
+        // for a while, a delete then leaves a tombstone even if it finds no row. Which disks are lost is not known yet.
+        services.Gossip.ExpectReturningRows(losses: []);
 
         // Find the disks in the table's layout that still respond.
         var layoutDisks =
             services.Layouts.Of(table.Created)?.Partitions.SelectMany(layout => layout.All).Distinct() ?? [];
-        var responding = await admin.FindRespondingAsync(table, layoutDisks, stop).ConfigureAwait(false);
+        var respondingDisks = await admin.FindRespondingAsync(table, layoutDisks, stop).ConfigureAwait(false);
 
-        // Poll all members too (disks is the DiskMonitor), because any of them may take over a lost partition. Update
-        // writes nothing: it returns the settings with the disks that the members have just reported.
+        // Any member may take over a lost partition, so poll all of them, and list those that respond.
         await disks.RefreshAsync(isUrgent: true).WaitAsync(stop).ConfigureAwait(false);
-        var settingsOfCurrentMembers = disks.Update(Settings);
-        var living = disks
-            .Candidates(settingsOfCurrentMembers)
+        // This is a copy of the settings with the disks that the members have just reported. It is not stored.
+        var settingsWithReportedDisks = disks.Update(Settings);
+        var respondingMembers = disks
+            .Candidates(settingsWithReportedDisks)
             .Where(member => disks.IsResponding(member.Disk))
             .ToList();
-        responding.UnionWith(living.Select(member => member.Disk));
+        respondingDisks.UnionWith(respondingMembers.Select(member => member.Disk));
 
-        // Commit the new layout. AbandonLostDisks fills in the losses.
+        // Commit the new layout. ChangeLayoutAsync calls the local function below to build it. That function also sets
+        // "losses", because they depend on the layout which is replaced.
         List<AcceptedLoss> losses = [];
-        if (living.Count == 0 || !await ChangeLayoutAsync(table, AbandonLostDisks, stop).ConfigureAwait(false))
+        if (
+            respondingMembers.Count == 0
+            || !await ChangeLayoutAsync(table, BuildLayoutAndSetLosses, stop).ConfigureAwait(false)
+        )
         {
             return false;
         }
 
         if (losses.Count > 0)
         {
-            // Now name the abandoned disks in the gossip state, by which each learns of it if it returns.
+            // Repeat the announcement with the abandoned disks, so that each learns from gossip that it is abandoned.
             services.Gossip.ExpectReturningRows(losses);
             await services.Gossip.PersistAsync().ConfigureAwait(false);
             LossWarnings.Accepted(services.Logger, table.Name);
@@ -58,13 +63,17 @@ internal sealed partial class Placement
 
         // Builds the layout with the next version, in which the affected partitions also stop moving. It runs again
         // after a concurrent change of the layout, so the last list of losses is the committed one.
-        TableLayout AbandonLostDisks(TableLayout known, long version)
+        TableLayout BuildLayoutAndSetLosses(TableLayout known, long version)
         {
-            losses = ListLosses(table, known, responding, version);
+            losses = ListLosses(table, known, respondingDisks, version);
             var partitions = known.Partitions.Select(
                 (layout, number) =>
-                    HasLostMajority(layout, responding)
-                        ? new PartitionLayout(version, RemainingOwners(layout, number, responding, living), Next: [])
+                    HasLostMajority(layout, respondingDisks)
+                        ? new PartitionLayout(
+                            version,
+                            RemainingOwners(layout, number, respondingDisks, respondingMembers),
+                            Next: []
+                        )
                         : layout
             );
             return known with { Partitions = [.. partitions] };
@@ -72,21 +81,23 @@ internal sealed partial class Placement
     }
 
     /// <summary>Whether no more than half of a partition's owners respond: 1 of 3, or 2 of 4.</summary>
-    private static bool HasLostMajority(PartitionLayout layout, HashSet<Disk> responding) =>
-        layout.Owners.Count(responding.Contains) <= layout.Owners.Length / 2;
+    private static bool HasLostMajority(PartitionLayout layout, HashSet<Disk> respondingDisks) =>
+        layout.Owners.Count(respondingDisks.Contains) <= layout.Owners.Length / 2;
 
     /// <summary>
     /// One loss for each node that has an unresponsive disk in a partition without a majority.
     /// <paramref name="version"/> is that of the first layout without those disks.
     /// </summary>
-    private List<AcceptedLoss> ListLosses(Table table, TableLayout known, HashSet<Disk> responding, long version)
+    private List<AcceptedLoss> ListLosses(Table table, TableLayout known, HashSet<Disk> respondingDisks, long version)
     {
         var nodes = known
-            .Partitions.Where(layout => HasLostMajority(layout, responding))
+            .Partitions.Where(layout => HasLostMajority(layout, respondingDisks))
             .SelectMany(layout => layout.All)
-            .Except(responding)
+            .Except(respondingDisks)
             .Select(disk => disk.Node)
             .Distinct();
+
+        // The environment supplies the random id of each loss.
         return
         [
             .. nodes.Select(node =>
@@ -96,22 +107,22 @@ internal sealed partial class Placement
 
         // A loss abandons every disk of its node except this one: the new disk with which the node may already be back.
         // The id is 0 if there is none.
-        ulong NewDiskOf(string node) => responding.FirstOrDefault(disk => disk.Node == node).Id;
+        ulong NewDiskOf(string node) => respondingDisks.FirstOrDefault(disk => disk.Node == node).Id;
     }
 
-    /// <summary>A partition's responding owners, or one living member if there are none.</summary>
+    /// <summary>A partition's responding owners, or one responding member if there are none.</summary>
     private static ImmutableArray<Disk> RemainingOwners(
         PartitionLayout layout,
         int number,
-        HashSet<Disk> responding,
-        List<Candidate> living
+        HashSet<Disk> respondingDisks,
+        List<Candidate> respondingMembers
     )
     {
-        ImmutableArray<Disk> survivors = [.. layout.Owners.Where(responding.Contains)];
+        ImmutableArray<Disk> survivors = [.. layout.Owners.Where(respondingDisks.Contains)];
 
         // True sorts above false, so a member that has space and is meant to own partitions comes first. Among those,
         // the rank (a hash of the partition's number and the member's name) spreads the partitions evenly.
-        var replacement = living.MaxBy(member =>
+        var replacement = respondingMembers.MaxBy(member =>
             (member.AcceptsPartitions && member.Weight > 0, Planner.Rank(number, member.Disk.Node))
         );
         return survivors.IsEmpty ? [replacement.Disk] : survivors;

@@ -92,7 +92,8 @@ internal sealed class ReplicaClock(TimeProvider time, TimeSpan skew)
     public bool IsCertainlyExpired(long expiry, long localStamp, bool hasMajority)
     {
         // If this process stamped the version, the same clock has set its expiry, so an error of that clock cancels
-        // out. A stamp from before _first is from an earlier process, whose clock may have differed.
+        // out. If the clock was corrected backwards since, the version only expires later, which is safe. A stamp from
+        // before _first may be from an earlier process, whose clock may have differed.
         var isStampedByThisProcess = localStamp >= Volatile.Read(ref _first);
         if (isStampedByThisProcess)
         {
