@@ -1,4 +1,4 @@
-# docs/operate/helm.md explains these values. values.schema.json rejects all others.
+# docs/operate/helm.md of the source code explains these values. values.schema.json rejects all others.
 
 image:
   # deploy/node.dockerfile builds the image. Name the registry to which you have pushed it.
@@ -40,7 +40,7 @@ tls:
   enabled: true
   # The step between off and on, for a running cluster: nodes accept TLS, but do not require it.
   optional: false
-  # More DNS names for the certificate. localhost is for 'kubectl port-forward'.
+  # More DNS names and IP addresses for the certificate. localhost is for 'kubectl port-forward'.
   extraNames: [localhost]
   # Your own Secret with tls.crt, tls.key and ca.crt.
   existingSecret: ""

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
-import { apply, call, startApiServer, stopApiServer } from './api-server.js'
+import { apply, call, pathOf, startApiServer, stopApiServer } from './api-server.js'
 import { find, parse, variable, type Job } from './objects.js'
 import { root, until } from './programs.js'
 import { Release } from './release.js'
@@ -84,6 +84,27 @@ test('changes that would break a running cluster are refused', async () => {
   await assert.rejects(release.deploy({ restore: { enabled: true }, archive }), /A restore makes a new cluster/)
 })
 
+test('an upgrade that has failed counts for nothing', async () => {
+  const release = await Release.prepare('failed')
+  const plain = { tls: { enabled: false } }
+  await release.deploy(plain)
+  await createPods(release)
+  await assert.rejects(release.deploy({ replicas: 5, tls: { optional: true }, storage: { size: '20Gi' } }), /Forbidden/)
+  await assert.rejects(release.deploy(), /tls.optional first/)
+  await release.deploy(plain)
+  assert.equal(await foundersOf(release), 3)
+})
+
+test('nodes that were scaled away by hand are still members', async () => {
+  const release = await Release.prepare('scaled')
+  await release.deploy({ replicas: 5 })
+  await createPods(release)
+  const path = pathOf(release.namespace, 'apps/v1', 'StatefulSet', 'raftcluster')
+  await call('PATCH', `${path}?fieldManager=kubectl&force=true`,
+    { apiVersion: 'apps/v1', kind: 'StatefulSet', spec: { replicas: 3 } })
+  await assert.rejects(release.deploy(), /The cluster has 5 nodes/)
+})
+
 test('the API server accepts the objects and pods of every optional value', async () => {
   // These definitions accept any content. values.test.ts checks that against the real schemas.
   for (const [group, kind] of [['cert-manager.io', 'Certificate'], ['monitoring.coreos.com', 'ServiceMonitor'],
@@ -130,6 +151,7 @@ test('deploy/kubernetes applies over the manifests of 0.3.0, and Helm can adopt 
     assert.equal(variable(find(current, 'StatefulSet'), name), variable(find(old, 'StatefulSet'), name))
   }
 
+  await assert.rejects(release.deploy({}, '--take-ownership', '--force-conflicts'), /tls.optional first/)
   await release.deploy({}, '--values=deploy/helm/kubernetes-values.yaml', '--take-ownership', '--force-conflicts')
   assert.equal(await foundersOf(release), 3)
 })

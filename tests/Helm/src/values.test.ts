@@ -32,6 +32,24 @@ test('the certificate covers the last pod that can be added', async () => {
   }
 })
 
+test('an IP address among the extra names is an address of the certificate', async () => {
+  const addresses = ['10.0.0.1', 'fd00::1']
+  const extraNames = ['raft.example', ...addresses]
+  const secret = find(await template({ tls: { extraNames } }), 'Secret', 'raftcluster-tls')
+  const certificate = new X509Certificate(decode(secret, 'tls.crt'))
+  assert.ok(certificate.checkHost('raft.example') && addresses.every(address => certificate.checkIP(address)))
+
+  const objects = await template({ tls: { extraNames, certManager: { enabled: true, issuerRef: { name: 'ca' } } } })
+  const { spec } = find<Resource<{ dnsNames: string[], ipAddresses: string[] }>>(objects, 'Certificate')
+  assert.deepEqual([spec.dnsNames.at(-1), spec.ipAddresses], ['raft.example', addresses])
+})
+
+test('nodes listen on IPv4, or on IPv6 if the options say so', async () => {
+  const listen = async (options: object) =>
+    find(await template({ ...ownSecrets, options }), 'ConfigMap', 'raftcluster').data?.RAFT_LISTEN
+  assert.deepEqual([await listen({}), await listen({ listen: '::' })], ['0.0.0.0', '::'])
+})
+
 test('with existing secrets, two renderings are equal and have no secret', async () => {
   const objects = await template(ownSecrets)
   assert.deepEqual(await template(ownSecrets), objects)
@@ -88,6 +106,8 @@ const wrong: [object, RegExp][] = [
   [{ resources: { limit: { memory: '1Gi' } } }, /limit/],
   [{ options: { 'keep-histroy': '1h' } }, /keep-histroy is not an option/],
   [{ options: { members: 'a' } }, /the chart's to set/],
+  [{ options: { listen: '10.0.0.1' } }, /options.listen must be/],
+  [{ tls: { extraNames: ['10.0.0.256'] } }, /extraNames/],
   [{ options: { 'tls-client-required': true } }, /would reject the probes/],
   [{ podLabels: { 'app.kubernetes.io/name': 'other' } }, /can't replace/],
   [{ tls: { certManager: { enabled: true } } }, /needs issuerRef.name/],

@@ -6,12 +6,15 @@
 {{- end }}
 
 {{- $known := .Files.Lines "files/options.txt" }}
-{{- $reserved := list "node" "data" "http" "peer" "listen" "members" "join" "first-start" "cluster" "config" }}
+{{- $reserved := list "node" "data" "http" "peer" "members" "join" "first-start" "cluster" "config" }}
 {{- $reserved = concat $reserved (list "insecure" "admin-token-file" "issuer-allow" "exit-with-parent") }}
 {{- $reserved = concat $reserved (list "tls-cert" "tls-key" "tls-ca" "tls-name" "tls-optional") }}
 {{- $reserved = concat $reserved (list "backup-url" "backup-recipients" "s3-endpoint" "s3-region" "s3-credentials") }}
 {{- if $values.archive.enabled }}
   {{- $reserved = concat $reserved (list "archive-every" "backup-every" "backup-keep" "backup-folder") }}
+{{- end }}
+{{- if not (has (get ($values.options | default dict) "listen" | default "::") (list "0.0.0.0" "::")) }}
+  {{- fail "options.listen must be 0.0.0.0 or ::, because the pods' addresses change." }}
 {{- end }}
 {{- range $option, $_ := $values.options }}
   {{- if has $option $reserved }}

@@ -56,7 +56,7 @@ resources:
 {{- $_ := set $options "cluster" (include "raftcluster.name" .) }}
 {{- /* Below the volume's root, which may have folders of its file system. */}}
 {{- $_ = set $options "data" "/data/node" }}
-{{- $_ = set $options "listen" "0.0.0.0" }}
+{{- $_ = set $options "listen" ($options.listen | default "0.0.0.0") }}
 {{- $isSecure := and (eq (include "raftcluster.tlsMode" .) "required") $values.auth.enabled }}
 {{- $_ = set $options "insecure" (or (not $isSecure) (and $values.archive.enabled $values.archive.s3.allowHttp)) }}
 {{- with $values.signIn.allow }}

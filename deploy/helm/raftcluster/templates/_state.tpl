@@ -3,7 +3,7 @@ What Kubernetes has of this cluster, as JSON. Only install and upgrade can look:
 
   claims           the names of its volume claims
   replicas         the number of its nodes; 0 for a new cluster
-  tls              its TLS mode, if that is recorded
+  tls              its TLS mode, if that is known
   initialReplicas  the number of nodes that start it; see stateful-set.yaml
 */}}
 {{- define "raftcluster.state" -}}
@@ -11,9 +11,11 @@ What Kubernetes has of this cluster, as JSON. Only install and upgrade can look:
 {{- $namespace := .Release.Namespace }}
 {{- $allClaims := lookup "v1" "PersistentVolumeClaim" $namespace "" }}
 {{- $claims := list }}
+{{- $lastOrdinal := -1 }}
 {{- range $allClaims.items }}
   {{- if regexMatch (printf "^data-%s-[0-9]+$" $name) .metadata.name }}
     {{- $claims = append $claims .metadata.name }}
+    {{- $lastOrdinal = max $lastOrdinal (splitList "-" .metadata.name | last | atoi) }}
   {{- end }}
 {{- end }}
 {{- $set := lookup "apps/v1" "StatefulSet" $namespace $name }}
@@ -23,9 +25,24 @@ What Kubernetes has of this cluster, as JSON. Only install and upgrade can look:
 {{- /* The record outlasts an uninstall. It means nothing once the volumes are gone too. */}}
 {{- if or $set $claims }}
   {{- $recorded = (lookup "v1" "ConfigMap" $namespace (printf "%s-state" $name)).data | default dict }}
-  {{- $replicas := max (dig "spec" "replicas" 0 $set) (int $recorded.replicas) }}
+  {{- $replicas := int $recorded.replicas }}
+  {{- $tls := $recorded.tls | default "" }}
+  {{- /* An upgrade that fails may have written the record, but not the StatefulSet. */}}
+  {{- if $set }}
+    {{- /* 'kubectl scale' removes no members, so the recorded nodes count as far as they have had volumes. */}}
+    {{- $replicas = max $set.spec.replicas (min $replicas (add1 $lastOrdinal)) }}
+    {{- /* Manifests that Helm adopts may have TLS in their ConfigMap. */}}
+    {{- $variables := (lookup "v1" "ConfigMap" $namespace $name).data | default dict }}
+    {{- range $set.spec.template.spec.containers }}
+      {{- range .env }}
+        {{- $_ := set $variables .name (toString .value) }}
+      {{- end }}
+    {{- end }}
+    {{- $tls = eq (get $variables "RAFT_TLS_OPTIONAL") "true" | ternary "optional" "required" }}
+    {{- $tls = hasKey $variables "RAFT_TLS_CERT" | ternary $tls "off" }}
+  {{- end }}
   {{- $_ := set $state "replicas" ($replicas | default (len $claims)) }}
-  {{- $_ = set $state "tls" ($recorded.tls | default "") }}
+  {{- $_ = set $state "tls" $tls }}
   {{- $initial = $recorded.initialReplicas | default 3 }}
 {{- end }}
 {{- if .Values.restore.enabled }}

@@ -1,6 +1,15 @@
 {{- $name := include "raftcluster.name" . }}
 {{- $secret := include "raftcluster.tlsSecret" . }}
 {{- $names := include "raftcluster.certificateNames" . | fromJsonArray }}
+{{- $hosts := list }}
+{{- $addresses := list }}
+{{- range $names }}
+  {{- if regexMatch "^[0-9.]+$|:" . }}
+    {{- $addresses = append $addresses . }}
+  {{- else }}
+    {{- $hosts = append $hosts . }}
+  {{- end }}
+{{- end }}
 {{- if .Values.tls.certManager.enabled -}}
 apiVersion: cert-manager.io/v1
 kind: Certificate
@@ -10,7 +19,10 @@ metadata:
 spec:
   secretName: {{ $secret }}
   commonName: {{ $name }}
-  dnsNames: {{- toYaml $names | nindent 4 }}
+  dnsNames: {{- toYaml $hosts | nindent 4 }}
+  {{- with $addresses }}
+  ipAddresses: {{- toYaml . | nindent 4 }}
+  {{- end }}
   # Nodes present it to each other as clients too.
   usages: [digital signature, server auth, client auth]
   privateKey: { algorithm: ECDSA, size: 256, rotationPolicy: Always }
@@ -32,7 +44,7 @@ spec:
     {{- $ca = genCA (printf "%s CA" $name) 7300 }}
     {{- $authority = dict "tls.crt" (b64enc $ca.Cert) "tls.key" (b64enc $ca.Key) }}
   {{- end }}
-  {{- $issued := genSignedCert $name list $names 1825 $ca }}
+  {{- $issued := genSignedCert $name $addresses $hosts 1825 $ca }}
   {{- $data = dict "tls.crt" (b64enc $issued.Cert) "tls.key" (b64enc $issued.Key) "ca.crt" (b64enc $ca.Cert) }}
 {{- end -}}
 # The nodes' certificate. It stays after an uninstall, as the volumes do.
