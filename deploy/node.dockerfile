@@ -3,7 +3,7 @@
 #   docker build -t raftcluster-node .                                in an unpacked release; takes its programs
 #   docker build -f deploy/node.dockerfile -t raftcluster-node .      in the repository's root; compiles the programs
 #
-# BASE_IMAGE may be any image with a shell, glibc 2.34, libstdc++ and OpenSSL.
+# BASE_IMAGE may be any image with a shell, glibc 2.34, libgcc and OpenSSL.
 ARG BASE_IMAGE=mcr.microsoft.com/dotnet/runtime-deps:10.0
 ARG SDK_IMAGE=mcr.microsoft.com/dotnet/sdk:10.0
 
@@ -15,14 +15,19 @@ COPY . .
 RUN rid=linux-$(echo "$TARGETARCH" | sed s/amd64/x64/) \
     && deploy/package --out /artifacts "$rid" && mv /artifacts/raftcluster-*-"$rid" /programs
 
-FROM $BASE_IMAGE
+# COPY keeps the modes that the user's umask gave the files, and only BuildKit knows COPY --chmod.
+FROM $BASE_IMAGE AS readable
 COPY --from=build /programs/raftcluster-node /programs/raftctl /programs/librocksdb.so \
-    /programs/LICENSE /programs/THIRD-PARTY-NOTICES /usr/local/lib/raftcluster/
+    /programs/LICENSE /programs/THIRD-PARTY-NOTICES /readable/
+RUN chmod -R u=rwX,go=rX /readable
+
+FROM $BASE_IMAGE
+COPY --from=readable /readable/ /usr/local/lib/raftcluster/
 # A new volume gets the owner of the folder on which it is mounted.
 RUN ln -s ../lib/raftcluster/raftcluster-node ../lib/raftcluster/raftctl /usr/local/bin/ \
-    && mkdir /data /backups && chown 1654:1654 /data /backups
+    && mkdir -m 700 /data && mkdir /backups && chown 1654:1654 /data /backups
 # The default base image's user 'app'. Kubernetes can tell only from a number that it is not root.
-USER 1654
+USER 1654:1654
 VOLUME /data
 EXPOSE 8001 7001
 # Containers of earlier releases rely on RAFT_INSECURE=true. Production sets it to false, so that a node without

@@ -10,30 +10,53 @@ x-node: &node
   security_opt: [no-new-privileges]
   mem_limit: ${MEMORY:-512m}
   env_file: node.env
+  logging: { driver: json-file, options: { max-size: 20m, max-file: '5' } }
 
 x-options: &options
-  RAFT_MEMBERS: ${MEMBERS}
-  # A node with an empty volume joins the cluster. Only three empty nodes together start a new one.
-  RAFT_JOIN: https://${N1}:8001
+  # A node with an empty volume joins the cluster. Only three empty nodes together start a new one, and only while
+  # node.env has RAFT_MEMBERS.
   RAFT_FIRST_START: all
   RAFT_INSECURE: 'false'
   RAFT_TLS_CA: /secrets/ca.crt
   RAFT_TLS_CERT: /secrets/node.crt
   RAFT_TLS_KEY: /secrets/node.key
   RAFT_ADMIN_TOKEN_FILE: /secrets/admin-token
+  # For raftctl in the container.
+  RAFT_ENDPOINTS: https://${N1}:8001,https://${N2}:8001,https://${N3}:8001
+  RAFT_CA: /secrets/ca.crt
+  RAFT_TOKEN_FILE: /secrets/admin-token
 
+# Each node joins through the next, so any one node with data is enough for the others.
 services:
   n1:
     <<: *node
-    environment: { <<: *options, RAFT_NODE: n1, RAFT_LISTEN: '${N1}' }
+    environment:
+      <<: *options
+      RAFT_NODE: n1
+      RAFT_LISTEN: ${N1}
+      RAFT_HTTP: https://${N1}:8001
+      RAFT_PEER: ${N1}:7001
+      RAFT_JOIN: https://${N2}:8001
     volumes: ['n1:/data', 'backups:/backups', './secrets/n1:/secrets:ro,z']
   n2:
     <<: *node
-    environment: { <<: *options, RAFT_NODE: n2, RAFT_LISTEN: '${N2}' }
+    environment:
+      <<: *options
+      RAFT_NODE: n2
+      RAFT_LISTEN: ${N2}
+      RAFT_HTTP: https://${N2}:8001
+      RAFT_PEER: ${N2}:7001
+      RAFT_JOIN: https://${N3}:8001
     volumes: ['n2:/data', 'backups:/backups', './secrets/n2:/secrets:ro,z']
   n3:
     <<: *node
-    environment: { <<: *options, RAFT_NODE: n3, RAFT_LISTEN: '${N3}' }
+    environment:
+      <<: *options
+      RAFT_NODE: n3
+      RAFT_LISTEN: ${N3}
+      RAFT_HTTP: https://${N3}:8001
+      RAFT_PEER: ${N3}:7001
+      RAFT_JOIN: https://${N1}:8001
     volumes: ['n3:/data', 'backups:/backups', './secrets/n3:/secrets:ro,z']
 
 volumes: { n1: {}, n2: {}, n3: {}, backups: {} }

@@ -150,7 +150,7 @@ public sealed partial class ManifestTests
         var file = File.ReadAllText(Path.Combine(Repository.Root, "deploy/node.dockerfile"));
         Assert.Equal(
             Text(At(Pod, "spec.securityContext"), "runAsUser"),
-            Regex.Match(file, "^USER (.+)$", RegexOptions.Multiline).Groups[1].Value
+            Regex.Match(file, @"^USER (\d+):\1$", RegexOptions.Multiline).Groups[1].Value
         );
         var variables = Regex.Matches(file, @"RAFT_\w+").Select(match => match.Value).ToList();
         Assert.NotEmpty(variables);
