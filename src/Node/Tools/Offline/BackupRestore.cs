@@ -52,7 +52,7 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
         }
 
         var existed = Directory.Exists(data);
-        if (existed && Directory.EnumerateFileSystemEntries(data).Any())
+        if (existed && UnfinishedFolder.ContentOf(data).Length > 0)
         {
             return (
                 new StartFault(

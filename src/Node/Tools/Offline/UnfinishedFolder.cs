@@ -30,6 +30,10 @@ internal sealed class UnfinishedFolder : IDisposable
         );
     }
 
+    /// <summary>What a folder contains, except <c>lost+found</c>, which the root of a new ext4 disk has.</summary>
+    public static FileSystemInfo[] ContentOf(string path) =>
+        Array.FindAll(new DirectoryInfo(path).GetFileSystemInfos(), entry => entry.Name != "lost+found");
+
     /// <summary>Marks the folder as complete, so that it is not removed.</summary>
     public void Keep()
     {
@@ -61,26 +65,40 @@ internal sealed class UnfinishedFolder : IDisposable
                 return;
             }
 
-            for (var attempt = 1; Directory.Exists(_path); attempt++)
+            for (var attempt = 1; !IsRemoved(); attempt++)
             {
                 try
                 {
-                    Directory.Delete(_path, recursive: true);
-                }
-                catch (IOException) when (_existed && Directory.GetFileSystemEntries(_path).Length == 0)
-                {
-                    // A mount point can only be emptied.
-                    return;
+                    RemoveOnce();
                 }
                 catch (IOException) when (attempt < MaxAttempts)
                 {
                     // After a signal, the command's thread may still be adding files.
                 }
             }
+        }
+    }
 
-            if (_existed)
+    private bool IsRemoved() => !Directory.Exists(_path) || (_existed && ContentOf(_path).Length == 0);
+
+    private void RemoveOnce()
+    {
+        if (!_existed)
+        {
+            Directory.Delete(_path, recursive: true);
+            return;
+        }
+
+        // It may be a mount point, so it is only emptied.
+        foreach (var entry in ContentOf(_path))
+        {
+            if (entry is DirectoryInfo folder)
             {
-                Directory.CreateDirectory(_path);
+                folder.Delete(recursive: true);
+            }
+            else
+            {
+                entry.Delete();
             }
         }
     }

@@ -140,6 +140,29 @@ public sealed class BackupCommandTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_restore_accepts_the_root_of_a_new_disk()
+    {
+        var lostAndFound = Directory.CreateDirectory(Path.Combine(Data, "lost+found")).FullName;
+
+        Assert.Equal(ExitCode.Ok, (await RestoreAsync(Full)).Code);
+
+        Assert.True(Directory.Exists(lostAndFound));
+    }
+
+    [Fact]
+    public void An_unfinished_restore_empties_the_root_of_a_disk()
+    {
+        var lostAndFound = Directory.CreateDirectory(Path.Combine(Data, "lost+found")).FullName;
+        using (new UnfinishedFolder(Data, existed: true))
+        {
+            File.WriteAllText(Path.Combine(Directory.CreateDirectory(Path.Combine(Data, "store")).FullName, "a"), "");
+            File.WriteAllText(Path.Combine(Data, "lock"), "");
+        }
+
+        Assert.Equal([lostAndFound], Directory.EnumerateFileSystemEntries(Data));
+    }
+
+    [Fact]
     public async Task A_restore_overwrites_nothing()
     {
         Directory.CreateDirectory(Data);
