@@ -29,9 +29,11 @@ internal sealed class ModelSite : IDisposable
     private RowStore _store;
     private long _dropped;
 
-    public ModelSite(int number, string rule, Func<long> clock, byte format = PageFormats.Third)
+    /// <summary>With <c>hasRealId</c>, its id has the hash of its name. Otherwise ids sort like the numbers.</summary>
+    public ModelSite(int number, string rule, Func<long> clock, byte format = PageFormats.Third, bool hasRealId = false)
     {
-        (Number, Id, _clock) = (number, (((ulong)number + 1) << 32) | 1, clock);
+        var upperHalf = hasRealId ? SiteNames.HashOf($"s{number}") : (ulong)number + 1;
+        (Number, Id, _clock) = (number, (upperHalf << 32) | 1, clock);
         _format = format;
         _store = RowStore.Open(Path.Combine(_folder.Path, $"{Id}"), _small);
         Do(Own.ToPut());
@@ -71,7 +73,7 @@ internal sealed class ModelSite : IDisposable
         return row.Newest is null ? RowVersions.Of(SharedRows.Forgotten(rows, Shared, Revision), []) : row;
     }
 
-    /// <summary>The origin that the change feed names for the newest change of a row, in hexadecimal.</summary>
+    /// <summary>The site or origin that the change feed names for the newest change of a row.</summary>
     public string? LastWriter(string key)
     {
         using var rows = _store.Read();

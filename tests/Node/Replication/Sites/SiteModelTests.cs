@@ -49,7 +49,7 @@ public sealed class SiteModelTests
     [Fact]
     public void Change_that_only_drops_a_duplicate_names_another_site()
     {
-        using var story = new SiteStory("record");
+        using var story = new SiteStory("record", hasRealIds: true);
         var sites = story.Sites;
         sites[1].Set("k", """{"v":1}""");
         story.Wait();
@@ -65,7 +65,7 @@ public sealed class SiteModelTests
         sites[0].Hear(sites[2]);
 
         Assert.Single(sites[0].Row("k").Versions);
-        Assert.StartsWith($"{sites[1].Id >> 32:x8}", sites[0].LastWriter("k"), StringComparison.Ordinal);
+        Assert.Equal("s1", sites[0].LastWriter("k"));
     }
 
     [Fact]

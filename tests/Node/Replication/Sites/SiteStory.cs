@@ -13,9 +13,14 @@ internal sealed class SiteStory : IDisposable
     private bool _mayListMore;
 
     /// <summary>Each site's clock is behind that of the one before.</summary>
-    public SiteStory(string rule)
+    public SiteStory(string rule, bool hasRealIds = false)
     {
-        Sites = [.. Enumerable.Range(0, 3).Select(at => new ModelSite(at, rule, () => (_time += 10) - (at * 203)))];
+        Sites =
+        [
+            .. Enumerable
+                .Range(0, 3)
+                .Select(at => new ModelSite(at, rule, () => (_time += 10) - (at * 203), hasRealId: hasRealIds)),
+        ];
         Rest();
         _mayListMore = rule == "merge";
     }
