@@ -81,12 +81,20 @@ internal sealed class TestCopies : IAsyncDisposable
         }
     }
 
-    /// <summary>Sweeps until no voter has a tombstone: a comparison may bring one back.</summary>
+    /// <summary>Sweeps until no voter has a tombstone.</summary>
     public async Task ForgetAsync()
     {
-        while ((await this[1].StatesAsync()).Any(state => state!.Deleted > 0))
+        const int SweepsPerComparison = 10;
+        for (var sweeps = 1; (await this[1].StatesAsync()).Any(state => state!.Deleted > 0); sweeps++)
         {
             await SweepAsync(1);
+
+            // Each tombstone is swept by one voter, which may lack it: it was away, or a comparison in the background
+            // brought the tombstone back to another. A node then waits for its next comparison, and a test must not.
+            if (sweeps % SweepsPerComparison == 0)
+            {
+                await this[1].Node.Admin.CompareAsync(this[1].Table, TestContext.Current.CancellationToken);
+            }
         }
     }
 
