@@ -104,7 +104,7 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
     /// release deletes whatever key it names, so one that names no real claim is admitted as an ordinary write.
     /// </summary>
     /// <returns>The rejection; null if the release may run.</returns>
-    public EtcdStatus? AdmitRelease(EtcdCall call, ByteString key)
+    public static EtcdStatus? AdmitRelease(EtcdCall call, ByteString key)
     {
         // A caller without an account has no limits. A key that the caller may not delete is not looked up, and its
         // delete is rejected later.

@@ -81,7 +81,7 @@ internal sealed class ElectionService(NodeServices api, EtcdHeaders headers, Cla
 
         // Releasing a claim is exempt from the caller's rate limits. But a resignation deletes whatever key it names,
         // so AdmitRelease treats it as an ordinary write unless that key is a real claim.
-        if (claims.AdmitRelease(call, leader.Key) is { } limited)
+        if (Claims.AdmitRelease(call, leader.Key) is { } limited)
         {
             return limited;
         }

@@ -29,7 +29,7 @@ internal sealed class LockService(Claims claims, KeyValueService rows)
     {
         // Releasing a real claim is exempt from the caller's rate limit. The request may name any key, though, and
         // deleting another one is limited like an ordinary write.
-        if (claims.AdmitRelease(call, request.Key) is { } limited)
+        if (Claims.AdmitRelease(call, request.Key) is { } limited)
         {
             return limited;
         }

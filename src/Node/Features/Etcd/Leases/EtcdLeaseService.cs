@@ -305,7 +305,7 @@ internal sealed class EtcdLeaseService(NodeServices api, EtcdHeaders headers, Et
 
     /// <summary>Adds the lease's keys in kv that the caller may see.</summary>
     /// <returns>The rejection if they exceed the memory budget; otherwise null.</returns>
-    private EtcdStatus? AddKeys(EtcdCall call, LeaseTimeToLiveResponse response)
+    private static EtcdStatus? AddKeys(EtcdCall call, LeaseTimeToLiveResponse response)
     {
         using var view = call.ReadRows();
         foreach (

@@ -236,7 +236,7 @@ internal sealed class TransactionService(
     /// <summary>
     /// Validates the transaction against the current rows in etcd's order; null if it finds no error.
     /// </summary>
-    private async ValueTask<EtcdStatus?> FindErrorAsync(EtcdCall call, TxnRequest request)
+    private static async ValueTask<EtcdStatus?> FindErrorAsync(EtcdCall call, TxnRequest request)
     {
         using var rows = call.ReadRows();
         var pace = call.BeginRead();
