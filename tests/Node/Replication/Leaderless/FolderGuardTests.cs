@@ -161,9 +161,13 @@ public sealed class FolderGuardTests
             () => copies[2].Node.Local.Open().StoredPeerMarks.Length > 0
         );
         await Task.WhenAll(copies.Nodes.Skip(1).Select(node => node.StopAsync()));
+
+        // A frame that the others sent before they stopped must not reveal the old folder before the recovery.
+        copies[1].IsAway = true;
         await setBack();
         var disk = copies[1].Node.Local.Open().Origin;
         await copies[1].StopAsync();
+        copies[1].IsAway = false;
         copies.SetVoters([1]);
 
         await RecoverAsync(copies, copies[1].Store.Applied.Revision, 1, 2, 3);
