@@ -420,6 +420,9 @@ public sealed class FolderArchiveTests : IAsyncLifetime
         await _node.UntilAsync(report => report.Newest!.Revision > full.Revision);
         var after = await _node.ArchiveAsync("c");
 
+        // A range ends at the time in its last file's name, which may be just before that file's last write.
+        await _node.ArchiveAsync("d");
+
         var oldKey = Identity(AgeFiles.PrivateKey);
         var newKey = Identity(AgeFiles.OtherPrivateKey);
         (await RestoreAsync(newKey, "--to-time", TimeText(after.Time))).Reaches(after);
