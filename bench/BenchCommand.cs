@@ -30,6 +30,7 @@ internal static partial class BenchCommand
             Feeds(),
             BetweenSites(),
             OfDevices(),
+            OfBacklog(),
             Documents(),
             Webhooks(),
             Gaps(),

@@ -13,7 +13,7 @@ internal sealed class DevicesRun(string folder, int writes, int rows, Cancellati
         |---|--:|--:|--:|--:|
         """;
 
-    private const string Definition = """
+    public const string Definition = """
         {"conflicts":"merge","columns":[{"name":"title","type":"string"},
         {"name":"hours","type":"number","merge":"sum"},{"name":"done","type":"boolean"}]}
         """;
@@ -80,7 +80,7 @@ internal sealed class DevicesRun(string folder, int writes, int rows, Cancellati
         }
     }
 
-    private static void Expect(long expected, long found)
+    public static void Expect(long expected, long found)
     {
         if (found != expected)
         {

@@ -13,21 +13,38 @@ internal sealed class TaskApp(string file, string url) : IDisposable
         }
     )!;
 
+    /// <summary>The processor time that the app has used.</summary>
+    public TimeSpan ProcessorTime
+    {
+        get
+        {
+            _process.Refresh();
+            return _process.TotalProcessorTime;
+        }
+    }
+
     /// <summary>Runs a command.</summary>
     /// <returns>How long it took, and how many lines it printed.</returns>
     public async Task<(TimeSpan Time, int Lines)> RunAsync(string command, CancellationToken stop)
     {
-        var (begun, lines) = (Stopwatch.GetTimestamp(), 0);
+        var begun = Stopwatch.GetTimestamp();
         await _process.StandardInput.WriteLineAsync(command.AsMemory(), stop);
-        while (await _process.StandardOutput.ReadLineAsync(stop) is var line and not "ok")
-        {
-            lines +=
-                line?.StartsWith("failed", StringComparison.Ordinal) == false
-                    ? 1
-                    : throw new IOException($"the task list did not do '{command}': {line}");
-        }
-
+        var lines = await ReadOutputAsync(command, stop);
         return (Stopwatch.GetElapsedTime(begun), lines);
+    }
+
+    /// <summary>Runs many commands, without waiting for each before it sends the next.</summary>
+    public async Task RunAllAsync(IEnumerable<string> commands, CancellationToken stop)
+    {
+        // A batch and its output fit into the pipes.
+        foreach (var batch in commands.Chunk(200))
+        {
+            await _process.StandardInput.WriteLineAsync(string.Join('\n', batch).AsMemory(), stop);
+            foreach (var command in batch)
+            {
+                _ = await ReadOutputAsync(command, stop);
+            }
+        }
     }
 
     public void Dispose()
@@ -50,5 +67,19 @@ internal sealed class TaskApp(string file, string url) : IDisposable
             )
         );
         return File.Exists(program) ? program : throw new FileNotFoundException($"{program} is not built");
+    }
+
+    private async Task<int> ReadOutputAsync(string command, CancellationToken stop)
+    {
+        var lines = 0;
+        while (await _process.StandardOutput.ReadLineAsync(stop) is var line and not "ok")
+        {
+            lines +=
+                line?.StartsWith("failed", StringComparison.Ordinal) == false
+                    ? 1
+                    : throw new IOException($"the task list did not do '{command}': {line}");
+        }
+
+        return lines;
     }
 }

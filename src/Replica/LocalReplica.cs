@@ -57,7 +57,8 @@ public sealed class LocalReplica : IAsyncDisposable
         ArgumentNullException.ThrowIfNull(client);
         ArgumentNullException.ThrowIfNull(options);
         var scopes = Scope.ReadAll(options.Scopes);
-        var store = await Task.Run(() => DeviceStore.Open(path, scopes), cancellation).ConfigureAwait(false);
+        var store = await Task.Run(() => DeviceStore.Open(SqliteFile.Open(path), scopes), cancellation)
+            .ConfigureAwait(false);
         return new LocalReplica(store, client, options);
     }
 

@@ -47,6 +47,9 @@ public sealed class SampleTests
     [Fact]
     public Task RxDB_loses_no_edit_that_nobody_contradicts() => RunRxDbAsync("model.js");
 
+    [Fact]
+    public Task RxDB_visits_no_note_that_only_waits() => RunRxDbAsync("backlog.js");
+
     private static async Task RunRxDbAsync(string script)
     {
         var package = Path.Combine(Repository.Root, "clients/typescript");

@@ -70,7 +70,8 @@ internal sealed class ClusterRows(SqliteFile file, List<Scope> scopes)
     /// Stores the app's new scopes, and drops those that it no longer asks for, with their rows. Rows that another
     /// scope covers now stay.
     /// </summary>
-    public void DropUnlistedScopes()
+    /// <returns>Whether it dropped a scope.</returns>
+    public bool DropUnlistedScopes()
     {
         Load();
         foreach (var scope in scopes)
@@ -102,6 +103,7 @@ internal sealed class ClusterRows(SqliteFile file, List<Scope> scopes)
             )
         );
         Load();
+        return dropped.Count > 0;
     }
 
     /// <summary>

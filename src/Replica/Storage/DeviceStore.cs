@@ -49,19 +49,22 @@ internal sealed class DeviceStore : IAsyncDisposable
     public Action<IReadOnlyList<ReplicaKey>>? Changed { get; set; }
 
     /// <summary>
-    /// Opens the file. It drops the scopes that the app no longer lists, and the edits that the downloaded rows
-    /// include.
+    /// Takes ownership of a file. It drops the scopes that the app no longer lists, and the applied edits that no
+    /// download will bring back any more.
     /// </summary>
-    public static DeviceStore Open(string path, List<Scope> scopes)
+    public static DeviceStore Open(SqliteFile file, List<Scope> scopes)
     {
-        var store = new DeviceStore(SqliteFile.Open(path), scopes);
+        var store = new DeviceStore(file, scopes);
         try
         {
             store._file.InTransaction(() =>
             {
                 store.Device.Initialize();
-                store.Rows.DropUnlistedScopes();
-                store.Edits.DropDownloaded();
+                if (store.Rows.DropUnlistedScopes())
+                {
+                    store.Edits.DropDownloaded(from: 0, next: long.MaxValue);
+                }
+
                 return true;
             });
             store.Reload();

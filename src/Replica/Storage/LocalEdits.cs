@@ -1,3 +1,5 @@
+using Microsoft.Data.Sqlite;
+
 namespace RaftCluster.Replica.Storage;
 
 /// <summary>
@@ -12,9 +14,13 @@ namespace RaftCluster.Replica.Storage;
 /// </code>
 /// <c>write</c> is the number of the app's write, and in <c>tops</c> that of the newest. <c>revision</c> is where the
 /// cluster applied it, and NULL until then. <c>changed</c> and <c>value</c> are the two parts of an overlay.
+/// An edit is dropped in the transaction that makes it obsolete. So each transaction checks only the edits that it can
+/// have affected, and costs the same however many others wait.
 /// </remarks>
 internal sealed class LocalEdits(SqliteFile file, ClusterRows rows)
 {
+    private readonly EditSpans _spans = new(file);
+
     /// <summary>Stores an edit, and puts it on top of the row's overlay.</summary>
     public void Add(long write, ReplicaChange change)
     {
@@ -29,48 +35,40 @@ internal sealed class LocalEdits(SqliteFile file, ClusterRows rows)
             edit.Value
         );
         var earlier = file.Query("SELECT changed, value FROM tops WHERE tbl = $1 AND key = $2", row.Table, row.Key)
-            .Select(static overlay => new RowOverlay(overlay[0] as string, overlay[1] as byte[]))
+            .Select(RowOverlay.Read)
             .FirstOrDefault();
         Store(row, write, earlier?.Then(edit) ?? edit);
     }
 
-    /// <summary>Records the revision at which a range of writes was applied.</summary>
-    public void Confirm(long first, long last, long revision)
-    {
-        file.Run(
-            "UPDATE edits SET revision = $3 WHERE write BETWEEN $1 AND $2 AND revision IS NULL",
-            first,
-            last,
-            revision
+    /// <summary>Records the revision at which a range of writes was applied. The feed may have passed it.</summary>
+    public void Confirm(long first, long last, long revision) =>
+        DropIfDownloaded(
+            file.Query(
+                """
+                UPDATE edits SET revision = $3 WHERE write BETWEEN $1 AND $2 AND revision IS NULL
+                RETURNING tbl, key, write, revision
+                """,
+                first,
+                last,
+                revision
+            )
         );
-        DropDownloaded();
-    }
 
     /// <summary>Removes the edits of the given writes.</summary>
     public void Drop(IEnumerable<long> writes) =>
         RebuildOverlays([
             .. writes.SelectMany(write =>
-                file.Query("DELETE FROM edits WHERE write = $1 RETURNING tbl, key", write)
-                    .Select(static row => new ReplicaKey(row.GetString(0), row.GetString(1)))
+                file.Query("DELETE FROM edits WHERE write = $1 RETURNING tbl, key, write", write).Select(Edit.Read)
             ),
         ]);
 
-    /// <summary>Drops the edits that the downloaded rows now include.</summary>
-    public void DropDownloaded()
-    {
-        var reached = file.Query("SELECT tbl, key, write, revision FROM edits WHERE revision IS NOT NULL")
-            .Select(static row =>
-                (Row: new ReplicaKey(row.GetString(0), row.GetString(1)), Write: row.GetInt64(2), At: row.GetInt64(3))
-            )
-            .Where(edit => rows.HasReached(edit.Row, edit.At))
-            .ToList();
-        foreach (var (row, write, _) in reached)
-        {
-            file.Run("DELETE FROM edits WHERE tbl = $1 AND key = $2 AND write = $3", row.Table, row.Key, write);
-        }
-
-        RebuildOverlays([.. reached.Select(static edit => edit.Row)]);
-    }
+    /// <summary>Drops the edits that the downloaded rows include, now that a cursor has passed revisions.</summary>
+    /// <param name="from">The first of these revisions.</param>
+    /// <param name="next">The first revision after them.</param>
+    public void DropDownloaded(long from, long next) =>
+        DropIfDownloaded(
+            file.Query("SELECT tbl, key, write, revision FROM edits WHERE revision >= $1 AND revision < $2", from, next)
+        );
 
     /// <summary>
     /// Called after a restore, when the revisions of applied edits belong to the former history. With revision 0, they
@@ -78,29 +76,31 @@ internal sealed class LocalEdits(SqliteFile file, ClusterRows rows)
     /// </summary>
     public void ForgetRevisions() => file.Run("UPDATE edits SET revision = 0 WHERE revision IS NOT NULL");
 
+    /// <summary>Drops those of a query's edits that were downloaded. The revision is its fourth column.</summary>
+    private void DropIfDownloaded(IEnumerable<SqliteDataReader> applied)
+    {
+        var reached = applied
+            .Select(static row => (Edit: Edit.Read(row), Revision: row.GetInt64(3)))
+            .Where(one => rows.HasReached(one.Edit.Row, one.Revision))
+            .Select(static one => one.Edit)
+            .ToList();
+        foreach (var (row, write) in reached)
+        {
+            file.Run("DELETE FROM edits WHERE tbl = $1 AND key = $2 AND write = $3", row.Table, row.Key, write);
+        }
+
+        RebuildOverlays(reached);
+    }
+
     /// <summary>
     /// Combines the remaining edits of each row again, because an edit can't be taken out of an overlay.
     /// </summary>
-    private void RebuildOverlays(HashSet<ReplicaKey> changed)
+    private void RebuildOverlays(List<Edit> removed)
     {
-        foreach (var row in changed)
+        foreach (var writes in removed.GroupBy(static edit => edit.Row, static edit => edit.Write))
         {
-            RowOverlay? overlay = null;
-            long newest = 0;
-            foreach (
-                var edit in file.Query(
-                    "SELECT changed, value, write FROM edits WHERE tbl = $1 AND key = $2 ORDER BY write",
-                    row.Table,
-                    row.Key
-                )
-            )
-            {
-                var next = new RowOverlay(edit[0] as string, edit[1] as byte[]);
-                overlay = overlay?.Then(next) ?? next;
-                newest = edit.GetInt64(2);
-            }
-
-            Store(row, newest, overlay);
+            var (overlay, newest) = _spans.CombineAfterRemoval(writes.Key, writes.Min(), writes.Max());
+            Store(writes.Key, newest, overlay);
         }
     }
 
@@ -124,5 +124,12 @@ internal sealed class LocalEdits(SqliteFile file, ClusterRows rows)
                 overlay.Value
             );
         }
+    }
+
+    /// <summary>Identifies what one write did to one row.</summary>
+    private readonly record struct Edit(ReplicaKey Row, long Write)
+    {
+        public static Edit Read(SqliteDataReader row) =>
+            new(new ReplicaKey(row.GetString(0), row.GetString(1)), row.GetInt64(2));
     }
 }

@@ -39,14 +39,22 @@ internal sealed class Outbox(SqliteFile file, LocalEdits edits)
     /// <summary>The sequence number of the newest stored write; 0 if there is none.</summary>
     public long Newest => file.Value("SELECT max(seq) FROM writes") as long? ?? 0;
 
-    /// <summary>Recounts the pending writes in the file.</summary>
+    /// <summary>Counts the pending writes in the file. This reads them all, so changes adjust the count.</summary>
     public void Count() => _uncommittedPending = (int)(long)file.Value("SELECT count(*) FROM writes WHERE state = 0")!;
 
     /// <summary>Shows the count to other threads. Called once the SQLite transaction is committed.</summary>
     public void PublishCount() => _pending = _uncommittedPending;
 
     public bool HasPendingUpTo(long write) =>
-        file.Value("SELECT 1 FROM writes WHERE state = 0 AND seq <= $1", write) is not null;
+        // The index orders the unsent writes by their numbers. The others are those of the one open upload.
+        file.Value(
+            """
+            SELECT 1 FROM writes WHERE state = 0 AND upload IS NULL AND seq <= $1
+            UNION ALL SELECT 1 FROM writes WHERE state = 0 AND upload IS NOT NULL AND seq <= $1
+            """,
+            write
+        )
+            is not null;
 
     /// <summary>
     /// Queues a write, and shows its changes in the local rows. <paramref name="rows"/> is the same changes as JSON.
@@ -76,16 +84,21 @@ internal sealed class Outbox(SqliteFile file, LocalEdits edits)
                 (byte[])row[4]
             ));
 
+    /// <summary>Marks the pending writes of an upload as applied.</summary>
+    public void Confirm(long upload) =>
+        _uncommittedPending -= file.Run("UPDATE writes SET state = 1 WHERE state = 0 AND upload = $1", upload);
+
     /// <summary>Marks writes as rejected, and removes their edits from the rows.</summary>
     public void Reject(List<(long Write, Rejection Why)> writes)
     {
         foreach (var (write, why) in writes)
         {
+            // After a restore, applied writes are rejected too.
+            _uncommittedPending -= file.Value("SELECT state FROM writes WHERE seq = $1", write) is 0L ? 1 : 0;
             file.Run("UPDATE writes SET state = 2, upload = NULL, refusal = $2 WHERE seq = $1", write, why.ToBytes());
         }
 
         edits.Drop(writes.Select(static one => one.Write));
-        Count();
     }
 
     public List<(long Write, Rejection Why, List<ReplicaChange> Changes)> Rejected() =>

@@ -1,5 +1,6 @@
 using System.Text;
 using System.Text.Json;
+using Microsoft.Data.Sqlite;
 
 namespace RaftCluster.Replica.Storage;
 
@@ -32,7 +33,10 @@ internal sealed record RowOverlay(string? Changed, byte[]? Value)
         return new RowOverlay(TextOf(changed), change.Value);
     }
 
-    /// <summary>Combines this overlay with a later edit.</summary>
+    /// <summary>Reads a query's row that has the columns <c>changed</c> and <c>value</c>.</summary>
+    public static RowOverlay Read(SqliteDataReader row) => new(row[0] as string, row[1] as byte[]);
+
+    /// <summary>Combines this overlay with a later edit, or with the overlay of several later edits.</summary>
     public RowOverlay Then(RowOverlay later)
     {
         // This overlay deleted the row, or the later one deletes or replaces it. Then nothing of the cluster's row

@@ -56,11 +56,9 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
         outbox.Reject([
             .. writes.Where(write => rejected.ContainsKey(write.Id)).Select(write => (write.Seq, rejected[write.Id])),
         ]);
-        file.Run("UPDATE writes SET state = 1 WHERE state = 0 AND upload = $1", upload.Seq);
+        outbox.Confirm(upload.Seq);
         edits.Confirm(writes[0].Seq, writes[^1].Seq, revision);
         device.RecordAcknowledged(upload.Number);
-        // Update the cached number of pending writes.
-        outbox.Count();
 
         file.Run(
             """

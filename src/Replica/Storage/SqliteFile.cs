@@ -46,10 +46,15 @@ internal sealed class SqliteFile : IDisposable
             columns TEXT NOT NULL, token TEXT NOT NULL);
         """;
 
-    /// <summary>Holds the rest of a long list that the app is reading page by page.</summary>
+    /// <summary>
+    /// <c>listed</c> holds the rest of a long list that the app is reading page by page. <c>spans</c> is the cache of
+    /// <see cref="EditSpans"/>.
+    /// </summary>
     private const string TemporaryTables = """
         CREATE TEMP TABLE listed(list INTEGER, key TEXT, value BLOB NOT NULL, is_pending INTEGER NOT NULL,
             PRIMARY KEY(list, key)) WITHOUT ROWID;
+        CREATE TEMP TABLE spans(tbl TEXT, key TEXT, first INTEGER, last INTEGER, changed TEXT, value BLOB,
+            PRIMARY KEY(tbl, key, first, last)) WITHOUT ROWID;
         """;
 
     private readonly SqliteConnection _connection;
@@ -70,7 +75,10 @@ internal sealed class SqliteFile : IDisposable
     /// The rows that may read differently once the open transaction is committed. The code that writes adds them, so
     /// that the app can be notified after the commit.
     /// </summary>
-    public HashSet<ReplicaKey> Touched { get; } = [];
+    public HashSet<ReplicaKey> Touched { get; private set; } = [];
+
+    /// <summary>The connection, for the functions of SQLite that have no SQL.</summary>
+    public SQLitePCL.sqlite3 Handle => _connection.Handle!;
 
     /// <exception cref="IOException">It can't be opened, is in use, or is no replica of this version.</exception>
     public static SqliteFile Open(string path)
@@ -122,7 +130,8 @@ internal sealed class SqliteFile : IDisposable
     /// <summary>Runs work in a transaction, which is on disk when this returns.</summary>
     public T InTransaction<T>(Func<T> work)
     {
-        Touched.Clear();
+        // Clearing the set would take as long as the largest transaction has made it.
+        Touched = [];
         Run("BEGIN");
         try
         {
@@ -134,7 +143,7 @@ internal sealed class SqliteFile : IDisposable
         {
             // Roll back only if the transaction is still open (autocommit is off). After some errors, such as a full
             // disk, SQLite has rolled back by itself.
-            if (SQLitePCL.raw.sqlite3_get_autocommit(_connection.Handle) == 0)
+            if (SQLitePCL.raw.sqlite3_get_autocommit(Handle) == 0)
             {
                 Run("ROLLBACK");
             }

@@ -189,7 +189,7 @@ internal sealed class Download(DeviceStore store, ClusterCalls cluster, Scope sc
                     mayHaveNewColumns = store.Rows.ApplyChanges(scope, from, changes, next);
 
                     // Local edits that the downloaded rows now include are no longer needed.
-                    store.Edits.DropDownloaded();
+                    store.Edits.DropDownloaded(from, next);
                 },
                 cancellation
             );

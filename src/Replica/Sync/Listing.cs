@@ -101,7 +101,7 @@ internal sealed class Listing(
             {
                 // Replace the scope's rows with the staged ones, and drop the local edits that these now include.
                 store.Rows.EndListing(scope, revision, columns);
-                store.Edits.DropDownloaded();
+                store.Edits.DropDownloaded(from: 0, next: revision + 1);
             },
             cancellation
         );

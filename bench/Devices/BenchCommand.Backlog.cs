@@ -1,0 +1,47 @@
+using System.CommandLine;
+using RaftCluster.Bench.Devices;
+
+namespace RaftCluster.Bench;
+
+/// <content>The command <c>backlog</c>.</content>
+internal static partial class BenchCommand
+{
+    private static Command OfBacklog()
+    {
+        var writes = Number("--writes", "The smaller backlog. The larger has ten times as many.", 20_000, 1, 100_000);
+        var kind = new Option<Backlog>("--kind")
+        {
+            Description = "New rows, edits of one row, or edits of one row that the cluster rejects.",
+        };
+        var (folder, program) = RecoveryOptions();
+        var command = new Command("backlog", "Measures how a device's upload grows with its offline writes.")
+        {
+            writes,
+            kind,
+            folder,
+            program,
+        };
+        command.SetAction(
+            (parsed, stop) =>
+                OrOneLineAsync(async () =>
+                {
+                    var data = Directory.CreateDirectory(
+                        Path.Combine(parsed.GetRequiredValue(folder), $"raftcluster-bench-{Environment.ProcessId}")
+                    );
+                    try
+                    {
+                        var run = new BacklogRun(parsed.GetValue(program) ?? Repository.Node(), data.FullName, stop);
+                        Console.WriteLine(BacklogRun.Head);
+                        Console.WriteLine(await run.MeasureAsync(parsed.GetValue(kind), parsed.GetValue(writes)));
+                        Console.WriteLine(await run.MeasureAsync(parsed.GetValue(kind), 10 * parsed.GetValue(writes)));
+                        return 0;
+                    }
+                    finally
+                    {
+                        data.Delete(recursive: true);
+                    }
+                })
+        );
+        return command;
+    }
+}
