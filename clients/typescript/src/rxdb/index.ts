@@ -44,7 +44,7 @@ function replicate(options: RaftClusterReplicationOptions<Row>): RaftClusterRepl
   const { client, collection, table, prefix = '', onRefused = warn, ...rxOptions } = options
   const end = new AbortController()
   const stream$ = new Subject<'RESYNC'>()
-  const notes = new Store<Note>('n', () => device.state())
+  const notes = new Store<Note>('n', () => device.state(), note => !note.refusal)
   const device: Device = {
     collection, notes, onRefused,
     remote: new Remote(client.dispatcher, table, prefix, end.signal),

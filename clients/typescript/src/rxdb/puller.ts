@@ -34,11 +34,11 @@ export class Puller {
     await notes.load()
     if (!remote.definition) await remote.readDefinition()
     await this.#pusher.finishPending()
-    const pushed = notes.entries().filter(([, note]) => !note.refusal).slice(0, BATCH)
+    const pushed = notes.firstDue(BATCH)
 
     // RxDB ignores a pulled document until it has noted the end of that document's push.
     if (pushed.length > 0) await device.state().streamQueue.up
-    const settled = pushed.flatMap(([id]): [string, Note][] => {
+    const settled = pushed.flatMap((id): [string, Note][] => {
       const note = notes.get(id)
       return note && !note.refusal ? [[id, note]] : []
     })

@@ -6,9 +6,9 @@ export type State = RxStorageInstanceReplicationState<Row>
 type Stored = RxDocumentData<RxStorageReplicationMeta<Row, unknown>>
 
 interface Page<T> {
+  at: number
   entries: Map<string, T>
   stored?: Stored
-  isChanged?: boolean
 }
 
 const PAGE_SIZE = 100
@@ -18,17 +18,25 @@ const PAGE_SIZE = 100
  * pages, so that a long first push does not write all of it again for each batch.
  */
 export class Store<T> {
-  readonly #pages: Page<T>[] = []
   readonly #pageOf = new Map<string, Page<T>>()
+  readonly #withRoom: Page<T>[] = []
+  readonly #changed = new Set<Page<T>>()
+  readonly #due = new Set<string>()
   readonly #letter: string
   readonly #stateOf: () => State
+  readonly #isDue: (value: T) => boolean
+  #pageCount = 0
   #loading: Promise<void> | undefined
   #saving = Promise.resolve()
 
-  /** @param letter Tells the stores of one replication apart. */
-  constructor(letter: string, stateOf: () => State) {
+  /**
+   * @param letter Tells the stores of one replication apart.
+   * @param isDue Selects the values for `firstDue`.
+   */
+  constructor(letter: string, stateOf: () => State, isDue: (value: T) => boolean = () => false) {
     this.#letter = letter
     this.#stateOf = stateOf
+    this.#isDue = isDue
   }
 
   get(id: string): T | undefined {
@@ -43,18 +51,31 @@ export class Store<T> {
     return [...this.#pageOf.keys()].map(id => [id, this.get(id) as T])
   }
 
+  /** The ids of at most `count` values that are due, oldest first. It visits no other entry. */
+  firstDue(count: number): string[] {
+    const ids: string[] = []
+    for (const id of this.#due) {
+      if (ids.length === count) break
+      ids.push(id)
+    }
+    return ids
+  }
+
   set(id: string, value: T): void {
-    let page = this.#pageOf.get(id) ?? this.#pages.find(({ entries }) => entries.size < PAGE_SIZE)
-    if (!page) this.#pages.push(page = { entries: new Map() })
+    const page = this.#pageOf.get(id) ?? this.#takeRoom()
     page.entries.set(id, value)
-    page.isChanged = true
-    this.#pageOf.set(id, page)
+    this.#changed.add(page)
+    this.#index(id, value, page)
   }
 
   delete(id: string): void {
     const page = this.#pageOf.get(id)
-    if (page?.entries.delete(id)) page.isChanged = true
+    if (!page) return
+    if (page.entries.size === PAGE_SIZE) this.#withRoom.push(page)
+    page.entries.delete(id)
+    this.#changed.add(page)
     this.#pageOf.delete(id)
+    this.#due.delete(id)
   }
 
   load(): Promise<void> {
@@ -68,6 +89,19 @@ export class Store<T> {
     return this.#saving = this.#saving.catch(() => undefined).then(() => this.#write())
   }
 
+  /** Returns the page for one new entry. */
+  #takeRoom(): Page<T> {
+    const page = this.#withRoom.pop() ?? { at: this.#pageCount++, entries: new Map<string, T>() }
+    if (page.entries.size + 1 < PAGE_SIZE) this.#withRoom.push(page)
+    return page
+  }
+
+  #index(id: string, value: T, page: Page<T>): void {
+    this.#pageOf.set(id, page)
+    if (this.#isDue(value)) this.#due.add(id)
+    else this.#due.delete(id)
+  }
+
   #itemOf(at: number): string {
     return this.#letter + at.toString(36)
   }
@@ -79,30 +113,33 @@ export class Store<T> {
     }
     for (const stored of found) {
       const { raftcluster } = stored.docData as { raftcluster: string }
-      const page = { stored, entries: new Map(JSON.parse(raftcluster) as [string, T][]) }
-      this.#pages.push(page)
-      for (const id of page.entries.keys()) this.#pageOf.set(id, page)
+      const page = { at: this.#pageCount++, stored, entries: new Map(JSON.parse(raftcluster) as [string, T][]) }
+      if (page.entries.size < PAGE_SIZE) this.#withRoom.push(page)
+      for (const [id, value] of page.entries) this.#index(id, value, page)
     }
   }
 
   async #write(): Promise<void> {
     const { input, events, checkpointKey } = this.#stateOf()
     const key = await checkpointKey
-    for (const [at, page] of this.#pages.entries()) {
-      if (!page.isChanged || events.canceled.getValue()) continue
+
+    // New pages must be stored in order, because reading ends at the first that is missing.
+    for (const page of [...this.#changed].sort((one, other) => one.at - other.at)) {
+      if (events.canceled.getValue()) return
+      const { at } = page
       const document = {
         id: `${this.#itemOf(at)}|1`, itemId: this.#itemOf(at), isCheckpoint: '1',
         docData: { raftcluster: JSON.stringify([...page.entries]) },
         _deleted: false, _attachments: {}, _meta: { lwt: now() }, _rev: createRevision(key, page.stored),
       } as Stored
-      page.isChanged = false
+      this.#changed.delete(page)
       try {
         const written = await input.metaInstance.bulkWrite([{ previous: page.stored, document }], 'raftcluster')
         const [error] = written.error
         page.stored = !error ? document : 'documentInDb' in error ? error.documentInDb ?? page.stored : page.stored
         if (error) throw new Error(`the notes on pushed documents can't be stored: ${error.status}`)
       } catch (failure) {
-        page.isChanged = true
+        this.#changed.add(page)
         throw failure
       }
     }
