@@ -193,7 +193,10 @@ public sealed class LimitedStreamTests : LimitedPair
         for (var row = 0; row < 3; row++)
         {
             Assert.Equal(Text($"a{row}"), Assert.Single((await stream.ReadAsync<WatchResponse>()).Events).Kv.Key);
-            Assert.InRange(await UsageAsync(Leader, "readBytes"), RowBytes, RowBytes + 500);
+
+            // The scan of the change log is charged after the event was sent: one or two records of 320 bytes.
+            await WaitForUsageAsync(Leader, "readBytes", bytes => bytes > RowBytes + 320);
+            Assert.InRange(await UsageAsync(Leader, "readBytes"), RowBytes + 320, RowBytes + (2 * 320) + 100);
             Clock.Advance(TimeSpan.FromMinutes(2));
         }
     }
