@@ -63,10 +63,7 @@ public sealed class DataFolder : IDisposable
             }
             // An existing folder is restricted to its owner only if it is a node's, or is empty. Any other may be
             // shared with other programs.
-            else if (
-                File.Exists(System.IO.Path.Combine(path, IdentityName))
-                || !Directory.EnumerateFileSystemEntries(path).Any()
-            )
+            else if (File.Exists(System.IO.Path.Combine(path, IdentityName)) || ContentOf(path).Length == 0)
             {
                 isOpenToOthers = PrivateFolder.RemainsOpenAfterRestricting(path);
             }
@@ -142,6 +139,10 @@ public sealed class DataFolder : IDisposable
             return Fault(Path, $"can't be used: {OneLine.Of(unusable)}");
         }
     }
+
+    /// <summary>What a folder contains, except <c>lost+found</c>, which the root of a new ext4 disk has.</summary>
+    internal static FileSystemInfo[] ContentOf(string path) =>
+        Array.FindAll(new DirectoryInfo(path).GetFileSystemInfos(), entry => entry.Name != "lost+found");
 
     /// <summary>Names the process that has locked a folder, for tools that only read.</summary>
     /// <param name="path">The folder; it may be no data folder at all.</param>

@@ -32,7 +32,10 @@ internal abstract class OptionAttribute(string name, string? value, string help,
 
     public string Flag => $"--{Name}";
 
-    public string Variable => $"RAFT_{Name.ToUpperInvariant().Replace('-', '_')}";
+    public string Variable => VariableOf(Name);
+
+    /// <summary>The environment variable that sets an option.</summary>
+    public static string VariableOf(string name) => $"RAFT_{name.ToUpperInvariant().Replace('-', '_')}";
 }
 
 /// <summary>An option with its own syntax, or one that depends on others. The reader has code for it.</summary>

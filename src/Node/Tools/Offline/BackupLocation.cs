@@ -74,7 +74,7 @@ internal sealed class BackupLocation : IDisposable
         );
 
         string? FromVariable(string option) =>
-            readVariable("RAFT_" + option.Replace('-', '_').ToUpperInvariant()) is { Length: > 0 } text ? text : null;
+            readVariable(OptionAttribute.VariableOf(option)) is { Length: > 0 } text ? text : null;
     }
 
     /// <summary>The histories in the archive, or the one that <c>--history</c> names.</summary>

@@ -52,7 +52,7 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
         }
 
         var existed = Directory.Exists(data);
-        if (existed && UnfinishedFolder.ContentOf(data).Length > 0)
+        if (existed && DataFolder.ContentOf(data).Length > 0)
         {
             return (
                 new StartFault(

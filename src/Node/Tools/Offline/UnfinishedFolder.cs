@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using RaftCluster.Node.Platform.Configuration;
 
 namespace RaftCluster.Node.Tools.Offline;
 
@@ -29,10 +30,6 @@ internal sealed class UnfinishedFolder : IDisposable
             signal => PosixSignalRegistration.Create(signal, _ => Remove())
         );
     }
-
-    /// <summary>What a folder contains, except <c>lost+found</c>, which the root of a new ext4 disk has.</summary>
-    public static FileSystemInfo[] ContentOf(string path) =>
-        Array.FindAll(new DirectoryInfo(path).GetFileSystemInfos(), entry => entry.Name != "lost+found");
 
     /// <summary>Marks the folder as complete, so that it is not removed.</summary>
     public void Keep()
@@ -79,7 +76,7 @@ internal sealed class UnfinishedFolder : IDisposable
         }
     }
 
-    private bool IsRemoved() => !Directory.Exists(_path) || (_existed && ContentOf(_path).Length == 0);
+    private bool IsRemoved() => !Directory.Exists(_path) || (_existed && DataFolder.ContentOf(_path).Length == 0);
 
     private void RemoveOnce()
     {
@@ -90,7 +87,7 @@ internal sealed class UnfinishedFolder : IDisposable
         }
 
         // It may be a mount point, so it is only emptied.
-        foreach (var entry in ContentOf(_path))
+        foreach (var entry in DataFolder.ContentOf(_path))
         {
             if (entry is DirectoryInfo folder)
             {

@@ -54,6 +54,13 @@ public sealed class DataFolderTests : IDisposable
         Assert.Null(DataFolder.Open(_temporary.Path, out var shared));
         shared!.Dispose();
         Assert.Equal("755", Convert.ToString((int)File.GetUnixFileMode(_temporary.Path), 8));
+
+        // The root of a new disk is empty, although it has lost+found.
+        var disk = Directory.CreateDirectory(Path.Combine(_temporary.Path, "disk", "lost+found")).Parent!.FullName;
+        File.SetUnixFileMode(disk, (UnixFileMode)Convert.ToInt32("755", 8));
+        Assert.Null(DataFolder.Open(disk, out var mounted));
+        mounted!.Dispose();
+        Assert.Equal("750", Convert.ToString((int)File.GetUnixFileMode(disk), 8));
     }
 
     [Fact]
