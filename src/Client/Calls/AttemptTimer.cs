@@ -138,14 +138,14 @@ internal sealed class AttemptTimer : IDisposable
             return;
         }
 
-        // Probe the node once the attempt has been quiet for an interval, and abandon the attempt if the node turns out
-        // to be silent. Probes help only if there is another node to go to, or as the signs of life of an upload. Check
-        // sends the probe and returns whether the node is silent, so it also runs for an attempt that may not be
-        // abandoned.
+        // Probes are useful if there is another node to go to, or to show that the node of an upload is alive.
         var isWatched = mayBeUploading || _monitor.HasAlternative(_endpoint);
         var isQuiet = Time.GetElapsedTime(lastProgressAt) >= _monitor.Interval;
+
+        // Check also sends the probe. Other attempts use its result, so it runs even if this one must keep waiting.
+        var isNodeSilent = isWatched && isQuiet && _monitor.Check(_endpoint);
         var isOverdue = Time.GetElapsedTime(lastProgressAt) >= usualPause * PausesUntilQuiet;
-        if (isWatched && isQuiet && _monitor.Check(_endpoint) && isOverdue && _limits.AbandonsSilentNode)
+        if (isNodeSilent && isOverdue && _limits.AbandonsSilentNode)
         {
             Reason = "it fell silent, or is cut off from the others";
             End();

@@ -199,8 +199,8 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
             return await http.SendAsync(request, cancellation);
         }
 
-        // A blocking request needs an AttemptTimer, which reports to a monitor. It gets a throwaway one, so that this
-        // probe starts no further probes, and an error page from a proxy does not count as a sign of life.
+        // The blocking transport takes an AttemptTimer, and that takes a monitor. This monitor would start probes for
+        // the probe, and would count any response as a sign of life, even a proxy's error. So use a separate one.
         var unwatched = new NodeMonitor(options with { Endpoints = [endpoint] }, http);
         var limit = _probeTimeout + Interval;
         var limits = new AttemptLimits(Idle: limit, Total: limit, AbandonsSilentNode: false);

@@ -14,7 +14,8 @@ namespace RaftCluster.Node.Http.Listening;
 internal sealed class MeteredHeads(PipeReader input, TrackedConnection connection) : MeteredInput(input)
 {
     /// <summary>
-    /// The server's limit for headers. What it consumes beyond that is the rest of a body, which it drops.
+    /// Kestrel's limit for headers. If it consumes more between two requests, it is discarding an unread body, which
+    /// needs no memory.
     /// </summary>
     private const int MaxHeadersLength = 32 << 10;
 
