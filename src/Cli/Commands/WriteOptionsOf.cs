@@ -9,12 +9,9 @@ namespace RaftCluster.Cli;
 /// <summary>The options of every command that writes.</summary>
 internal sealed class WriteOptionsOf
 {
-    private readonly Option<Precondition> _ifMatch = new("--if-match")
-    {
-        Description = "Writes only if the row's last change is this revision; '*' for any existing row.",
-        HelpName = "revision",
-        CustomParser = result => Parse(result, Precondition.Exists, Precondition.AtRevision),
-    };
+    private readonly Option<Precondition> _ifMatch = IfMatchOption(
+        "Writes only if the row's last change is this revision; '*' for any existing row."
+    );
 
     private readonly Option<Precondition> _ifNoneMatch = new("--if-none-match")
     {
@@ -76,6 +73,15 @@ internal sealed class WriteOptionsOf
             }
         });
     }
+
+    /// <summary>Creates the option <c>--if-match</c>.</summary>
+    internal static Option<Precondition> IfMatchOption(string description) =>
+        new("--if-match")
+        {
+            Description = description,
+            HelpName = "revision",
+            CustomParser = result => Parse(result, Precondition.Exists, Precondition.AtRevision),
+        };
 
     /// <summary>
     /// Builds the client's options. It also stores the idempotency key in the context, so that the message of an

@@ -42,13 +42,37 @@ public sealed class IssuerCatalog
     /// <param name="name">Its name.</param>
     /// <param name="json">Its definition, in UTF-8.</param>
     /// <param name="cancellation">Cancels the call.</param>
-    public async Task<IssuerInfo> DefineAsync(
+    public Task<IssuerInfo> DefineAsync(
         string name,
         ReadOnlyMemory<byte> json,
         CancellationToken cancellation = default
+    ) => DefineAsync(name, json, Precondition.None, cancellation);
+
+    /// <summary>Stores a changed copy of an issuer that was read, unless the issuer has changed since.</summary>
+    /// <param name="changed">The copy, with the name and the revision that were read.</param>
+    /// <param name="cancellation">Cancels the call.</param>
+    /// <exception cref="RaftClusterException">The issuer has changed or is deleted. Read it again.</exception>
+    public Task<IssuerInfo> UpdateAsync(IssuerInfo changed, CancellationToken cancellation = default)
+    {
+        ArgumentNullException.ThrowIfNull(changed);
+        var json = JsonSerializer.SerializeToUtf8Bytes(changed, ClientJson.Default.IssuerDefinition);
+        return DefineAsync(changed.Name, json, Precondition.AtRevision(changed.Revision), cancellation);
+    }
+
+    /// <summary>Replaces an issuer's definition by the JSON of the HTTP API, if a condition holds.</summary>
+    /// <param name="name">Its name.</param>
+    /// <param name="json">Its definition, in UTF-8.</param>
+    /// <param name="condition">That the issuer exists, or is at a revision.</param>
+    /// <param name="cancellation">Cancels the call.</param>
+    /// <exception cref="RaftClusterException">The condition does not hold.</exception>
+    public async Task<IssuerInfo> DefineAsync(
+        string name,
+        ReadOnlyMemory<byte> json,
+        Precondition condition,
+        CancellationToken cancellation = default
     )
     {
-        var options = WriteOptions.Default with { ContentType = "application/json" };
+        var options = WriteOptions.Default with { ContentType = "application/json", When = condition };
         var call = _requests.Write("issuer.define", HttpMethod.Put, PathOf(name), json, options);
         var response = await _dispatcher.SendAsync(call, cancellation);
         return response.Status is HttpStatusCode.OK or HttpStatusCode.Created

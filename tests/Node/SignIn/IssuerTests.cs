@@ -65,6 +65,28 @@ public sealed class IssuerTests : SignInFixture
     }
 
     [Fact]
+    public async Task Of_concurrent_edits_of_one_revision_only_one_is_stored()
+    {
+        var ifMatch = $"If-Match: \"{(await DefineAsync()).Json.GetProperty("revision")}\"";
+        Task<Answer> DenyAsync(string subject) =>
+            SendAsync(
+                $"PUT /v1/issuers/shop {Definition($"{{'deny':['{subject}']}}")}",
+                Admin,
+                ifMatch,
+                $"Idempotency-Key: {subject}"
+            );
+
+        var responses = await Task.WhenAll(DenyAsync("ada"), DenyAsync("eve"));
+
+        Assert.Equal([200, 412], responses.Select(response => response.Status).Order());
+        var winner = responses[0].Status == 200 ? "ada" : "eve";
+        Assert.Equal(winner, (await ExpectAsync(200, "GET /v1/issuers/shop")).Json.GetProperty("deny")[0].GetString());
+        Assert.Equal(200, (await DenyAsync(winner)).Status);
+        await ExpectAsync(200, "DELETE /v1/issuers/shop");
+        Assert.Equal(412, (await DenyAsync("bob")).Status);
+    }
+
+    [Fact]
     public async Task Administrator_with_an_end_date_defines_no_issuer()
     {
         await DefineAsync("{'rules':[{'role':'admin'}]}");
@@ -141,7 +163,8 @@ public sealed class IssuerTests : SignInFixture
             Cancellation
         );
         var ada = await user.WhoAmIAsync(Cancellation);
-        await admin.Issuers.DefineAsync("shop", defined with { Deny = ["ada"] }, Cancellation);
+        await admin.Issuers.UpdateAsync(defined with { Deny = ["ada"] }, Cancellation);
+        await Assert.ThrowsAsync<RaftClusterException>(() => admin.Issuers.UpdateAsync(defined, Cancellation));
 
         Assert.Equal(("shop:ada", "notes/ada/"), (ada.Name, ada.Rights.Single().On!.Single()));
         await Assert.ThrowsAsync<RaftClusterException>(() => user.WhoAmIAsync(Cancellation));

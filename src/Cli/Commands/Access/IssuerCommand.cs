@@ -15,6 +15,9 @@ internal static class IssuerCommand
             HelpName = "file",
             Required = true,
         };
+        var ifMatch = WriteOptionsOf.IfMatchOption(
+            "Replaces the issuer only if it is at this revision, as 'show' prints it."
+        );
         var create = WithName(
             "create",
             "Defines an issuer, or replaces its definition. Prints the ids of its keys.\n\n"
@@ -24,13 +27,13 @@ internal static class IssuerCommand
             {
                 var path = context.Parsed.GetRequiredValue(file);
                 var json = await InputValue.ReadObjectFileAsync(terminal, path, "the issuer", context.Cancellation);
-                return await PrintKeysAsync(
-                    context,
-                    await client.Issuers.DefineAsync(name, json, context.Cancellation)
-                );
+                var condition = context.Parsed.GetValue(ifMatch);
+                var issuer = await client.Issuers.DefineAsync(name, json, condition, context.Cancellation);
+                return await PrintKeysAsync(context, issuer);
             }
         );
         create.Add(file);
+        create.Add(ifMatch);
         var list = new Command("list", "Lists the issuers, with the ids of their keys; NDJSON with --json.");
         list.SetAction(CommandContext.ClientAction(terminal, globals, ListAsync));
         return new("issuer", "Manages the identity providers whose JWTs the cluster accepts.")

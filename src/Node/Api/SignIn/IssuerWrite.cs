@@ -51,10 +51,18 @@ internal sealed class IssuerWrite(string name, IssuerDefinition definition) : Wr
     {
         var issuers = request.Node.IssuerKeys.Issuers.Current;
         var old = issuers.Named(name);
+        var oldRevision = old?.Revision ?? 0;
+        if (Rejections.OfIfMatch(request.Options, oldRevision, request.Node.Store.Applied.Revision) is { } changed)
+        {
+            return Plan.Reject(changed);
+        }
 
         // If the fetch has failed, the old keys stay valid, but only if they came from the same place.
         var known = old?.Definition.FetchesLike(definition) == true ? old.Keys : KeySet.Empty;
-        _issuer = new Issuer(name, definition, known, Error: null).After(_fetched!.Value);
+
+        // The log checks the revision again, because a deletion or a refresh of the keys may overtake this write.
+        var expected = request.Options.IfMatch is null ? 0 : oldRevision;
+        _issuer = new Issuer(name, definition, known, Error: null, expected).After(_fetched!.Value);
         if (issuers.OfIss(definition.Iss) is { } other && other.Name != name)
         {
             var detail = $"the issuer '{other.Name}' already stands for '{definition.Iss}': add the rules there";
@@ -68,9 +76,23 @@ internal sealed class IssuerWrite(string name, IssuerDefinition definition) : Wr
 
     /// <inheritdoc/>
     public override Result Conclude(RequestContext request, Outcome outcome) =>
-        outcome is Outcome.Transacted { Results: [OperationResult.Written written] }
-            ? new Result.IssuerDefined(written.Version, _issuer with { Revision = outcome.Revision })
-            : throw new InvariantException($"no answer for {outcome}");
+        outcome switch
+        {
+            Outcome.Transacted { Results: [OperationResult.Written written] } => new Result.IssuerDefined(
+                written.Version,
+                _issuer with
+                {
+                    Revision = outcome.Revision,
+                }
+            ),
+            Outcome.Transacted => new Result.Rejected(
+                new Problem(ProblemCode.PreconditionFailed, "the issuer has just changed", HeaderNames.IfMatch)
+                {
+                    Revision = outcome.Revision,
+                }
+            ),
+            _ => throw new InvariantException($"no answer for {outcome}"),
+        };
 }
 
 /// <summary>Deletes an issuer, which ends all of its JWTs.</summary>

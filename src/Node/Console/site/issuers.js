@@ -17,6 +17,8 @@ export const title = 'Issuers';
 
 export function mount(root) {
   const page = lifetime();
+  // The issuer that the form was filled from, so that saving it undoes no other administrator's change.
+  let edited = null;
   const name = input('issuer-name', { required: true });
   const definition = h('textarea', {
     id: 'issuer-definition',
@@ -75,6 +77,7 @@ export function mount(root) {
   }
 
   function edit({ name: called, keyIds, error, revision, ...specified }) {
+    edited = { called, revision };
     name.value = called;
     definition.value = JSON.stringify(specified, null, 2);
     definition.focus();
@@ -90,7 +93,9 @@ export function mount(root) {
       ) {
         return null;
       }
-      const { error } = await exact('PUT', path, { body: definition.value });
+      const headers = edited?.called === called ? { 'If-Match': `"${edited.revision}"` } : {};
+      const { error } = await exact('PUT', path, { body: definition.value, headers });
+      edited = null;
       name.form.reset();
       return error ? `Defined ${called}, but: ${error}.` : `Defined ${called}.`;
     });
@@ -114,6 +119,7 @@ export function mount(root) {
     ) {
       await page.write(async () => {
         await exact('DELETE', pathOf(ROOT, called), { headers: { 'Idempotency-Key': newKey() } });
+        edited = edited?.called === called ? null : edited;
         return `Deleted ${called}.`;
       });
       await show();

@@ -58,7 +58,11 @@ internal static class IssuerEndpoint
     /// </summary>
     public static async ValueTask PutAsync(Call call)
     {
-        if ((ReadName(call, out var name) ?? CheckOptions(call) ?? IssuerWrite.CheckCaller(call.Caller)) is { } early)
+        var early =
+            ReadName(call, out var name)
+            ?? CheckOptions(call, takesIfMatch: true)
+            ?? IssuerWrite.CheckCaller(call.Caller);
+        if (early is not null)
         {
             await call.RejectAsync(early);
             return;
@@ -102,11 +106,14 @@ internal static class IssuerEndpoint
         return NodeName.IsValid(name) ? null : Problem.Malformed("name", $"an issuer's name has {NodeName.Form}");
     }
 
-    private static Problem? CheckOptions(Call call) =>
+    private static Problem? CheckOptions(Call call, bool takesIfMatch = false) =>
         call.Query.RejectUnknown()
         ?? call.Options switch
         {
-            { Condition: { } header } => Problem.Malformed(header, $"{header} is about a row, not about an issuer"),
+            { Condition: { } header } when !(takesIfMatch && header == HeaderNames.IfMatch) => Problem.Malformed(
+                header,
+                "the only condition on an issuer is If-Match, in a PUT"
+            ),
             { Durability: Durability.Leader } => Problem.Malformed(
                 HeaderNames.Durability,
                 "a change of an issuer must not be lost again: quorum or all"

@@ -88,7 +88,7 @@ internal static class IssuerSpec
         new("putIssuer", "Defines an issuer, or replaces its definition.")
         {
             Description = "If the keys can't be fetched, the issuer is stored all the same, and has error.",
-            Parameters = [_name, .. RequestHeaders.OfWrites],
+            Parameters = [_name, .. RequestHeaders.OfWrites, RequestHeaders.IfMatch],
             Body = Body.Json(_definition),
             Responses =
             [
