@@ -131,7 +131,7 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
             var members = _nodes.Current;
             var sharingPartitions = members
                 .Nodes.Concat(members.Learners)
-                .Where(node => node != _services.Options.Node && _antiEntropy.PartitionsSharedWith(node).Any());
+                .Where(node => node != _services.Options.Node && _antiEntropy.SharesPartitionsWith(node));
 
             // All voters share the fully replicated tables. LocalIndex is -1 if this node is no voter.
             var storesFullTables = Tables.FullyReplicated.Count > 0 && members.LocalIndex >= 0;

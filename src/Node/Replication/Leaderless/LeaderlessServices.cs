@@ -60,6 +60,17 @@ internal sealed record LeaderlessServices(
     /// </summary>
     public IsolatedWrites Isolated { get; } = new(Local, Logger);
 
+    /// <summary>Reads what the background jobs derive their work from. It opens the replica.</summary>
+    public JobInputs ReadJobInputs() =>
+        new(
+            Layouts.Rows.Version,
+            Layouts.Version,
+            Gossip.State,
+            Local.Open().Origin,
+            Local.Open().Tables,
+            Abandoned.BlocksAny
+        );
+
     /// <summary>Opens this node's replica of a table for a client's request.</summary>
     public async ValueTask<LocalReplica> OpenAsync(Table table, CancellationToken cancellation)
     {

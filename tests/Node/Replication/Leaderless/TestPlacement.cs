@@ -70,6 +70,19 @@ internal sealed class TestPlacement : IPlacementLog, IAsyncDisposable
     public ValueTask<Proposal> ProposeAsync(ReadOnlyMemory<byte> transaction, CancellationToken cancellation) =>
         new(new Proposal.Done(Apply(transaction.ToArray()), 0, 1));
 
+    /// <summary>Creates more tables with n = 3, named t0, t1 and so on.</summary>
+    public void AddTables(int count)
+    {
+        foreach (var name in Enumerable.Range(0, count).Select(at => $"t{at}"))
+        {
+            // The first table's owners will do, and don't depend on who has just responded.
+            var layout = TableLayout.First(epoch: 1, Report.Layout.Partitions.Select(one => one.Owners));
+            Apply(
+                EntryCodec.EncodeTransaction(Transaction.Of(Definition(n: 3, name), PlacementRows.Put(name, layout)))
+            );
+        }
+    }
+
     public void SetCopies(int n) => Apply(EntryCodec.EncodeTransaction(Transaction.Of(Definition(n))));
 
     /// <summary>Removes a member's zone and weight from the settings.</summary>
@@ -222,10 +235,10 @@ internal sealed class TestPlacement : IPlacementLog, IAsyncDisposable
         _folder.Dispose();
     }
 
-    private Operation.Put Definition(int n) =>
+    private Operation.Put Definition(int n, string name = "carts") =>
         new(
             SystemTables.Tables,
-            "carts"u8.ToArray(),
+            Encoding.UTF8.GetBytes(name),
             Encoding.UTF8.GetBytes(
                 $$"""{"leaderless":{"partitions":{{PartitionCount}},"n":{{n}} },"""
                     + $"\"key\":\"given\",\"conflicts\":\"{_conflicts}\"}}"

@@ -1,4 +1,5 @@
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine.Replicas;
 
 namespace RaftCluster.Node.Replication.Leaderless;
@@ -124,9 +125,10 @@ internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer ser
     {
         var all = services.Gossip.Members;
         // Drop the settings of former members.
-        if (!AwaitsMembersAfterRecovery(settings))
+        var former = settings.Members.Keys.Except(all).ToList();
+        if (former.Count > 0 && !AwaitsMembersAfterRecovery(settings))
         {
-            settings = settings with { Members = settings.Members.RemoveRange(settings.Members.Keys.Except(all)) };
+            settings = settings with { Members = settings.Members.RemoveRange(former) };
         }
 
         var storesIsFull = AllMembersKnowFullFlag();
@@ -180,7 +182,8 @@ internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer ser
     /// and no operator has resumed the moves in the current one (<c>ResumedIn</c>).
     /// </summary>
     private bool AwaitsMembersAfterRecovery(PlacementSettings settings) =>
-        settings.ResumedIn < services.Options.Epoch
+        services.Options.Epoch > 1
+        && settings.ResumedIn < services.Options.Epoch
         && services.Tables.Placed.Any(table =>
             services.Layouts.Of(table.Created) is { } layout && settings.AwaitsResume(layout, services.Options.Epoch)
         );
@@ -191,24 +194,33 @@ internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer ser
 
     private async Task PollAsync(string node, PollState member)
     {
-        // Any one request returns the disk's state. But there is one for each placed table, because LayoutCache then
-        // also asks for that table's layout, and after a recovery a member may have a newer one than the log. Without
-        // any placed table, a single request names the table id 0.
-        var requests = services
-            .Tables.Placed.Select(table => StorageKeys.Partition(table.Created, number: 0))
-            .DefaultIfEmpty()
-            .Select(partition => ReplicaRequest.ForTable(ReplicaRequestKind.Disk, partition));
         try
         {
-            var responses = await server
-                .RequestAsync(node, requests, CancellationToken.None, PeerChannel.CopyReads)
+            // The request names a placed table, so that LayoutCache also asks for its layout: after a recovery, a
+            // member may have a newer one than the log. The tables take turns, so that all polls cost the same.
+            var tables = services.Tables.Placed;
+            var reply = await RequestDiskAsync(
+                    node,
+                    tables.Count == 0 ? [] : [tables[(int)(member.Polls++ % tables.Count)]]
+                )
                 .ConfigureAwait(false);
+
+            // A disk that is new or back is asked for all layouts, before it counts as responding. So is every disk
+            // while a recovery waits for its members.
+            if (
+                reply is { } disk
+                && tables.Count > 1
+                && (disk.Id != member.Reply?.Id || AwaitsMembersAfterRecovery(services.Layouts.Settings))
+            )
+            {
+                reply = await RequestDiskAsync(node, tables).ConfigureAwait(false);
+            }
+
             lock (_gate)
             {
-                // The responses are null if the request has failed.
-                member.Reply = responses is null ? null : DiskReply.Of(responses[0]);
-                member.HasFailed = responses is null;
-                member.RespondedAt = responses is null ? member.RespondedAt : services.Time.GetTimestamp();
+                member.Reply = reply;
+                member.HasFailed = reply is null;
+                member.RespondedAt = reply is null ? member.RespondedAt : services.Time.GetTimestamp();
             }
         }
         catch (ObjectDisposedException)
@@ -217,12 +229,28 @@ internal sealed class DiskMonitor(LeaderlessServices services, ReplicaServer ser
         }
     }
 
+    /// <summary>Asks a member for its disk's state, and for the layouts of some tables; null if that fails.</summary>
+    private async Task<DiskReply?> RequestDiskAsync(string node, IReadOnlyList<Table> tables)
+    {
+        // Without any table, a single request names the table id 0.
+        var requests = tables
+            .Select(table => StorageKeys.Partition(table.Created, number: 0))
+            .DefaultIfEmpty()
+            .Select(partition => ReplicaRequest.ForTable(ReplicaRequestKind.Disk, partition));
+        var responses = await server
+            .RequestAsync(node, requests, CancellationToken.None, PeerChannel.CopyReads)
+            .ConfigureAwait(false);
+        return responses is null ? null : DiskReply.Of(responses[0]);
+    }
+
     /// <summary>
     /// The state of the polls of one member. Times are timestamps; a <see cref="PolledAt"/> of 0 means never.
     /// </summary>
     private sealed class PollState
     {
         public Task Poll { get; set; } = Task.CompletedTask;
+
+        public long Polls { get; set; }
 
         public long PolledAt { get; set; }
 

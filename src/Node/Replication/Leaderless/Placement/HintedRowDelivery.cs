@@ -1,3 +1,4 @@
+using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine.Replicas;
 
 namespace RaftCluster.Node.Replication.Leaderless;
@@ -20,14 +21,11 @@ internal sealed partial class HintedRowDelivery(LeaderlessServices services)
     /// </summary>
     private static readonly TimeSpan _retryDelay = TimeSpan.FromSeconds(5);
 
-    /// <summary>
-    /// For each partition that was found empty, its write counter at that time. The replica raises that counter
-    /// whenever it changes a row of the partition, so an empty one is not checked again until then.
-    /// </summary>
-    private readonly Dictionary<long, long> _emptyAtWriteCount = [];
+    /// <summary>What the earlier passes have found in each table, by its id.</summary>
+    private readonly Dictionary<long, TableState> _tables = [];
 
-    /// <summary>For each partition, the last delivery that reached only some of the owners.</summary>
-    private readonly Dictionary<long, Delivery> _partialDeliveries = [];
+    /// <summary>The inputs of the last pass, if it left no hinted rows; otherwise null.</summary>
+    private (JobInputs, long WriteCount)? _emptyWith;
     private volatile int _remainingPartitions;
 
     /// <summary>How many partitions still had hinted rows after the last pass.</summary>
@@ -49,28 +47,80 @@ internal sealed partial class HintedRowDelivery(LeaderlessServices services)
     /// </summary>
     public static long GenerationOf(ReplicaResponse response) => BitConverter.ToInt64(response.Record.Span);
 
-    /// <summary>Makes one pass over all placed tables. Only one may run at a time.</summary>
+    /// <summary>
+    /// Makes one pass over the placed tables that have hinted rows, or new rows or owners. Only one may run at a time.
+    /// </summary>
     public async Task RunAsync(CancellationToken stop)
     {
+        // Each write counter is read before the rows, so a write in between causes another check.
         var replica = services.Local.Open();
-        var remaining = 0;
+        var inputs = (services.ReadJobInputs(), replica.PlacedWriteCount);
+        if (inputs == _emptyWith)
+        {
+            return;
+        }
 
         // A probe tests whether a node responds. All partitions share them, so that a pass probes each node only once.
         var probes = new Dictionary<string, Task<ReplicaResponse?>>(StringComparer.Ordinal);
-        foreach (var partition in services.Tables.Placed.SelectMany(Partitions.Of))
+        var remaining = 0;
+        var areAllEmpty = true;
+        foreach (var table in services.Tables.Placed)
         {
-            // The counter is read before the rows, so a write in between causes another check.
+            if (!_tables.TryGetValue(table.Created, out var state))
+            {
+                _tables[table.Created] = state = new TableState();
+            }
+
+            var tableInputs = (services.Layouts.Of(table.Created), replica.WriteCountOf(table.Created));
+            if (tableInputs != state.EmptyWith)
+            {
+                var (remainingInTable, isBlocked) = await DeliverTableAsync(table, state, probes, stop)
+                    .ConfigureAwait(false);
+                state.EmptyWith = remainingInTable == 0 && !isBlocked ? tableInputs : null;
+                remaining += remainingInTable;
+                areAllEmpty &= state.EmptyWith is not null;
+            }
+        }
+
+        _remainingPartitions = remaining;
+        _emptyWith = areAllEmpty ? inputs : null;
+        foreach (var gone in _tables.Keys.Where(services.Tables.IsGone).ToList())
+        {
+            _tables.Remove(gone);
+        }
+    }
+
+    /// <summary>Delivers the hinted rows of one table.</summary>
+    /// <returns>How many partitions still have some, and whether it stopped because the table is blocked.</returns>
+    private async Task<(int Remaining, bool IsBlocked)> DeliverTableAsync(
+        Table table,
+        TableState state,
+        Dictionary<string, Task<ReplicaResponse?>> probes,
+        CancellationToken stop
+    )
+    {
+        var replica = services.Local.Open();
+        var remaining = 0;
+        foreach (var partition in Partitions.Of(table))
+        {
             var writeCount = replica.WriteCountOf(partition);
             var replicaSet = services.ReplicasOf(partition);
-            if (!NeedsCheck(partition, replicaSet, writeCount))
+            if (!NeedsCheck(state, partition, replicaSet, writeCount))
             {
                 continue;
             }
 
+            // If the table has continued without this disk (--accept-loss), its rows may have been deleted meanwhile,
+            // and must not be sent.
+            if (services.Abandoned.Blocks(table.Created))
+            {
+                return (remaining, IsBlocked: true);
+            }
+
             if (!replica.HasRows(partition))
             {
-                _emptyAtWriteCount[partition] = writeCount;
-                _partialDeliveries.Remove(partition);
+                state.EmptyAtWriteCount[partition] = writeCount;
+                state.PartialDeliveries.Remove(partition);
                 continue;
             }
 
@@ -83,7 +133,7 @@ internal sealed partial class HintedRowDelivery(LeaderlessServices services)
 
             // Whether the reached owners now have all rows. If those are all owners, the rows are also removed here.
             var isDelivered = false;
-            if (IsDue(partition, delivery))
+            if (IsDue(state, partition, delivery))
             {
                 isDelivered = await DeliverAsync(replica, partition, replicaSet, reached, stop).ConfigureAwait(false);
             }
@@ -91,49 +141,31 @@ internal sealed partial class HintedRowDelivery(LeaderlessServices services)
             // After a partial delivery the rows stay here. Remember it, so that each pass does not repeat it.
             if (isDelivered && !reachedAll)
             {
-                _partialDeliveries[partition] = delivery with { At = services.Time.GetTimestamp() };
+                state.PartialDeliveries[partition] = delivery with { At = services.Time.GetTimestamp() };
             }
 
-            var areRowsRemoved = isDelivered && reachedAll;
+            // A delivery to all owners keeps the rows that have changed meanwhile, so look again.
+            var areRowsRemoved = isDelivered && reachedAll && !replica.HasRows(partition);
             remaining += areRowsRemoved ? 0 : 1;
         }
 
-        _remainingPartitions = remaining;
-        PruneDroppedTables();
+        return (remaining, IsBlocked: false);
     }
 
-    /// <summary>Whether this node may have hinted rows of a partition that it is allowed to send.</summary>
-    private bool NeedsCheck(long partition, ReplicaSet replicaSet, long writeCount)
+    /// <summary>Whether this node may have hinted rows of a partition.</summary>
+    private static bool NeedsCheck(TableState state, long partition, ReplicaSet replicaSet, long writeCount)
     {
         var isOwner = replicaSet.LocalIndex >= 0;
         var isDropped = replicaSet.Nodes.IsEmpty;
-        var isStillEmpty = _emptyAtWriteCount.TryGetValue(partition, out var emptyAt) && emptyAt == writeCount;
-        if (isOwner || isDropped || isStillEmpty)
-        {
-            return false;
-        }
-
-        // If the table has continued without this disk (--accept-loss), its rows may have been deleted meanwhile, and
-        // must not be sent.
-        return !services.Abandoned.Blocks(StorageKeys.TableOf(partition));
+        var isStillEmpty = state.EmptyAtWriteCount.TryGetValue(partition, out var emptyAt) && emptyAt == writeCount;
+        return !isOwner && !isDropped && !isStillEmpty;
     }
-
-    private void PruneDroppedTables()
-    {
-        foreach (var gone in _emptyAtWriteCount.Keys.Concat(_partialDeliveries.Keys).Where(IsGone).ToList())
-        {
-            _emptyAtWriteCount.Remove(gone);
-            _partialDeliveries.Remove(gone);
-        }
-    }
-
-    private bool IsGone(long partition) => services.Tables.IsGone(StorageKeys.TableOf(partition));
 
     /// <summary>
     /// Whether a delivery can achieve more than the last partial one: the owners or the reachable ones have changed, or
     /// there are new rows.
     /// </summary>
-    private bool IsDue(long partition, Delivery planned)
+    private bool IsDue(TableState state, long partition, Delivery planned)
     {
         // No owner is reachable.
         if (planned.Reached == 0)
@@ -141,7 +173,7 @@ internal sealed partial class HintedRowDelivery(LeaderlessServices services)
             return false;
         }
 
-        if (!_partialDeliveries.TryGetValue(partition, out var last))
+        if (!state.PartialDeliveries.TryGetValue(partition, out var last))
         {
             return true;
         }
@@ -156,4 +188,19 @@ internal sealed partial class HintedRowDelivery(LeaderlessServices services)
     /// counter, and the timestamp.
     /// </summary>
     private readonly record struct Delivery(long SetVersion, ulong Reached, long WriteCount, long At);
+
+    private sealed class TableState
+    {
+        /// <summary>The table's layout and write counter in the last pass, if that left no hinted rows.</summary>
+        public (TableLayout?, long WriteCount)? EmptyWith { get; set; }
+
+        /// <summary>
+        /// For each partition that was found empty, its write counter at that time. The replica raises that counter
+        /// whenever it changes a row of the partition, so an empty one is not checked again until then.
+        /// </summary>
+        public Dictionary<long, long> EmptyAtWriteCount { get; } = [];
+
+        /// <summary>For each partition, the last delivery that reached only some of the owners.</summary>
+        public Dictionary<long, Delivery> PartialDeliveries { get; } = [];
+    }
 }

@@ -34,6 +34,13 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
     /// the settings or a table.
     /// </summary>
     private long _rowsVersion = NotRead;
+    private long _version;
+
+    /// <summary>The revision of the newest layout that was read from the log. Older ones are not read again.</summary>
+    private long _readRevision;
+
+    /// <summary>Rises after the cache has adopted a layout, or was cleared.</summary>
+    public long Version => Volatile.Read(ref _version);
 
     /// <summary>The placement rows in the state machine.</summary>
     public PlacementRows Rows => rows;
@@ -92,18 +99,20 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
             if (!_layouts.ContainsKey(table) && local.Open().LayoutOf(table) is { } stored)
             {
                 _layouts[table] = new CachedLayout(TableLayout.Read(stored), stored) { IsPersisted = true };
+                Interlocked.Increment(ref _version);
             }
 
-            // Most calls bring the cached layout again, which needs no decoding. Versions start above 0.
+            // Most calls bring no newer layout, which needs no decoding. Versions start above 0.
             var cached = _layouts.GetValueOrDefault(table);
-            var differs = !encoded.IsEmpty && !encoded.SequenceEqual(cached?.Encoded);
-            var received = differs ? TableLayout.Read(encoded) : null;
-            if (received is not null && received.Version > (cached?.Layout.Version ?? 0))
+            if (!encoded.IsEmpty && TableLayout.VersionOf(encoded) > (cached?.Layout.Version ?? 0))
             {
+                var received = TableLayout.Read(encoded);
+
                 // A retried write asks the row's owners whether an earlier attempt has reached them (AttemptLog). If
                 // the owners have changed, "no" proves nothing. So for attempts before now, this node says "unknown".
                 local.Attempts.ResetHorizon();
                 _layouts[table] = new CachedLayout(received, encoded.ToArray());
+                Interlocked.Increment(ref _version);
             }
         }
     }
@@ -136,7 +145,9 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
         lock (_gate)
         {
             _layouts.Clear();
+            _readRevision = 0;
             Volatile.Write(ref _rowsVersion, NotRead);
+            Interlocked.Increment(ref _version);
         }
     }
 
@@ -255,12 +266,15 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
             // The version is read first, so that a change during the read causes another one.
             var version = rows.Version;
             _settings = rows.ReadSettings();
+            var changed = rows.ReadLayouts(after: _readRevision);
+
             // The table 0 marks the layout of a dropped table.
-            foreach (var row in rows.ReadLayouts().Where(row => row.Table > 0))
+            foreach (var row in changed.Where(row => row.Table > 0))
             {
                 Learn(row.Table, row.Value);
             }
 
+            _readRevision = changed.Count == 0 ? _readRevision : changed.Max(row => row.Revision);
             Volatile.Write(ref _rowsVersion, version);
         }
     }

@@ -21,6 +21,9 @@ internal sealed class LeavingGate(
     Action wakeMaintenance
 )
 {
+    /// <summary>The member is asked about the hinted rows of this many tables in one batch.</summary>
+    private const int TablesAtOnce = 16;
+
     /// <summary>How long one removal request waits for the member to hand off its rows.</summary>
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan _pollInterval = TimeSpan.FromMilliseconds(50);
@@ -138,8 +141,7 @@ internal sealed class LeavingGate(
         // Half of the owners overlap every majority, and so still have each write that a majority acknowledged: 2 of 3,
         // 2 of 4, or 3 of 5. Only the disks that another member still has count.
         bool WouldKeepTooFew(ImmutableArray<Disk> owners) =>
-            owners.Any(disk => disk.Node == node)
-            && 2 * PartitionMover.ExistingDisks(owners, others).Count < owners.Length;
+            Has(owners, node) && 2 * PartitionMover.ExistingDisks(owners, others).Count < owners.Length;
     }
 
     /// <summary>Describes why a leaving member still has rows that a placed table needs; null if it has none.</summary>
@@ -153,11 +155,12 @@ internal sealed class LeavingGate(
             return $"the weight of {node} is not 0 yet, so retry";
         }
 
-        foreach (var table in services.Tables.Placed)
+        var tables = services.Tables.Placed;
+        foreach (var table in tables)
         {
-            // All has a partition's present owners, and the next ones of its move.
+            // Next has the owners after a partition's move.
             var layout = services.Layouts.Of(table.Created);
-            var owned = layout?.Partitions.Count(one => one.All.Any(disk => disk.Node == node)) ?? 0;
+            var owned = layout?.Partitions.Count(one => Has(one.Owners, node) || Has(one.Next, node)) ?? 0;
             if (owned > 0)
             {
                 // Moves wait for an operator who has paused them, and also after a recovery or a restore.
@@ -167,26 +170,37 @@ internal sealed class LeavingGate(
                     : $"they move while all their owners respond, so retry; see 'raftctl table placement {table.Name}'";
                 return $"{node} has weight 0 now, and still holds {owned} partitions of {table.Name}: {advice}";
             }
+        }
 
-            // It owns no partition any more, but may have hinted rows, which it has yet to deliver to their owners. Ask
-            // about each partition. A fence request goes first, which gives it the newest layout, and makes it finish
-            // its pending writes.
-            var requests = Partitions
-                .Of(table)
-                .Select(partition => ReplicaRequest.ForTable(ReplicaRequestKind.HintedRows, partition))
-                .Prepend(services.Layouts.FenceRequest(table.Created));
-            var responses = await server
-                .RequestAsync(node, requests, stop, PeerChannel.CopyReads)
+        // It owns no partition any more, but may have hinted rows, which it has yet to deliver to their owners.
+        foreach (var chunk in tables.Chunk(TablesAtOnce))
+        {
+            var mayHaveRows = await Task.WhenAll(chunk.Select(table => MayHaveHintedRowsAsync(node, table, stop)))
                 .ConfigureAwait(false);
-            // Null means that a request has failed. The first response is that to the fence.
-            if (responses is null || responses.Skip(1).Any(HasHintedRowsNow))
+            if (chunk.Where((_, at) => mayHaveRows[at]).FirstOrDefault() is { } unfinished)
             {
-                return $"{node} has yet to bring its rows of {table.Name} to all of their owners, so retry; "
-                    + $"see 'raftctl table copies {table.Name}'";
+                return $"{node} has yet to bring its rows of {unfinished.Name} to all of their owners, so retry; "
+                    + $"see 'raftctl table copies {unfinished.Name}'";
             }
         }
 
         return null;
+    }
+
+    private static bool Has(ImmutableArray<Disk> owners, string node) => owners.Any(disk => disk.Node == node);
+
+    /// <summary>Whether a member has rows of any partition of a table, or does not respond.</summary>
+    private async Task<bool> MayHaveHintedRowsAsync(string node, Table table, CancellationToken stop)
+    {
+        // A fence request goes first, which gives it the newest layout, and makes it finish its pending writes.
+        var requests = Partitions
+            .Of(table)
+            .Select(partition => ReplicaRequest.ForTable(ReplicaRequestKind.HintedRows, partition))
+            .Prepend(services.Layouts.FenceRequest(table.Created));
+        var responses = await server.RequestAsync(node, requests, stop, PeerChannel.CopyReads).ConfigureAwait(false);
+
+        // Null means that a request has failed. The first response is that to the fence.
+        return responses is null || responses.Skip(1).Any(HasHintedRowsNow);
     }
 
     /// <summary>

@@ -18,6 +18,9 @@ internal sealed class MoveLimits(TimeProvider time)
     /// </summary>
     public const int Maximum = 32;
 
+    /// <summary>The same limit for a table whose partitions have proved small.</summary>
+    public const int MaximumWhenSmall = 8 * Maximum;
+
     /// <summary>After an overflow, a disk gets this many times fewer moves at once.</summary>
     private const int ReductionFactor = 4;
 
@@ -69,7 +72,11 @@ internal sealed class MoveLimits(TimeProvider time)
 
             // A disk that overflows although it was limited to one move is full.
             var backoff = before is { Moves: 1 } ? NextBackoffWhenFull(before.Backoff) : _pause;
-            _limits[disk] = new Limit(Math.Max(1, moves / ReductionFactor), time.GetTimestamp(), backoff);
+            _limits[disk] = new Limit(
+                Math.Max(1, Math.Min(moves, Maximum) / ReductionFactor),
+                time.GetTimestamp(),
+                backoff
+            );
         }
     }
 

@@ -12,8 +12,9 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// For example, a partition moves from {A, B, C} to {A, B, D}. The leader sends D a fill request with the sources A, B
 /// and C. D starts the job, and responds at once without a result. It gives the same response to the leader's next
 /// requests, until it has compared the partition with all three sources, and so has their rows.
+/// PartitionJobs.Batches.cs fills small partitions together.
 /// </remarks>
-internal sealed class PartitionJobs(LeaderlessServices services) : IAsyncDisposable
+internal sealed partial class PartitionJobs(LeaderlessServices services) : IAsyncDisposable
 {
     private const int MaxConcurrentJobs = 4;
 
@@ -125,19 +126,43 @@ internal sealed class PartitionJobs(LeaderlessServices services) : IAsyncDisposa
     {
         var job = new Job(ticket, services.Time.GetTimestamp());
         _jobs[(kind, partition)] = job;
+        var batch = kind == ReplicaRequestKind.Fill ? AddToBatch(new Fill(partition, ticket, sources)) : null;
         job.Work = BackgroundTasks.QueueJobAsync(
             "partition transfer",
-            async () => job.Result = await RunAsync(kind, partition, ticket, sources).ConfigureAwait(false)
+            async () => job.Result = await RunAsync(kind, partition, ticket, sources, batch).ConfigureAwait(false)
         );
-        _running.RemoveAll(task => task.IsCompleted);
+
+        // Only when the list is about to grow, so that starting thousands of jobs takes linear time.
+        if (_running.Count == _running.Capacity)
+        {
+            _running.RemoveAll(task => task.IsCompleted);
+        }
+
         _running.Add(job.Work);
     }
 
-    /// <summary>Runs a job once it has a permit; null if the job has failed, or the node is stopping.</summary>
-    private async Task<ComparisonResult?> RunAsync(ReplicaRequestKind kind, long partition, long ticket, ulong sources)
+    /// <summary>Runs a job, unless its batch does it; null if the job has failed, or the node is stopping.</summary>
+    private async Task<ComparisonResult?> RunAsync(
+        ReplicaRequestKind kind,
+        long partition,
+        long ticket,
+        ulong sources,
+        FillBatch? batch
+    )
     {
         try
         {
+            if (batch is not null)
+            {
+                await batch.Work.ConfigureAwait(false);
+                if (batch.Filled.Contains((partition, ticket)))
+                {
+                    // The leader needs no counts of a fill.
+                    services.Metrics.Moved.Add();
+                    return new ComparisonResult(Rows: 0, Fetched: 0, Sent: 0, IsFinished: true, Completeness.Complete);
+                }
+            }
+
             await _permits.WaitAsync(_stopping.Token).ConfigureAwait(false);
             try
             {
@@ -170,15 +195,19 @@ internal sealed class PartitionJobs(LeaderlessServices services) : IAsyncDisposa
         await services.Layouts.PersistAsync(StorageKeys.TableOf(partition)).ConfigureAwait(false);
         var replicaSet = services.ReplicasOf(partition);
 
-        // A replica set has the version of the last layout that changed its partition. That must still be the one which
-        // started the move, and it must name this node, whose index is otherwise -1.
-        var isStillMovingHere = replicaSet.Version == layoutVersion && replicaSet.LocalIndex >= 0;
-        var result = isStillMovingHere
+        var result = IsStillMovingHere(replicaSet, layoutVersion)
             ? await CompareAsync(partition, replicaSet, sources, services.MoveRateLimit).ConfigureAwait(false)
             : null;
         services.Metrics.Moved.Add(result is null ? 0 : 1);
         return result;
     }
+
+    /// <summary>
+    /// A replica set has the version of the last layout that changed its partition. That must still be the one which
+    /// started the move, and it must name this node, whose index is otherwise -1.
+    /// </summary>
+    private static bool IsStillMovingHere(ReplicaSet replicaSet, long layoutVersion) =>
+        replicaSet.Version == layoutVersion && replicaSet.LocalIndex >= 0;
 
     /// <summary>
     /// Compares a partition with its other owners until all have the same rows; null if one does not respond.

@@ -12,9 +12,6 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// </content>
 internal sealed partial class PartitionMover
 {
-    /// <summary>A move is cancelled when one of its members is silent for this long.</summary>
-    private static readonly TimeSpan _silenceTimeout = TimeSpan.FromSeconds(8);
-
     /// <summary>
     /// Completes the moves whose new owners have all rows, and cancels those that can't finish. The caller commits the
     /// result, and calls this again while moves remain.
@@ -28,7 +25,7 @@ internal sealed partial class PartitionMover
     private async Task<int> FinishMovesAsync(
         Table table,
         PartitionLayout[] layouts,
-        List<Candidate> members,
+        MemberStates members,
         long version,
         CancellationToken stop
     )
@@ -36,7 +33,7 @@ internal sealed partial class PartitionMover
         // The lists below hold the numbers of partitions.
         var moving = Enumerable.Range(0, layouts.Length).Where(at => layouts[at].IsMoving).ToList();
         var cancelled = moving.FindAll(at => CannotFinish(layouts[at], members));
-        LimitMovesToLowDisks(cancelled.Select(at => layouts[at]));
+        LimitMovesToLowDisks(cancelled.Select(at => layouts[at]), members);
 
         // Fetchers are the disks that need a partition's rows, usually its new owners. Each gets one batch of requests
         // for all its partitions. A partition is filled once none of its fetchers reports it as unfilled.
@@ -61,9 +58,9 @@ internal sealed partial class PartitionMover
     /// If moves were cancelled because their new owner is low on space, that disk gets fewer moves at a time from now
     /// on.
     /// </summary>
-    private void LimitMovesToLowDisks(IEnumerable<PartitionLayout> cancelled)
+    private void LimitMovesToLowDisks(IEnumerable<PartitionLayout> cancelled, MemberStates members)
     {
-        var overflowing = cancelled.SelectMany(NewOwnersOf).Where(IsLow);
+        var overflowing = cancelled.SelectMany(NewOwnersOf).Where(disk => members.Of(disk).IsLow);
         foreach (var (disk, moves) in overflowing.CountBy(disk => disk))
         {
             disks.MoveLimits.ReportOverflow(disk, moves);
@@ -77,11 +74,11 @@ internal sealed partial class PartitionMover
         Disk disk,
         List<int> numbers,
         PartitionLayout[] layouts,
-        List<Candidate> members,
+        MemberStates members,
         CancellationToken stop
     )
     {
-        if (!disks.IsResponding(disk))
+        if (!members.Of(disk).IsResponding)
         {
             // Don't hold up the other moves by waiting for it. If it stays silent, CannotFinish cancels its moves.
             return numbers;
@@ -117,44 +114,41 @@ internal sealed partial class PartitionMover
 
     private static IEnumerable<Disk> NewOwnersOf(PartitionLayout move) => move.Next.Except(move.Owners);
 
-    /// <summary>Whether the disk's member has recently reported that it is low on space.</summary>
-    private bool IsLow(Disk disk) => disks.Of(disk.Node)?.IsLow == true;
-
     /// <summary>Whether a move must be cancelled, or not started.</summary>
-    private bool CannotFinish(PartitionLayout move, List<Candidate> members)
+    private static bool CannotFinish(PartitionLayout move, MemberStates members)
     {
         // The sources are the current owners whose disks still exist. It takes MinOverlap of them to overlap every
         // majority: 2 of 3, or 2 of 4. With fewer, an acknowledged write may be on none, which only an operator may
         // accept.
-        var sources = ExistingDisks(move.Owners, members);
+        var sources = ExistingDisks(move.Owners, members.Candidates);
         if (sources.Count < move.MinOverlap)
         {
             return true;
         }
 
         // A next owner has left, has lost its disk, or is to own nothing: its weight (share of the partitions) is 0.
-        if (move.Next.Any(disk => !members.Exists(member => member.Disk == disk && member.Weight > 0)))
+        if (move.Next.Any(disk => !members.Candidates.Exists(member => member.Disk == disk && member.Weight > 0)))
         {
             return true;
         }
 
         // A new owner has no space for the rows.
-        if (NewOwnersOf(move).Any(IsLow))
+        if (NewOwnersOf(move).Any(disk => members.Of(disk).IsLow))
         {
             return true;
         }
 
         // A fill needs its fetcher and every source, so one silent member stalls it.
-        return sources.Concat(move.Fetchers).Any(disk => disks.SilenceOf(disk.Node) > _silenceTimeout);
+        return sources.Concat(move.Fetchers).Any(disk => members.Of(disk).IsSilent);
     }
 
     /// <summary>
     /// The current owners that a new owner reads, as a bit mask over their indexes. These are all whose disks still
     /// exist, because a write with <c>w=1</c> may be on only one.
     /// </summary>
-    private static ulong SourcesOf(PartitionLayout layout, List<Candidate> members)
+    private static ulong SourcesOf(PartitionLayout layout, MemberStates members)
     {
-        var sources = ExistingDisks(layout.Owners, members);
+        var sources = ExistingDisks(layout.Owners, members.Candidates);
 #if CHAOS
         sources =
             StateMachine.Mutant.Is(StateMachine.PlacementMutants.FillFromOne) ? sources[..1]

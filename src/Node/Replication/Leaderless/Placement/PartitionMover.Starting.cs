@@ -1,4 +1,3 @@
-using System.Collections.Concurrent;
 using RaftCluster.Node.Core.Tables;
 
 namespace RaftCluster.Node.Replication.Leaderless;
@@ -7,23 +6,9 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// The first step of a move, on the leader: choosing the partitions that get next owners beside their current ones. For
 /// example, a partition is on the disks {A, B, C}, and the planner wants it on {A, B, D}. Its layout keeps those
 /// <c>Owners</c>, and gets {A, B, D} as <c>Next</c>. D is then its fetcher: a disk that must fetch its rows.
-/// <c>disks</c> is the <see cref="DiskMonitor"/>, which polls the members' disks.
 /// </content>
 internal sealed partial class PartitionMover
 {
-    /// <summary>
-    /// For each table (by its id, <c>Created</c>), the input of the last plan that had no move to start: the version of
-    /// its layout, the revision of its definition, and the members. It is not planned again until one of them changes.
-    /// </summary>
-    private readonly ConcurrentDictionary<long, (long Version, long Definition, List<Candidate> Members)> _idlePlans =
-    [];
-
-    /// <summary>Whether the last plan for the same layout, definition and members had no move to start.</summary>
-    private bool IsIdle(Table table, TableLayout current, List<Candidate> members) =>
-        _idlePlans.TryGetValue(table.Created, out var last)
-        && (last.Version, last.Definition) == (current.Version, table.Revision)
-        && last.Members.SequenceEqual(members);
-
     /// <summary>Starts moves toward the plan, first for partitions that lack a replica.</summary>
     /// <param name="table">The table.</param>
     /// <param name="current">Its committed layout.</param>
@@ -34,15 +19,15 @@ internal sealed partial class PartitionMover
     /// <param name="members">The members, with their disks, zones and weights.</param>
     /// <param name="version">The version that the table's layout gets with that commit.</param>
     /// <returns>How many moves it has started.</returns>
-    private int StartMoves(
+    private static int StartMoves(
         Table table,
         TableLayout current,
         PartitionLayout[] layouts,
-        List<Candidate> members,
+        MemberStates members,
         long version
     )
     {
-        var planner = new Planner(members, n: table.Definition.Leaderless!.N!.Value, table.Name);
+        var planner = new Planner(members.Candidates, n: table.Definition.Leaderless!.N!.Value, table.Name);
 
         // The plan has the desired owners of each partition. It treats the running moves as if they had finished.
         var plan = planner.Plan(layouts.Select(layout => layout.IsMoving ? layout.Next : layout.Owners));
@@ -50,17 +35,22 @@ internal sealed partial class PartitionMover
         // For each disk, the number of partitions that it is fetching.
         var pendingMoves = layouts.SelectMany(layout => layout.Fetchers).CountBy(disk => disk).ToDictionary();
 
+        // If a full batch of moves has ended in one commit, the partitions are small, and the commits take most of the
+        // time. So the next batch is larger.
+        var completed = current.Partitions.Zip(layouts).Count(pair => pair.Second.Owners == pair.First.Next);
+        var areSmall = pendingMoves.Count == 0 && completed >= MoveLimits.Maximum;
+
         // The numbers of the partitions to move. Those with the fewest surviving disks come first.
         var misplaced = Enumerable
             .Range(0, layouts.Length)
             .Where(at => !WasMoving(at) && !HasPlannedOwners(at))
-            .OrderBy(at => ExistingDisks(layouts[at].Owners, members).Count)
+            .OrderBy(at => ExistingDisks(layouts[at].Owners, members.Candidates).Count)
             .ToList();
         var started = 0;
         foreach (var at in misplaced.Where(HasCompletePlan))
         {
             var move = new PartitionLayout(version, layouts[at].Owners, Next: plan[at]);
-            if (!CanStart(move, members, pendingMoves))
+            if (!CanStart(move, members, pendingMoves, areSmall))
             {
                 continue;
             }
@@ -80,11 +70,6 @@ internal sealed partial class PartitionMover
 #endif
         }
 
-        if (misplaced.Count == 0)
-        {
-            _idlePlans[table.Created] = (current.Version, table.Revision, members);
-        }
-
         return started;
 
         // This uses the committed layout. If a move has only just ended, that must be committed before the next starts.
@@ -102,16 +87,26 @@ internal sealed partial class PartitionMover
     /// Its surviving owners and its fetchers must all respond, because each fetcher reads from every such owner. And
     /// each fetcher must be below its limit of moves.
     /// </summary>
-    private bool CanStart(PartitionLayout move, List<Candidate> members, Dictionary<Disk, int> pendingMoves) =>
-        !CannotFinish(move, members)
-        && ExistingDisks(move.Owners, members).Concat(move.Fetchers).All(disks.IsResponding)
-        && move.Fetchers.All(disk => pendingMoves.GetValueOrDefault(disk) < MoveLimitOf(disk, move));
+    private static bool CanStart(
+        PartitionLayout move,
+        MemberStates members,
+        Dictionary<Disk, int> pendingMoves,
+        bool areSmall
+    ) =>
+        move.Fetchers.All(disk => pendingMoves.GetValueOrDefault(disk) < MoveLimitOf(disk, move, members, areSmall))
+        && !CannotFinish(move, members)
+        && ExistingDisks(move.Owners, members.Candidates)
+            .Concat(move.Fetchers)
+            .All(disk => members.Of(disk).IsResponding);
 
     /// <summary>
     /// How many moves may be pending for a fetcher. The limit is lowered for a disk that earlier moves have made low on
     /// space. That does not apply if it already owns the partition, and so needs no more space. An owner fetches when n
     /// is lowered, to get the writes that only the leaving owners have.
     /// </summary>
-    private int MoveLimitOf(Disk disk, PartitionLayout move) =>
-        move.Owners.Contains(disk) ? MoveLimits.Maximum : disks.MoveLimits.Of(disk);
+    private static int MoveLimitOf(Disk disk, PartitionLayout move, MemberStates members, bool areSmall)
+    {
+        var limit = move.Owners.Contains(disk) ? MoveLimits.Maximum : members.Of(disk).MoveLimit;
+        return areSmall && limit == MoveLimits.Maximum ? MoveLimits.MaximumWhenSmall : limit;
+    }
 }

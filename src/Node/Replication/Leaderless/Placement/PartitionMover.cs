@@ -47,30 +47,38 @@ internal sealed partial class PartitionMover(
     /// </summary>
     private readonly ConcurrentDictionary<long, long> _committedAt = [];
 
+    /// <summary>
+    /// For each table, the input of the last round that found no move to start or to end: the version of its layout,
+    /// the revision of its definition, and the members. It is not planned again until one of them changes.
+    /// </summary>
+    private readonly ConcurrentDictionary<long, (long Version, long Definition, MemberStates Members)> _idlePlans = [];
+
+    /// <summary>The input of the last round that found all tables at rest. It makes rounds skip the tables.</summary>
+    private (JobInputs Inputs, MemberStates Members)? _allAtRestWith;
+
     /// <summary>Runs until nothing is moving, or this node is no longer the leader.</summary>
     public async Task RunAsync(CancellationToken stop)
     {
-        while (services.Layouts.Rows.IsLeader && await AdvanceAllAsync(stop).ConfigureAwait(false))
+        while (services.Layouts.Rows.IsLeader && await AdvanceAllAsync(stop).ConfigureAwait(false) is > 0 and var busy)
         {
-            await Task.Delay(_pause, services.Time, stop).ConfigureAwait(false);
+            // A round polls every pending move, so rounds over many tables are further apart.
+            var pause = _pause * Math.Ceiling((double)busy / TablesAtOnce);
+            await Task.Delay(pause < _betweenCommits ? pause : _betweenCommits, services.Time, stop)
+                .ConfigureAwait(false);
         }
     }
 
     /// <summary>
-    /// Records the members' current disks in the log, and advances the moves of all tables once. Returns whether to
-    /// check again soon.
+    /// Records the members' current disks in the log, and advances the moves of all tables once. Returns how many
+    /// tables to check again soon.
     /// </summary>
-    private async Task<bool> AdvanceAllAsync(CancellationToken stop)
+    private async Task<int> AdvanceAllAsync(CancellationToken stop)
     {
         var rows = services.Layouts.Rows;
-        var isBusy = false;
         if (services.Tables.Placed.Count > 0)
         {
-            // Wait only briefly: a slow member's response counts in a later round.
-            await disks
-                .RefreshAsync()
-                .WaitAsync(_pause, services.Time, stop)
-                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await PollMembersAsync(stop).ConfigureAwait(false);
+
             // Update returns the settings with what the members have reported. ChangeSettingsAsync commits that.
             var proposal = await rows.ChangeSettingsAsync(disks.Update, stop).ConfigureAwait(false);
 
@@ -79,35 +87,72 @@ internal sealed partial class PartitionMover(
             var isRecorded = proposal is null or Proposal.Done;
             if (!isRecorded)
             {
-                return false;
+                return 0;
             }
         }
 
-        var placed = new List<(Table Table, LayoutRow Row)>();
-        foreach (var row in rows.ReadLayouts())
+        var inputs = services.ReadJobInputs();
+        var members = new MemberStates(services.Layouts.Settings, disks);
+        if (_allAtRestWith is { } last && last.Inputs == inputs && last.Members.IsSameAs(members))
+        {
+            return 0;
+        }
+
+        var tables = services.Tables.Placed.ToDictionary(table => table.Created);
+        var pending = new List<(Table Table, LayoutRow Row)>();
+        var layoutRows = rows.ReadLayouts();
+        foreach (var row in layoutRows)
         {
             if (row.Table == DroppedTable)
             {
-                // Both caches have an entry for the dropped table. Its id is unknown now, so clear them for all tables.
-                _idlePlans.Clear();
-                _committedAt.Clear();
                 await rows.RemoveAsync(row, stop).ConfigureAwait(false);
             }
-            else if (services.Tables.Placed.FirstOrDefault(table => table.Created == row.Table) is { } table)
+            else if (tables.TryGetValue(row.Table, out var table) && !IsAtRest(table, members))
             {
-                placed.Add((table, row));
+                pending.Add((table, row));
             }
         }
 
-        foreach (var chunk in placed.Chunk(TablesAtOnce))
+        foreach (var gone in _idlePlans.Keys.Union(_committedAt.Keys).Where(table => !tables.ContainsKey(table)))
         {
-            var busy = await Task.WhenAll(chunk.Select(one => AdvanceAsync(one.Table, one.Row, stop)))
-                .ConfigureAwait(false);
-            isBusy |= busy.Contains(true);
+            _idlePlans.TryRemove(gone, out _);
+            _committedAt.TryRemove(gone, out _);
         }
 
-        return isBusy;
+        var busy = 0;
+        foreach (var chunk in pending.Chunk(TablesAtOnce))
+        {
+            var results = await Task.WhenAll(chunk.Select(one => AdvanceAsync(one.Table, one.Row, stop)))
+                .ConfigureAwait(false);
+            busy += results.Count(isBusy => isBusy);
+
+            // Keep polling during a long round, or the members would seem silent, and their moves be cancelled.
+            await PollMembersAsync(stop).ConfigureAwait(false);
+        }
+
+        var areAllAtRest = pending.Count == 0 && !layoutRows.Exists(row => row.Table == DroppedTable);
+        _allAtRestWith = areAllAtRest ? (inputs, members) : null;
+        return busy;
     }
+
+    /// <summary>Polls the members if that is due. It waits only briefly: a slow one's response counts later.</summary>
+    private async Task PollMembersAsync(CancellationToken stop) =>
+        await disks
+            .RefreshAsync()
+            .WaitAsync(_pause, services.Time, stop)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+
+    /// <summary>Whether none of a table's partitions is moving, and no move can start.</summary>
+    private bool IsAtRest(Table table, MemberStates members) =>
+        services.Layouts.Of(table.Created) is { } layout
+        && IsIdle(table, layout, members)
+        && !layout.Partitions.Any(partition => partition.IsMoving);
+
+    /// <summary>Whether a round with the same layout, definition and members has found no move to start.</summary>
+    private bool IsIdle(Table table, TableLayout current, MemberStates members) =>
+        _idlePlans.TryGetValue(table.Created, out var last)
+        && (last.Version, last.Definition) == (current.Version, table.Revision)
+        && last.Members.IsSameAs(members);
 
     /// <summary>Finishes and starts the moves of one table, and commits the resulting layout.</summary>
     /// <returns>Whether to check again soon.</returns>
@@ -129,13 +174,14 @@ internal sealed partial class PartitionMover(
 
         // A recovery starts the next epoch with only one member. Moves then wait until an operator resumes them,
         // because the other members may still rejoin with their rows.
+        var members = new MemberStates(settings, disks);
         if (settings.AwaitsResume(current, services.Options.Epoch))
         {
+            _idlePlans[table.Created] = (current.Version, table.Revision, members);
             return false;
         }
 
         // Change a copy of the partitions' layouts: first end moves, and then start new ones.
-        var members = disks.Candidates(settings);
         var version = current.NextVersion(services.Options.Epoch);
         var layouts = current.Partitions.ToArray();
         var ended = await FinishMovesAsync(table, layouts, members, version, stop).ConfigureAwait(false);
@@ -151,6 +197,7 @@ internal sealed partial class PartitionMover(
         if (ended + started == 0)
         {
             // There is nothing to commit. Keep polling while new owners are still fetching rows.
+            _idlePlans[table.Created] = (current.Version, table.Revision, members);
             return Array.Exists(layouts, layout => layout.IsMoving);
         }
 

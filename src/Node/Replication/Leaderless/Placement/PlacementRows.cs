@@ -61,14 +61,15 @@ internal sealed class PlacementRows(IStateMachine store, IPlacementLog? log)
     /// Reads the rows of all layouts. Dropping a table leaves its layout behind, until the leader finds it here and
     /// removes it.
     /// </summary>
-    public List<LayoutRow> ReadLayouts()
+    /// <param name="after">Leaves out the rows that were last written at or before this revision.</param>
+    public List<LayoutRow> ReadLayouts(long after = 0)
     {
         using var rows = store.Read();
         var now = rows.Position.Revision;
         var found = new List<LayoutRow>();
         foreach (var row in rows.Range(SystemTables.Placement, KeyRange.All, now))
         {
-            if (!row.Key.Span.SequenceEqual(_settingsKey))
+            if (row.Revision > after && !row.Key.Span.SequenceEqual(_settingsKey))
             {
                 // The layout's table was dropped if no table has its name, or only one that was created after it.
                 var created = rows.Get(SystemTables.Tables, row.Key.Span, now)?.Created ?? DroppedTable;

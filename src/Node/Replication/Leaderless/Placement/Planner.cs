@@ -32,6 +32,9 @@ internal sealed class Planner
     private readonly SortedSet<int>[] _partitionsOfMember;
     private readonly List<List<int>> _ownersOfPartition = [];
 
+    /// <summary>For each member, the partitions, first those that prefer it most. It is built on first use.</summary>
+    private readonly int[]?[] _rankedPartitions;
+
     /// <summary>The hash of the table's name, which makes each table rank the members differently.</summary>
     private readonly long _seed;
 
@@ -53,6 +56,7 @@ internal sealed class Planner
         // Sorted by name, so that the plan does not depend on the order in which the members are given.
         _members = [.. members.Where(one => one.Weight > 0).OrderBy(one => one.Disk.Node, StringComparer.Ordinal)];
         _partitionsOfMember = Array.ConvertAll(_members, _ => new SortedSet<int>());
+        _rankedPartitions = new int[]?[_members.Length];
         Replicas = Math.Min(n, _members.Length);
 
         // Raise the limit per zone until the zones can hold all replicas of a row. For example, with 5 replicas and
@@ -173,11 +177,7 @@ internal sealed class Planner
         {
             foreach (var receiver in receivers.Where(receiver => ImprovesBalance(receiver, giver)))
             {
-                // Of the giver's partitions that the zones allow, take the one that prefers the receiver most.
-                var partition = _partitionsOfMember[giver]
-                    .Where(one => Fits(receiver, one, without: giver))
-                    .OrderBy(one => RankOf(receiver, one))
-                    .FirstOrDefault(None);
+                var partition = BestToMove(giver, receiver);
                 if (partition != None)
                 {
                     _ownersOfPartition[partition][_ownersOfPartition[partition].IndexOf(giver)] = receiver;
@@ -189,6 +189,23 @@ internal sealed class Planner
         }
 
         return false;
+    }
+
+    /// <summary>Of the giver's partitions that the zones allow, the one that prefers the receiver most.</summary>
+    private int BestToMove(int giver, int receiver)
+    {
+        var ranked = _rankedPartitions[receiver] ??= [
+            .. Enumerable.Range(0, _ownersOfPartition.Count).OrderBy(partition => RankOf(receiver, partition)),
+        ];
+        foreach (var partition in ranked)
+        {
+            if (_ownersOfPartition[partition].Contains(giver) && Fits(receiver, partition, without: giver))
+            {
+                return partition;
+            }
+        }
+
+        return None;
     }
 
     /// <summary>

@@ -41,7 +41,11 @@ internal sealed record TableLayout(long Version, ImmutableArray<PartitionLayout>
         );
 
     /// <summary>Reads only the version from an encoded layout, where it follows the format byte.</summary>
-    public static long VersionOf(ReadOnlySpan<byte> encoded) => BitConverter.ToInt64(encoded[1..]);
+    /// <exception cref="InvalidDataException">The bytes are not a layout that this release knows.</exception>
+    public static long VersionOf(ReadOnlySpan<byte> encoded) =>
+        encoded is [Format, ..] && encoded.Length > sizeof(long)
+            ? BitConverter.ToInt64(encoded[1..])
+            : Read(encoded).Version;
 
     /// <summary>
     /// The next version. It is above all versions of earlier epochs, including those that a recovery has lost.

@@ -4,7 +4,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <content>
 /// What the finished comparisons prove about this node's replica of the tables that all voters store: its
-/// <see cref="Completeness"/>, and whether the voters may change. AntiEntropy.cs schedules the comparisons. A table is
+/// <see cref="Completeness"/>, and whether the voters may change. AntiEntropy.cs runs the comparisons. A table is
 /// identified by the revision that created it. <c>members</c> are the voters; a learner's <c>LocalIndex</c> is -1.
 /// <para>
 /// A replica is in one of three states. An incomplete one may have lost writes that it acknowledged. A newcomer has
@@ -116,13 +116,13 @@ internal sealed partial class AntiEntropy
 
     /// <summary>
     /// Counts the other voters with which this disk has compared a table under the current members, with a result that
-    /// satisfies <paramref name="counts"/>. <c>_finished</c> has the last comparison with each node, with the members'
+    /// satisfies <paramref name="counts"/>. The last comparison with each node has the members'
     /// version and this disk's id (<c>Origin</c>) at that time. One under other members may have missed later writes,
     /// and the rows that an earlier disk fetched are gone.
     /// </summary>
     private int CountCompared(ReplicaNodes members, long table, Func<FinishedComparison, bool> counts) =>
         members.Others.Count(node =>
-            _finished.TryGetValue((node, table), out var finished)
+            LastComparison(node, table) is { } finished
             && finished.SetVersion == members.Configuration
             && finished.Disk == services.Local.Open().Origin
             && counts(finished)

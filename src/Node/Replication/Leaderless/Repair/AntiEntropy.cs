@@ -1,30 +1,23 @@
 using System.Collections.Concurrent;
+using RaftCluster.Node.Consensus;
 using RaftCluster.StateMachine.Replicas;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// Schedules anti-entropy: comparisons of this node's replica with the other replicas, partition by partition, which
+/// Runs anti-entropy: comparisons of this node's replica with the other replicas, partition by partition, which
 /// repair their differences (<see cref="ReplicaComparison"/>). A comparison is due after a start, after the partition's
 /// owners change, when <see cref="HintedHandoff"/> has lost track of missed writes, and periodically.
-/// AntiEntropy.Completeness.cs concludes from the finished comparisons which writes this replica is certain to have.
+/// AntiEntropy.Schedule.cs finds the due ones. AntiEntropy.Completeness.cs concludes from the finished comparisons
+/// which writes this replica is certain to have.
 /// </summary>
 internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger logger)
 {
-    /// <summary>How long to wait before sending rows again to a replica that rejected them.</summary>
-    private static readonly TimeSpan _retryDelay = TimeSpan.FromSeconds(10);
-
-    /// <summary>The last finished comparison of each partition with each node.</summary>
-    private readonly ConcurrentDictionary<(string Node, long Partition), FinishedComparison> _finished = new();
-
-    /// <summary>For each node, the timestamp of the last <see cref="RequestComparison"/>.</summary>
-    private readonly ConcurrentDictionary<string, long> _requestedAt = new(StringComparer.Ordinal);
+    /// <summary>The finished comparisons of each table with each node.</summary>
+    private readonly ConcurrentDictionary<(string Node, long Table), TableComparisons> _tables = new();
 
     /// <summary>For each node that was never compared, the timestamp of the first <see cref="AgeOf"/>.</summary>
     private readonly ConcurrentDictionary<string, long> _firstQueriedAt = new(StringComparer.Ordinal);
-
-    /// <summary>Makes all comparisons with a node due again.</summary>
-    public void RequestComparison(string node) => _requestedAt[node] = services.Time.GetTimestamp();
 
     /// <summary>
     /// For the metrics, the time since this replica was last fully compared with a node: the age of the oldest of the
@@ -33,75 +26,69 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
     /// </summary>
     public TimeSpan AgeOf(string node) =>
         services.Time.GetElapsedTime(
-            _finished.Where(finished => finished.Key.Node == node).Min(finished => (long?)finished.Value.EndedAt)
+            _tables
+                .Where(table => table.Key.Node == node && !services.Tables.IsGone(table.Key.Table))
+                .SelectMany(table => table.Value.Finished)
+                .Where(finished => !IsNoLongerShared(node, finished.Key))
+                .Min(finished => (long?)finished.Value.EndedAt)
                 ?? _firstQueriedAt.GetOrAdd(node, services.Time.GetTimestamp())
         );
 
-    /// <summary>
-    /// The placed partitions that both this node and another one own. Moving partitions are left out: their move copies
-    /// the rows.
-    /// </summary>
-    public IEnumerable<long> PartitionsSharedWith(string node)
+    /// <summary>Whether this node and another one both own some placed partition that is not moving.</summary>
+    public bool SharesPartitionsWith(string node) =>
+        services.Tables.Placed.SelectMany(Partitions.Of).Any(partition => IsShared(node, partition));
+
+    /// <summary>Compares a partition with a node now and at full speed, and records it if it finishes.</summary>
+    public async Task<ComparisonResult> CompareNowAsync(string node, long partition, CancellationToken stop)
     {
-        // The id of the other node's present disk. Without placed tables it is not needed, and is not looked up.
-        var disk = services.Tables.Placed.Count == 0 ? 0 : services.Layouts.Settings.Of(node).Disk;
-        return services.Tables.Placed.SelectMany(Partitions.Of).Where(IsShared);
+        var result = await CompareAsync(node, partition, rateLimit: null, stop).ConfigureAwait(false);
 
-        bool IsShared(long partition)
-        {
-            // A node's index among the owners is -1 if it is none of them.
-            var owners = services.ReplicasOf(partition);
-            if (owners.LocalIndex < 0 || owners.IsMoving)
-            {
-                return false;
-            }
-
-            // A node that has lost the disk which the layout names is no owner until a move has refilled its new one.
-            var otherIndex = owners.Nodes.IndexOf(node);
-            return otherIndex >= 0 && owners.Disks[otherIndex] == disk;
-        }
+        // The result may make the next comparison due sooner than the schedule has planned.
+        Interlocked.Increment(ref _unscheduledChanges);
+        return result;
     }
 
-    /// <summary>Runs the due comparisons with a node, until one fails.</summary>
-    /// <param name="node">The node.</param>
-    /// <param name="includeVoterTables">
-    /// Whether the tables that all voters store are compared too. A learner has only placed tables to compare, unless
-    /// it is about to get a vote.
-    /// </param>
-    /// <param name="stop">Cancels the comparisons.</param>
-    public async Task CompareDueAsync(string node, bool includeVoterTables, CancellationToken stop)
+    /// <summary>Discards the finished comparisons of a table, because this replica has lost its rows.</summary>
+    public void Forget(long table)
     {
-        // A table that all voters store has one partition, whose id is the revision that created the table.
-        var voterTables = services.Tables.FullyReplicated.Where(_ => includeVoterTables).Select(table => table.Created);
-        foreach (var partition in voterTables.Concat(PartitionsSharedWith(node)))
+        foreach (var pair in _tables.Keys.Where(pair => pair.Table == table))
         {
-            if (!await IsDueAsync(node, partition, stop).ConfigureAwait(false))
-            {
-                continue;
-            }
+            _tables.TryRemove(pair, out _);
+        }
 
-            var result = await CompareAsync(node, partition, isRateLimited: true, stop).ConfigureAwait(false);
-            if (!result.IsFinished)
+        Interlocked.Increment(ref _unscheduledChanges);
+    }
+
+    /// <summary>Discards the state of dropped tables and former members.</summary>
+    public void Prune()
+    {
+        foreach (var pair in _tables.Keys)
+        {
+            if (services.Tables.IsGone(pair.Table) || !services.Gossip.Members.Contains(pair.Node))
             {
-                return;
+                _tables.TryRemove(pair, out _);
+                _firstQueriedAt.TryRemove(pair.Node, out _);
+                _idle.TryRemove(pair.Node, out _);
+                Interlocked.Increment(ref _unscheduledChanges);
             }
         }
     }
 
-    /// <summary>Compares a partition with a node now, and records the comparison if it finishes.</summary>
-    public async Task<ComparisonResult> CompareAsync(
+    /// <summary>Compares a partition with a node, and records the comparison if it finishes.</summary>
+    private async Task<ComparisonResult> CompareAsync(
         string node,
         long partition,
-        bool isRateLimited,
+        TokenBucket? rateLimit,
         CancellationToken stop
     )
     {
+        var finished = ComparisonsOf(node, StorageKeys.TableOf(partition)).Finished;
         var startedAt = services.Time.GetTimestamp();
         var setVersion = services.ReplicasOf(partition).Version;
         // A replica's origin is also the id of its disk.
         var disk = services.Local.Open().Origin;
         var clockAtStart = services.Clock.Now;
-        var comparison = new ReplicaComparison(services, node, isRateLimited ? services.CompareRateLimit : null)
+        var comparison = new ReplicaComparison(services, node, rateLimit)
         {
             // The comparison of a placed partition stops if its owners change: one of the two may no longer own it.
             SetVersion = StorageKeys.IsPlaced(partition) ? setVersion : null,
@@ -109,7 +96,7 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
         var result = await comparison.RunAsync(partition, stop).ConfigureAwait(false);
         if (result.IsFinished)
         {
-            _finished[(node, partition)] = new FinishedComparison(
+            finished[partition] = new FinishedComparison(
                 startedAt,
                 services.Time.GetTimestamp(),
                 setVersion,
@@ -117,13 +104,7 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
                 result
             );
 
-            // IsolatedWrites tracks writes that reached no majority, in case their table was already dropped. The other
-            // node still had the table when this comparison started, so the writes from before then were in time.
-            services.Isolated.ConfirmTableExisted(StorageKeys.TableOf(partition), clockAtStart);
-            if (result.Fetched + result.Sent > 0)
-            {
-                Log.Repaired(logger, node, result.Rows, result.Fetched, result.Sent);
-            }
+            ReportFinished(node, StorageKeys.TableOf(partition), clockAtStart, result);
 
             // A replica that may have lacked writes counts for reads again once it was compared with enough others.
             // This does nothing for a placed partition, which a move refills instead.
@@ -133,78 +114,93 @@ internal sealed partial class AntiEntropy(LeaderlessServices services, ILogger l
         return result;
     }
 
-    /// <summary>Discards the finished comparisons of a table, because this replica has lost its rows.</summary>
-    public void Forget(long table)
+    /// <summary>
+    /// Compares the first of some partitions of a placed table with a node, as many as fit into one page, and records
+    /// those. Returns their number.
+    /// </summary>
+    private async Task<int> CompareSmallAsync(string node, List<long> partitions, CancellationToken stop)
     {
-        foreach (var pair in _finished.Keys.Where(pair => StorageKeys.TableOf(pair.Partition) == table))
+        var table = StorageKeys.TableOf(partitions[0]);
+        var finished = ComparisonsOf(node, table).Finished;
+        var startedAt = services.Time.GetTimestamp();
+        var versions = partitions.ConvertAll(partition => (partition, services.ReplicasOf(partition).Version));
+        var disk = services.Local.Open().Origin;
+        var clockAtStart = services.Clock.Now;
+        var (count, result) = await new ReplicaComparison(services, node, services.CompareRateLimit)
+            .RunSmallAsync(versions, stop)
+            .ConfigureAwait(false);
+        var endedAt = services.Time.GetTimestamp();
+        foreach (var (partition, setVersion) in versions.Take(count))
         {
-            _finished.TryRemove(pair, out _);
+            finished[partition] = new FinishedComparison(startedAt, endedAt, setVersion, disk, result);
+        }
+
+        if (count > 0)
+        {
+            ReportFinished(node, table, clockAtStart, result);
+        }
+
+        return count;
+    }
+
+    private void ReportFinished(string node, long table, long clockAtStart, ComparisonResult result)
+    {
+        // IsolatedWrites tracks writes that reached no majority, in case their table was already dropped. The other
+        // node still had the table when this comparison started, so the writes from before then were in time.
+        services.Isolated.ConfirmTableExisted(table, clockAtStart);
+        if (result.Fetched + result.Sent > 0)
+        {
+            Log.Repaired(logger, node, result.Rows, result.Fetched, result.Sent);
         }
     }
 
-    /// <summary>Discards the state of dropped tables and former members.</summary>
-    public void Prune()
-    {
-        foreach (var pair in _finished.Keys.Where(pair => IsNoLongerShared(pair.Node, pair.Partition)))
-        {
-            _finished.TryRemove(pair, out _);
-            _firstQueriedAt.TryRemove(pair.Node, out _);
-        }
-    }
+    private TableComparisons ComparisonsOf(string node, long table) =>
+        _tables.GetOrAdd((node, table), static _ => new TableComparisons());
 
-    /// <summary>Whether a partition's table was dropped, or the other node or this one no longer stores it.</summary>
-    private bool IsNoLongerShared(string node, long partition)
+    /// <summary>The last finished comparison of a partition with a node; null for none.</summary>
+    private FinishedComparison? LastComparison(string node, long partition) =>
+        _tables.GetValueOrDefault((node, StorageKeys.TableOf(partition)))?.Finished.GetValueOrDefault(partition);
+
+    /// <summary>
+    /// Whether a partition is to be compared with a node. A placed one is if both own it, and it is not moving: a move
+    /// copies the rows. For a table that all voters store, the caller of <see cref="CompareDueAsync"/> decides.
+    /// </summary>
+    private bool IsShared(string node, long partition)
     {
-        if (services.Tables.IsGone(StorageKeys.TableOf(partition)))
+        if (!StorageKeys.IsPlaced(partition))
         {
             return true;
         }
 
+        // A node's index among the owners is -1 if it is none of them.
+        var owners = services.ReplicasOf(partition);
+        if (owners.LocalIndex < 0 || owners.IsMoving)
+        {
+            return false;
+        }
+
+        // A node that has lost the disk which the layout names is no owner until a move has refilled its new one.
+        var otherIndex = owners.Nodes.IndexOf(node);
+        return otherIndex >= 0 && owners.Disks[otherIndex] == services.Layouts.Settings.Of(node).Disk;
+    }
+
+    /// <summary>Whether the other node or this one no longer stores a partition.</summary>
+    private bool IsNoLongerShared(string node, long partition)
+    {
         // For a table that all voters store, this node need not be a replica: a learner compares it to get its vote.
         var replicaSet = services.ReplicasOf(partition);
         var isPlacedOnlyElsewhere = replicaSet is { IsPlaced: true, LocalIndex: < 0 };
         return !replicaSet.Nodes.Contains(node) || isPlacedOnlyElsewhere;
     }
 
-    /// <summary>Whether a partition must be compared with a node, judged by their last finished comparison.</summary>
-    private async Task<bool> IsDueAsync(string node, long partition, CancellationToken stop)
+    /// <summary>The comparisons of one table with one node.</summary>
+    private sealed class TableComparisons
     {
-        if (!_finished.TryGetValue((node, partition), out var last))
-        {
-            return true;
-        }
+        /// <summary>The last finished comparison of each partition.</summary>
+        public ConcurrentDictionary<long, FinishedComparison> Finished { get; } = new();
 
-        // The owners or this node's disk have changed since.
-        if (last.SetVersion != services.ReplicasOf(partition).Version || last.Disk != services.Local.Open().Origin)
-        {
-            return true;
-        }
-
-        // A request during the last comparison counts too: that one may already have passed the rows in question.
-        var isRequested = last.StartedAt <= _requestedAt.GetValueOrDefault(node);
-        if (isRequested || services.Time.GetElapsedTime(last.EndedAt) >= services.Options.CompareEvery)
-        {
-            return true;
-        }
-
-        // One way means that the other replica rejected the rows that it was sent, as on a low disk. Try again.
-        if (last.Result.IsOneWay && services.Time.GetElapsedTime(last.EndedAt) >= _retryDelay)
-        {
-            return true;
-        }
-
-        // The result has the other replica's completeness. If that was complete, nothing is left to fetch from it.
-        if (last.Result.Completeness == Completeness.Complete)
-        {
-            return false;
-        }
-
-        // If it has been filled since, it may have rows that this one lacks. Every response reports the completeness,
-        // in the order Incomplete < Newcomer < Complete, so a ping tells.
-        var responses = await services
-            .Peers.RequestAllAsync(node, [ReplicaRequest.ForTable(ReplicaRequestKind.Ping, partition)], stop)
-            .ConfigureAwait(false);
-        return responses is [var response] && response.Completeness > last.Result.Completeness;
+        /// <summary>For how long none is due; null until they were all checked.</summary>
+        public IdlePeriod? Idle { get; set; }
     }
 
     /// <summary>

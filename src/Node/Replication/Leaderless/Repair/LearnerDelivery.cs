@@ -19,6 +19,9 @@ internal sealed class LearnerDelivery(LeaderlessServices services)
     /// </summary>
     private readonly ConcurrentDictionary<(string Node, long Table), long> _deliveredInConfiguration = new();
 
+    /// <summary>For each voter, the inputs with which all deliveries to it were last found finished.</summary>
+    private readonly ConcurrentDictionary<string, JobInputs> _finishedWith = new(StringComparer.Ordinal);
+
     /// <summary>
     /// Whether this node is a learner (it has no index among the voters) whose rows a majority of the voters may lack.
     /// </summary>
@@ -31,6 +34,12 @@ internal sealed class LearnerDelivery(LeaderlessServices services)
     /// <summary>Runs the due deliveries to a voter, until one fails.</summary>
     public async Task RunDueAsync(string node, CancellationToken stop)
     {
+        var inputs = services.ReadJobInputs();
+        if (inputs == _finishedWith.GetValueOrDefault(node))
+        {
+            return;
+        }
+
         var members = services.Gossip.Membership;
         foreach (var table in services.Tables.FullyReplicated.Where(table => !IsDone(members, node, table.Created)))
         {
@@ -50,6 +59,8 @@ internal sealed class LearnerDelivery(LeaderlessServices services)
 
             _deliveredInConfiguration[(node, table.Created)] = members.Configuration;
         }
+
+        _finishedWith[node] = inputs;
     }
 
     /// <summary>Forgets the deliveries of dropped tables.</summary>

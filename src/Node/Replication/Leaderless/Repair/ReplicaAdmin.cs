@@ -95,9 +95,7 @@ internal sealed partial class ReplicaAdmin(
             var hasFetchedElsewhere = fetchedFromAll > first.Fetched;
             if (first.IsFinished && hasFetchedElsewhere)
             {
-                var second = await antiEntropy
-                    .CompareAsync(node, table.Created, isRateLimited: false, stop)
-                    .ConfigureAwait(false);
+                var second = await antiEntropy.CompareNowAsync(node, table.Created, stop).ConfigureAwait(false);
                 results[at].Result = second with
                 {
                     Fetched = first.Fetched + second.Fetched,
@@ -126,9 +124,7 @@ internal sealed partial class ReplicaAdmin(
                 return (node, default(ComparisonResult));
             }
 
-            var result = await antiEntropy
-                .CompareAsync(node, table.Created, isRateLimited: false, stop)
-                .ConfigureAwait(false);
+            var result = await antiEntropy.CompareNowAsync(node, table.Created, stop).ConfigureAwait(false);
             return (node, result);
         }
     }

@@ -41,22 +41,14 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
     public async Task<ComparisonResult> RunAsync(long partition, CancellationToken stop)
     {
         var replica = await services.Local.OpenAsync(StorageKeys.TableOf(partition)).ConfigureAwait(false);
-
-        // The comparison must see the writes that were accepted under the former members. Storing the newest members
-        // (the gossip state) waits for them, because it goes through the same queue to the disk.
-        await services.Gossip.PersistAsync().ConfigureAwait(false);
-
-        // Then ping the other node, which makes it finish its pending writes. This node may have acknowledged one of
-        // those on a disk that it has since lost, and the comparison must find that write there.
-        ReplicaRequest[] ping = [ReplicaRequest.ForTable(ReplicaRequestKind.Ping, partition)];
-        if (await RequestAsync(ping, stop).ConfigureAwait(false) is null)
+        if (!await FinishPendingWritesAsync(partition, stop).ConfigureAwait(false))
         {
             return _total;
         }
 
         for (var remaining = StorageKeyRange.Of(partition); !remaining.IsEmpty; )
         {
-            if (MustStop(partition))
+            if (MustStop(partition, SetVersion))
             {
                 return _total;
             }
@@ -103,12 +95,81 @@ internal sealed class ReplicaComparison(LeaderlessServices services, string node
     }
 
     /// <summary>
+    /// Compares as many small partitions of a placed table as fit into one page, so that an empty or small table takes
+    /// one request, however many partitions it has. The page also spans the partitions in between, which stay as they
+    /// are.
+    /// </summary>
+    /// <param name="partitions">
+    /// The partitions in ascending order, each with the <see cref="ReplicaSet.Version"/> that it must still have.
+    /// </param>
+    /// <param name="stop">Cancels the comparison.</param>
+    /// <returns>
+    /// How many of the first partitions are finished, and their common result. The count is 0 if the first is too
+    /// large, or the comparison has to stop.
+    /// </returns>
+    public async Task<(int Count, ComparisonResult Result)> RunSmallAsync(
+        IReadOnlyList<(long Partition, long SetVersion)> partitions,
+        CancellationToken stop
+    )
+    {
+        var first = partitions[0].Partition;
+        var replica = await services.Local.OpenAsync(StorageKeys.TableOf(first)).ConfigureAwait(false);
+        if (
+            !await FinishPendingWritesAsync(first, stop).ConfigureAwait(false)
+            || partitions.Any(one => MustStop(one.Partition, one.SetVersion))
+        )
+        {
+            return (0, _total);
+        }
+
+        // As in RunAsync, the generation is taken before the page is read.
+        var generation = services.Gossip.State.Generation;
+        var range = StorageKeyRange.Of(first) with { To = StorageKeyRange.Of(partitions[^1].Partition).To };
+        var page = ReplicaPage.Read(replica, range);
+        if (await RequestAsync([page.ToCompareRequest()], stop).ConfigureAwait(false) is not [var response])
+        {
+            return (0, _total);
+        }
+
+        // The covered range ends within, or at the start of, the first partition that it does not cover completely.
+        var (covered, differing, localOnly) = page.Diff(response);
+        var firstUncovered = StorageKeys.PartitionOf(covered.Range.To);
+        var compared = partitions.Select(one => one.Partition).Where(one => one < firstUncovered).ToHashSet();
+        differing.RemoveAll(storageKey => !IsCompared(storageKey));
+        localOnly.RemoveAll(row => !IsCompared(row.StorageKey));
+        var exchanged = await ExchangeAsync(replica, differing, localOnly, generation, stop).ConfigureAwait(false);
+        if (exchanged is not { } fetchedBytes)
+        {
+            return (0, _total);
+        }
+
+        CountRows(covered with { Rows = [.. covered.Rows.Where(row => IsCompared(row.StorageKey))] }, differing);
+        await (rateLimit?.PaceAsync(page.Bytes + fetchedBytes, stop) ?? Task.CompletedTask).ConfigureAwait(false);
+        return (compared.Count, _total with { IsFinished = compared.Count > 0 });
+
+        bool IsCompared(byte[] storageKey) => compared.Contains(StorageKeys.PartitionOf(storageKey));
+    }
+
+    /// <summary>Makes both replicas finish their pending writes; false if the other does not respond.</summary>
+    private async Task<bool> FinishPendingWritesAsync(long partition, CancellationToken stop)
+    {
+        // The comparison must see the writes that were accepted under the former members. Storing the newest members
+        // (the gossip state) waits for them, because it goes through the same queue to the disk.
+        await services.Gossip.PersistAsync().ConfigureAwait(false);
+
+        // Then ping the other node, which makes it finish its pending writes. This node may have acknowledged one of
+        // those on a disk that it has since lost, and the comparison must find that write there.
+        ReplicaRequest[] ping = [ReplicaRequest.ForTable(ReplicaRequestKind.Ping, partition)];
+        return await RequestAsync(ping, stop).ConfigureAwait(false) is not null;
+    }
+
+    /// <summary>
     /// Whether the partition's owners have changed, or its table has continued without this node's disk
     /// (<c>--accept-loss</c>), whose rows must then not spread.
     /// </summary>
-    private bool MustStop(long partition)
+    private bool MustStop(long partition, long? setVersion)
     {
-        var haveOwnersChanged = SetVersion is { } setVersion && services.ReplicasOf(partition).Version != setVersion;
+        var haveOwnersChanged = setVersion is not null && services.ReplicasOf(partition).Version != setVersion;
         return haveOwnersChanged || services.Abandoned.Blocks(StorageKeys.TableOf(partition));
     }
 

@@ -1,3 +1,4 @@
+using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine.Replicas;
 
 namespace RaftCluster.Node.Replication.Leaderless;
@@ -22,6 +23,9 @@ internal sealed class ConflictIndex(long maxBytes = 16 << 20)
     /// <summary>The partitions that were scanned to fill the index.</summary>
     private readonly HashSet<long> _scanned = [];
 
+    /// <summary>The tables whose partitions are all in <see cref="_scanned"/>.</summary>
+    private readonly HashSet<long> _scannedTables = [];
+
     /// <summary>For each table, how often a row has acquired several versions. It only rises, for a metric.</summary>
     private readonly Dictionary<long, long> _conflictsByTable = [];
 
@@ -37,6 +41,9 @@ internal sealed class ConflictIndex(long maxBytes = 16 << 20)
 
     /// <summary>How many rows are indexed.</summary>
     public int Count => _count;
+
+    /// <summary>Rises when partitions that did not fit into the index must be scanned again.</summary>
+    public long OverflowResets => Volatile.Read(ref _overflowResets);
 
     /// <summary>How often a row of a table has acquired several versions.</summary>
     public long ConflictsFoundIn(long table)
@@ -78,13 +85,38 @@ internal sealed class ConflictIndex(long maxBytes = 16 << 20)
         }
     }
 
+    /// <summary>Scans a table's partitions to fill the index, unless that was done.</summary>
+    public void FillTable(LocalReplica replica, Table table, CancellationToken stop)
+    {
+        lock (_gate)
+        {
+            if (_scannedTables.Contains(table.Created))
+            {
+                return;
+            }
+        }
+
+        foreach (var partition in Partitions.Of(table))
+        {
+            Fill(replica, partition, stop);
+        }
+
+        lock (_gate)
+        {
+            if (Partitions.Of(table).All(_scanned.Contains))
+            {
+                _scannedTables.Add(table.Created);
+            }
+        }
+    }
+
     /// <summary>Scans a partition to fill the index, unless that was done.</summary>
     public void Fill(LocalReplica replica, long partition, CancellationToken stop)
     {
         // A storage key starts with its partition's id, so these bounds enclose exactly this partition.
         var from = StorageKeys.Of(partition, []);
         var to = StorageKeys.Of(partition + 1, []);
-        var overflowResets = Volatile.Read(ref _overflowResets);
+        var overflowResets = OverflowResets;
         // Another thread may be scanning the same partition, so stop as soon as either has finished.
         while (
             !IsScanned(partition) && replica.Read(from, to, RowsPerScanPage, BytesPerScanPage) is { Count: > 0 } page
@@ -153,6 +185,7 @@ internal sealed class ConflictIndex(long maxBytes = 16 << 20)
             _count = _keys.Count;
             _bytes = _keys.Sum(storageKey => (long)OverheadBytes + storageKey.Length);
             _scanned.RemoveWhere(partition => StorageKeys.TableOf(partition) == table);
+            _scannedTables.Remove(table);
             _overflowed.RemoveWhere(partition => StorageKeys.TableOf(partition) == table);
         }
     }
@@ -199,6 +232,7 @@ internal sealed class ConflictIndex(long maxBytes = 16 << 20)
             // There is capacity again, so let Fill scan the overflowed partitions once more. Waiting until the index is
             // half empty keeps each resolved conflict from causing a scan.
             _scanned.ExceptWith(_overflowed);
+            _scannedTables.Clear();
             _overflowed.Clear();
             _overflowResets++;
         }

@@ -10,10 +10,15 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// </content>
 internal sealed partial class LocalReplica
 {
+    /// <summary>The write counters of placed partitions and of their tables, whose ids never coincide.</summary>
     private readonly ConcurrentDictionary<long, long> _writeCounts = new();
+    private long _placedWriteCount;
 
     // The key ranges that range reads have found empty. An entry is valid until its partition's write count changes.
     private readonly KeyGaps _gaps;
+
+    /// <summary>A counter that rises when a row of any placed table is written or removed.</summary>
+    public long PlacedWriteCount => Volatile.Read(ref _placedWriteCount);
 
     /// <summary>Whether the replica has any record of a partition.</summary>
     public bool HasRows(long partition)
@@ -24,8 +29,8 @@ internal sealed partial class LocalReplica
         return LengthOf(all.From, all.To, max: 1, maxBytes: 0, descending: false) > 0;
     }
 
-    /// <summary>A counter that rises when a row of a placed partition is written or removed.</summary>
-    public long WriteCountOf(long partition) => _writeCounts.GetValueOrDefault(partition);
+    /// <summary>A counter that rises when a row of a placed partition or table is written or removed.</summary>
+    public long WriteCountOf(long partitionOrTable) => _writeCounts.GetValueOrDefault(partitionOrTable);
 
     /// <summary>Forgets <see cref="WriteCountOf"/> of dropped tables.</summary>
     public void PruneWriteCounts(Func<long, bool> isGone)
@@ -108,7 +113,11 @@ internal sealed partial class LocalReplica
         var partition = StorageKeys.PartitionOf(storageKey);
         if (StorageKeys.IsPlaced(partition))
         {
+            // In this order: a reader that sees a wider counter rise must find the narrower one raised.
+            var table = StorageKeys.TableOf(partition);
             _writeCounts[partition] = WriteCountOf(partition) + 1;
+            _writeCounts[table] = WriteCountOf(table) + 1;
+            Volatile.Write(ref _placedWriteCount, _placedWriteCount + 1);
         }
     }
 }

@@ -7,6 +7,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// The background loop for tables without a leader. It keeps this node's replica in line with the table definitions,
 /// and starts each job when it is due: comparisons, partition moves, tombstone sweeps and so on. Each job is a separate
 /// task, so a silent node blocks no other job. The loop sleeps until such a table exists.
+/// It runs twice a second, so a pass without work must not walk the tables: see <see cref="JobInputs"/>.
 /// </summary>
 /// <param name="services">The shared services.</param>
 /// <param name="antiEntropy">Compares this replica with the others, and exchanges the rows that differ.</param>
@@ -48,6 +49,12 @@ internal sealed class ReplicaMaintenance(
     private long _sweptAt;
     private volatile bool _hasGreetedWitnesses;
 
+    /// <summary>The inputs with which the replica's tables were last brought in line with the definitions.</summary>
+    private JobInputs? _syncedWith;
+
+    /// <summary>The inputs with which the index of conflicts was last filled.</summary>
+    private (JobInputs, long OverflowResets)? _indexedWith;
+
     /// <summary>Starts the loop.</summary>
     public void Start() =>
         _running = BackgroundTasks.RunAsync(
@@ -86,7 +93,14 @@ internal sealed class ReplicaMaintenance(
                 continue;
             }
 
-            await SyncTablesAsync().ConfigureAwait(false);
+            var inputs = services.ReadJobInputs();
+            if (inputs != _syncedWith)
+            {
+                await SyncTablesAsync().ConfigureAwait(false);
+                _syncedWith = inputs;
+            }
+
+            await PersistStateAsync().ConfigureAwait(false);
             NotifyWitnesses();
             StartLossHandling();
             StartComparisons();
@@ -121,8 +135,6 @@ internal sealed class ReplicaMaintenance(
         // members.Nodes has only the voters, while Gossip.Members includes the learners.
         var members = services.Gossip.Membership;
         var isVoter = members.LocalIndex >= 0;
-        // Forget the comparisons of dropped tables and former members.
-        antiEntropy.Prune();
         foreach (var node in services.Gossip.Members.Where(node => node != services.Options.Node))
         {
             // The tables that all voters store are compared only with voters. A learner does that too if it is about to
@@ -174,10 +186,7 @@ internal sealed class ReplicaMaintenance(
         }
     }
 
-    /// <summary>
-    /// Adds new tables to the replica and removes dropped ones. It also stores the state that is otherwise only in
-    /// memory.
-    /// </summary>
+    /// <summary>Adds new tables to the replica, stores their layouts, and removes dropped tables.</summary>
     private async Task SyncTablesAsync()
     {
         var replica = services.Local.Open();
@@ -207,11 +216,16 @@ internal sealed class ReplicaMaintenance(
             await replica.ChangeTablesAsync(tables => tables.Without(gone)).ConfigureAwait(false);
         }
 
-        // Forget what is cached about dropped tables.
+        // Forget what is cached about dropped tables and former members.
         services.Layouts.Prune(services.Tables);
         replica.PruneWriteCounts(services.Tables.IsGone);
         delivery.Prune();
+        antiEntropy.Prune();
+    }
 
+    /// <summary>Stores the state that is otherwise only in memory, if it has changed.</summary>
+    private async Task PersistStateAsync()
+    {
         // Store the gossip state, how far the other members have written, and which tables have isolated writes.
         await services.Gossip.PersistAsync().ConfigureAwait(false);
         await services.Guard.PersistAsync().ConfigureAwait(false);
@@ -220,7 +234,7 @@ internal sealed class ReplicaMaintenance(
         // Store the known retries, so that their earlier attempts are still rejected after a restart.
         if (services.Local.Attempts.TakeUnsaved() is { } retries)
         {
-            await replica.StoreMetadataAsync(MetadataKeys.Retries, retries).ConfigureAwait(false);
+            await services.Local.Open().StoreMetadataAsync(MetadataKeys.Retries, retries).ConfigureAwait(false);
         }
     }
 
@@ -255,22 +269,24 @@ internal sealed class ReplicaMaintenance(
         }
     }
 
-    /// <summary>
-    /// Fills the index of rows with several versions, for the tables that keep concurrent versions. A partition that is
-    /// already indexed is skipped, so running this in every pass is cheap.
-    /// </summary>
+    /// <summary>Fills the index of rows with several versions, for the tables that keep concurrent versions.</summary>
     private async Task IndexConflictsAsync(CancellationToken stop)
     {
+        var inputs = (services.ReadJobInputs(), services.Local.Open().Conflicts.OverflowResets);
+        if (inputs == _indexedWith)
+        {
+            return;
+        }
+
         foreach (
             var table in services.Tables.Leaderless.Where(table => table.Definition.Conflicts.KeepsConcurrentVersions())
         )
         {
             var replica = await services.Local.OpenAsync(table.Created).ConfigureAwait(false);
-            foreach (var partition in Partitions.Of(table))
-            {
-                replica.Conflicts.Fill(replica, partition, stop);
-            }
+            replica.Conflicts.FillTable(replica, table, stop);
         }
+
+        _indexedWith = inputs;
     }
 
     private bool IsSweepDue()

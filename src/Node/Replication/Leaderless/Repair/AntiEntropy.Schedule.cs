@@ -1,0 +1,200 @@
+using System.Collections.Concurrent;
+using RaftCluster.Node.Core.Tables;
+
+namespace RaftCluster.Node.Replication.Leaderless;
+
+/// <content>
+/// Finds the comparisons that are due, and runs them. After it has checked a table's partitions, it knows when the next
+/// of them is due. It does not check them again before then, unless something that they depend on changes. In the same
+/// way it skips all tables of a node.
+/// </content>
+internal sealed partial class AntiEntropy
+{
+    /// <summary>How long to wait before sending rows again to a replica that rejected them.</summary>
+    private static readonly TimeSpan _retryDelay = TimeSpan.FromSeconds(10);
+
+    /// <summary>For each node, the timestamp of the last <see cref="RequestComparison"/>.</summary>
+    private readonly ConcurrentDictionary<string, long> _requestedAt = new(StringComparer.Ordinal);
+
+    /// <summary>For each node, for how long no comparison of any table is due.</summary>
+    private readonly ConcurrentDictionary<string, IdlePeriod> _idle = new(StringComparer.Ordinal);
+
+    /// <summary>Rises when the finished comparisons change outside <see cref="CompareDueAsync"/>.</summary>
+    private long _unscheduledChanges;
+
+    /// <summary>Makes all comparisons with a node due again.</summary>
+    public void RequestComparison(string node) => _requestedAt[node] = services.Time.GetTimestamp();
+
+    /// <summary>Runs the due comparisons with a node, until one fails. One call for a node may run at a time.</summary>
+    /// <param name="node">The node.</param>
+    /// <param name="includeVoterTables">
+    /// Whether the tables that all voters store are compared too. A learner has only placed tables to compare, unless
+    /// it is about to get a vote.
+    /// </param>
+    /// <param name="stop">Cancels the comparisons.</param>
+    public async Task CompareDueAsync(string node, bool includeVoterTables, CancellationToken stop)
+    {
+        var inputs = (
+            services.ReadJobInputs(),
+            includeVoterTables,
+            _requestedAt.GetValueOrDefault(node),
+            Volatile.Read(ref _unscheduledChanges)
+        );
+        if (TimeLeft(_idle.GetValueOrDefault(node), inputs) > TimeSpan.Zero)
+        {
+            return;
+        }
+
+        var idle = new IdlePeriod(inputs, services.Time.GetTimestamp(), services.Options.CompareEvery);
+        var voterTables = includeVoterTables ? services.Tables.FullyReplicated : [];
+        foreach (var table in voterTables.Concat(services.Tables.Placed))
+        {
+            if (await CompareTableAsync(node, table, stop).ConfigureAwait(false) is not { } untilNext)
+            {
+                return;
+            }
+
+            idle = idle.AtMost(untilNext);
+        }
+
+        _idle[node] = idle;
+    }
+
+    /// <summary>Runs the due comparisons of one table with a node.</summary>
+    /// <returns>The time until the next one is due; null if one has failed.</returns>
+    private async ValueTask<TimeSpan?> CompareTableAsync(string node, Table table, CancellationToken stop)
+    {
+        var comparisons = ComparisonsOf(node, table.Created);
+        var isPlaced = Partitions.IsPlaced(table);
+        var inputs = (
+            Layout: isPlaced ? services.Layouts.Of(table.Created) : null,
+            OtherDisk: isPlaced ? services.Layouts.Settings.Of(node).Disk : 0,
+            LocalDisk: services.Local.Open().Origin,
+            services.Gossip.Membership.Configuration,
+            _requestedAt.GetValueOrDefault(node),
+            Volatile.Read(ref _unscheduledChanges)
+        );
+        var timeLeft = TimeLeft(comparisons.Idle, inputs);
+        if (timeLeft > TimeSpan.Zero)
+        {
+            return timeLeft;
+        }
+
+        foreach (var (partition, _) in comparisons.Finished.Where(finished => IsNoLongerShared(node, finished.Key)))
+        {
+            comparisons.Finished.TryRemove(partition, out _);
+        }
+
+        if (!await ComparePartitionsAsync(node, table, stop).ConfigureAwait(false))
+        {
+            return null;
+        }
+
+        var idle = new IdlePeriod(inputs, services.Time.GetTimestamp(), services.Options.CompareEvery);
+        foreach (var partition in Partitions.Of(table).Where(partition => IsShared(node, partition)))
+        {
+            // No local change announces that the other replica has been filled, so it is asked in each pass.
+            idle = idle.AtMost(WasOtherUnfilled(node, partition) ? TimeSpan.Zero : TimeUntilDue(node, partition));
+        }
+
+        comparisons.Idle = idle;
+        return idle.Length;
+    }
+
+    /// <summary>Compares those of a table's partitions that are due; false if one has failed.</summary>
+    private async Task<bool> ComparePartitionsAsync(string node, Table table, CancellationToken stop)
+    {
+        var due = new List<long>();
+        foreach (var partition in Partitions.Of(table).Where(partition => IsShared(node, partition)))
+        {
+            if (
+                TimeUntilDue(node, partition) <= TimeSpan.Zero
+                || await WasOtherFilledSinceAsync(node, partition, stop).ConfigureAwait(false)
+            )
+            {
+                due.Add(partition);
+            }
+        }
+
+        // Small partitions share a page. A table's partitions have about the same size, so once one does not fit, the
+        // remaining ones follow one by one.
+        while (due.Count > 1 && await CompareSmallAsync(node, due, stop).ConfigureAwait(false) is > 0 and var count)
+        {
+            due = [.. due.Skip(count).Where(partition => IsShared(node, partition))];
+        }
+
+        // A partition may get other owners while it waits for its turn.
+        foreach (var partition in due.Where(partition => IsShared(node, partition)))
+        {
+            var result = await CompareAsync(node, partition, services.CompareRateLimit, stop).ConfigureAwait(false);
+            if (!result.IsFinished)
+            {
+                return false;
+            }
+        }
+
+        return true;
+    }
+
+    /// <summary>The time until a partition must be compared with a node; zero or less if that is due now.</summary>
+    private TimeSpan TimeUntilDue(string node, long partition)
+    {
+        if (LastComparison(node, partition) is not { } last)
+        {
+            return TimeSpan.Zero;
+        }
+
+        // The owners or this node's disk have changed since.
+        if (last.SetVersion != services.ReplicasOf(partition).Version || last.Disk != services.Local.Open().Origin)
+        {
+            return TimeSpan.Zero;
+        }
+
+        // A request during the last comparison counts too: that one may already have passed the rows in question.
+        if (last.StartedAt <= _requestedAt.GetValueOrDefault(node))
+        {
+            return TimeSpan.Zero;
+        }
+
+        // One way means that the other replica rejected the rows that it was sent, as on a low disk. Try again soon.
+        var every = services.Options.CompareEvery;
+        var interval = last.Result.IsOneWay && _retryDelay < every ? _retryDelay : every;
+        return interval - services.Time.GetElapsedTime(last.EndedAt);
+    }
+
+    /// <summary>Whether the other replica was not complete in the last comparison.</summary>
+    private bool WasOtherUnfilled(string node, long partition) =>
+        LastComparison(node, partition) is { Result.Completeness: not Completeness.Complete };
+
+    /// <summary>
+    /// Whether the other replica has been filled since the last comparison, and so may have rows that this one lacks.
+    /// </summary>
+    private async ValueTask<bool> WasOtherFilledSinceAsync(string node, long partition, CancellationToken stop)
+    {
+        if (LastComparison(node, partition) is not { Result.Completeness: not Completeness.Complete and var before })
+        {
+            return false;
+        }
+
+        // Every response reports the completeness, in the order Incomplete < Newcomer < Complete, so a ping tells.
+        var responses = await services
+            .Peers.RequestAllAsync(node, [ReplicaRequest.ForTable(ReplicaRequestKind.Ping, partition)], stop)
+            .ConfigureAwait(false);
+        return responses is [var response] && response.Completeness > before;
+    }
+
+    /// <summary>How much is left of an idle period; nothing if its inputs have changed.</summary>
+    private TimeSpan TimeLeft(IdlePeriod? idle, object inputs) =>
+        idle is not null && idle.Inputs.Equals(inputs)
+            ? idle.Length - services.Time.GetElapsedTime(idle.Since)
+            : TimeSpan.Zero;
+
+    /// <summary>A time in which no comparison is due.</summary>
+    /// <param name="Inputs">The values on which that depends. The period ends early if one changes.</param>
+    /// <param name="Since">The timestamp of its start.</param>
+    /// <param name="Length">How long it lasts.</param>
+    private sealed record IdlePeriod(object Inputs, long Since, TimeSpan Length)
+    {
+        public IdlePeriod AtMost(TimeSpan length) => length < Length ? this with { Length = length } : this;
+    }
+}
