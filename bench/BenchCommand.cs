@@ -36,6 +36,7 @@ internal static partial class BenchCommand
             Gaps(),
             Kills(),
             Spread(),
+            ManyTables(),
             Elections(),
             Answer(),
         };
