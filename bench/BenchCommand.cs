@@ -33,6 +33,7 @@ internal static partial class BenchCommand
             OfBacklog(),
             Documents(),
             Webhooks(),
+            Jobs(),
             Gaps(),
             Kills(),
             Spread(),

@@ -26,6 +26,9 @@ internal static class Memory
     /// <summary>The bytes a process had the disk write.</summary>
     public static long Written(int process) => Number($"/proc/{process}/io", "write_bytes:");
 
+    /// <summary>The bytes a process gave to the system's write calls, which are not rounded up to pages.</summary>
+    public static long PassedToWrite(int process) => Number($"/proc/{process}/io", "wchar:");
+
     private static long Number(string file, string name) =>
         long.Parse(
             File.ReadLines(file)
